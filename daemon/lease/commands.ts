@@ -17,7 +17,10 @@ export interface CommandParts {
   readonly acceptor: Acceptor;
   readonly chain: Chain;
   readonly isListed: (name: LeaseName) => boolean;
-  /** Returns the lease's agent, creating it if necessary. Returns null if the lease limit is reached. */
+  /**
+   * Returns the object that manages the lease on this host, creating it if necessary. Returns null if the lease limit
+   * is reached.
+   */
   readonly agent: (name: LeaseName) => LeaseAgent | null;
   readonly touch: (agent: LeaseAgent) => void;
   readonly daemonStopping: () => void;
@@ -36,7 +39,7 @@ interface Forcing {
   readonly untilMs: number;
 }
 
-/** Upper bound on the duration of a forced reconfiguration after its mandatory wait. */
+/** How long a `force-voters` command may take once the wait for old leases to expire is over. */
 const forceMsMax = 70_000;
 
 export class Commands {
@@ -96,7 +99,7 @@ export class Commands {
     return this.#forcing?.untilMs ?? Infinity;
   }
 
-  /** Replies to a `force-voters` command once the new generation is active or the command has timed out. */
+  /** Replies to a `force-voters` command once the new voters are active or the command has timed out. */
   tick(turn: EventContext): void {
     const forcing = this.#forcing;
     if (!forcing) return;
@@ -200,8 +203,8 @@ export class Commands {
   }
 
   /**
-   * Releases the lease or cancels a pending request for it. Otherwise the lease could be held for a client that has
-   * disconnected.
+   * Releases the lease. Also cancels any pending request for it, which could otherwise acquire the lease for a client
+   * that has disconnected.
    */
   #release(id: number, agent: LeaseAgent, why: string, turn: EventContext): void {
     const { lease } = agent;
@@ -288,7 +291,8 @@ export class Commands {
   }
 
   #all(id: number, kind: 'park' | 'unpark', turn: EventContext): void {
-    // Locks are never parked, because the client that holds one will be disconnected by the time the guard restarts.
+    // Locks are never parked (kept across a guard restart), because the client that holds a lock will have been
+    // disconnected by then.
     const affected = [...this.#parts.agents.values()].filter((agent) =>
       kind === 'park' ? agent.lease.isHolding && !isLock(agent) : agent.lease.isParked,
     );
@@ -300,7 +304,7 @@ export class Commands {
     for (const agent of affected) {
       const inner = --this.#inner;
       this.#groups.set(inner, group);
-      // Leases without a gate have no workload, so release them and let other hosts take over.
+      // A lease without a cgroup has no workload to keep running, so release it and let another host take over.
       if (kind === 'park' && !agent.lease.hasGate)
         agent.lease.handovers.source.giveUp('release', agent.lease.newId(), 'parked', inner, turn);
       else this.#park(inner, kind, agent, turn);
@@ -399,7 +403,10 @@ export class Commands {
   }
 }
 
-/** Whether the lease is a lock: a lease that was acquired by a command and has a gate to run processes in. */
+/**
+ * Whether the lease is a lock, as used by `trellis lock`: a client acquired it directly, and it has a cgroup to run
+ * processes in.
+ */
 function isLock(agent: LeaseAgent): boolean {
   const { lease } = agent;
   return lease.isByCommand && lease.hasGate;

@@ -1,18 +1,20 @@
 /**
- * The interface between the lease core and its runtime, which is either the guard process (`guard/`) or the simulator
- * (`test/sim/lease/`). The core is synchronous: it takes one event and returns the effects to execute, in order.
+ * The interface between the lease state machine (the core) and its runtime, which is either the guard process
+ * (`guard/`) or the simulator (`test/sim/lease/`). The core is synchronous: it takes one event and returns the actions
+ * (effects) to execute, in order.
  *
  * Rules for the runtime:
  * - Read `now` once per event. It must never go backward.
- * - The core checks its deadlines in every handler, so `tick` only wakes it up. Send one at least every `tickMs` while
- *   any lease is held. A late tick can reduce availability, but never safety.
+ * - The core checks its deadlines in every handler, so a `tick` event only wakes it up. Send one at least every
+ *   `tickMs` while any lease is held. A late one can reduce availability, but never safety.
  * - Execute the effects of an event in order. Store `core.volatileState()` (on tmpfs, without fsync) before the first
  *   `send`, `persist`, `gate` or `lease-file` effect, because anything that peers or the kernel act on must survive
  *   kill -9. A `persist` must be durable before its `then` effects run.
- * - `send` never targets the local host. Messages to the local acceptor are handled within the same event.
+ * - `send` never targets the local host. Messages to the local voter are handled within the same event.
  * - `nextDeadlineMs()` is on the monotonic clock, or Infinity if there is no deadline. Send a `tick` at that time or
  *   soon after.
- * - Answer each gate effect with a `gate` event that has the same token. A newer token invalidates older responses.
+ * - Answer each `gate` effect (freezing, thawing or emptying a cgroup) with a `gate` event that has the same token. A
+ *   newer token invalidates older responses.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { GuardCommand, GuardDesired, GuardReply, GuardNotice } from './guard-api.ts';
@@ -20,7 +22,7 @@ import type { ChosenConfig, Epoch, LeaseName, Owner, ProfileName } from './model
 import type { Message } from './wire/messages.ts';
 import type { HistoryEntry } from './history.ts';
 
-/** Maximum interval between deadline checks while a cgroup gate is open. */
+/** The maximum interval between checks for lease expiry while an exclusive workload is running. */
 export const tickMs = 20;
 
 export type CoreEvent =
@@ -46,9 +48,9 @@ export type CoreEvent =
       readonly isFenced: boolean;
     }
   /**
-   * Reports a clock jump. `suspend` means that the host was suspended or restored: all leases are dropped and fenced,
-   * the acceptor abstains, and a new session starts. `wall` means that only the wall clock stepped: workloads are
-   * frozen until the next renewal succeeds.
+   * Reports a clock jump. `suspend` means that the host was suspended or restored from a snapshot: it gives up all
+   * leases, stops their workloads, and does not vote for a while. `wall` means that only the wall clock jumped:
+   * workloads are frozen until the next lease renewal succeeds.
    */
   | { readonly kind: 'clock'; readonly what: 'suspend' | 'wall' }
   /** The daemon connected to the guard process or disconnected from it. */
@@ -59,8 +61,8 @@ export type GateResult = 'frozen' | 'open' | 'empty' | 'populated' | 'failed';
 export type CoreEffect =
   | { readonly kind: 'send'; readonly to: HostId; readonly message: Message }
   /**
-   * Appends the records to the durable log and calls fsync, reports `persisted` with this token, and then executes the
-   * `then` effects.
+   * Appends the records to the on-disk log and calls fsync. The runtime then sends a `persisted` event with the same
+   * token, and executes the actions in `then`.
    */
   | {
       readonly kind: 'persist';
@@ -69,9 +71,9 @@ export type CoreEffect =
       readonly then: readonly CoreEffect[];
     }
   /**
-   * Operates the cgroup gate. `freeze` closes it (result `frozen`), and `thaw` opens it (result `open`). `clear` kills
-   * all processes, verifies that none are left and leaves the cgroup frozen (result `empty`, or `populated` if that
-   * takes more than 2 s).
+   * Acts on the cgroup that contains the lease's workload. `freeze` has the result `frozen`, and `thaw` has the result
+   * `open`. `clear` kills all processes, verifies that none are left and leaves the cgroup frozen; its result is
+   * `empty`, or `populated` if processes remain after 2 s.
    */
   | {
       readonly kind: 'gate';
@@ -89,14 +91,14 @@ export type CoreEffect =
       readonly epoch: Epoch;
       readonly authorityUntilMs: number | null;
       /**
-       * The timing profile that the lease was granted with, which determines how long before expiry the gate closes.
-       * Defaults to the configured profile.
+       * The timing profile that the lease was granted with, which determines how long before expiry the workload is
+       * frozen. Defaults to the configured profile.
        */
       readonly profile?: ProfileName;
     }
   /**
-   * Lets traffic through the kernel's packet filter until the given time on the authority clock, or blocks it
-   * immediately if null.
+   * Lets the workload's traffic through the packet filter until the given lease deadline, or blocks it immediately if
+   * the deadline is null.
    */
   | { readonly kind: 'traffic'; readonly name: LeaseName; readonly untilMs: number | null }
   | {
@@ -104,7 +106,10 @@ export type CoreEffect =
       readonly name: LeaseName;
       readonly how: 'panic' | 'command';
       readonly victim: HostId | null;
-      /** Matches the `fenced` event to this request. A 'panic' fence produces no such event. */
+      /**
+       * Identifies this request in the `fenced` event that reports the fence command's result. Rebooting the local host
+       * ('panic') produces no such event.
+       */
       readonly epoch: Epoch;
     }
   | { readonly kind: 'reply'; readonly id: number; readonly reply: GuardReply }
@@ -117,7 +122,10 @@ export type DurableRecord =
       readonly name: LeaseName;
       readonly epoch: Epoch;
       readonly owner: Owner;
-      /** Hosts that still have to be fenced, as in `Accept`. Omitted when there are none. */
+      /**
+       * Previous holders of the lease for which the fence command has yet to succeed, as in `Accept`. Omitted when
+       * there are none.
+       */
       readonly unfenced?: readonly HostId[];
     }
   | {
@@ -130,16 +138,20 @@ export type DurableRecord =
   | { readonly kind: 'chain'; readonly state: unknown }
   | { readonly kind: 'intent'; readonly n: number; readonly isOn: boolean }
   | { readonly kind: 'floor-rest'; readonly epoch: Epoch }
-  /** Deletes the 'epoch' record of an evicted lease. Its epoch is at most that of the 'floor-rest' record. */
+  /**
+   * Deletes the stored epoch of a lease that the voter no longer tracks individually. The 'floor-rest' record, which
+   * covers all such leases, has an epoch at least as high.
+   */
   | { readonly kind: 'dropped'; readonly name: LeaseName }
   /**
-   * Marks that the log lost records that this voter had promised to keep. The voter abstains until it is readmitted.
+   * Records that part of this voter's log was lost. The voter then does not vote until it has been added as a voter
+   * again.
    */
   | { readonly kind: 'forgotten'; readonly isOn: boolean; readonly beyond: LinkMark | null };
 
 /**
- * The newest voter configuration that a host has acted on, and the longest exclusion period that it has granted under
- * any configuration.
+ * Identifies the newest voter configuration that a host has used, and the longest lease duration that it has granted
+ * under any configuration.
  */
 export interface LinkMark {
   readonly env: string;
@@ -148,18 +160,18 @@ export interface LinkMark {
   readonly ttlMsMax: number;
 }
 
-/** The initial state of the lease core. */
+/** The inputs from which the lease state machine starts. */
 export interface CoreStart {
   readonly self: HostId;
   readonly env: string;
   readonly durable: readonly DurableRecord[];
   /**
-   * The intact result of `volatileState()` from the current boot. If it is null, the voter abstains for a while and a
-   * new session starts.
+   * The state that the previous guard process saved during this boot with `volatileState()`. If it is null, the host
+   * starts without leases and does not vote until those that it may have granted have expired.
    */
   readonly volatile: unknown;
   /**
-   * The monotonic time of the kernel's boot. If the durable state is from an earlier boot, the voter's abstention is
+   * The monotonic time at which the host booted. After a reboot, the period during which this host must not vote is
    * measured from this time.
    */
   readonly bootMonoMs: number;

@@ -10,8 +10,8 @@ import type { ChosenConfig, Instant } from './model.ts';
 /** A voter counts as unreachable after this long without a message from it. */
 const unreachableAfterMs = 8_000;
 /**
- * A voter counts as abstaining if it sends requests but no responses for this long. Every voter is queried at least
- * every 6 s.
+ * A voter is assumed to have stopped voting if it sends requests but no responses for this long. A working voter
+ * responds sooner, because it is queried at least every 6 s.
  */
 const answeredMs = 20_000;
 /** Maximum number of hosts whose last contact is tracked. Non-voters are evicted first. */
@@ -21,7 +21,8 @@ const trackedHostsMax = 256;
 interface LastContact {
   readonly atMs: number;
   /**
-   * Time of the host's last response. The first message after a gap also counts as a response; later requests do not.
+   * The time of the host's last response. The first message from a host that was unreachable also counts, so that the
+   * host is not immediately considered to have stopped voting.
    */
   readonly answeredAtMs: number;
 }
@@ -66,7 +67,10 @@ export interface CoreView {
   readonly now: Instant;
 }
 
-/** Builds the status. The guard process fills in the process id, version and gate error afterward. */
+/**
+ * Builds the guard's status report. The caller fills in the process id, the version and the result of the cgroup
+ * self-test afterward.
+ */
 export function coreStatus(view: CoreView): GuardStatus {
   const { chosen, leases, now, self } = view;
   const silentMs = Math.max(0, view.silentUntilMs - now.monoMs);

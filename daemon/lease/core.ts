@@ -1,11 +1,11 @@
 /**
- * The lease core of the guard process. It routes each event to the responsible component and returns the effects to
- * execute.
+ * The lease state machine (the core) of the guard process. It routes each event to the responsible component and
+ * returns the actions to execute.
  *
- * The components are the acceptor (this voter's grants), the voter chain (which hosts vote), and one agent for each
- * lease that this host may hold (proposer, gate, handover and parking). Helpers track the desired state, periodic
- * messages and commands. Everything is synchronous and deterministic, with no I/O, clocks or timers, so the guard
- * process and the simulator run the same code.
+ * The components are the acceptor (which leases this host has granted as a voter), the voter chain (which hosts vote),
+ * and one agent for each lease that this host may hold (acquiring, renewing and handing it over, and freezing its
+ * workload). Helpers track the desired state, periodic messages and commands. Everything is synchronous and
+ * deterministic, with no I/O, clocks or timers, so the guard process and the simulator run the same code.
  *
  * Every event first processes all expired deadlines, regardless of the order in which events and timers arrive. Caching
  * the earliest deadline keeps this cheap.
@@ -39,10 +39,13 @@ import { DesiredLeases } from './desired-leases.ts';
 export interface CoreMemory {
   readonly v: 1;
   readonly session: string;
-  /** The generation of the voter configuration. Grants from another generation are not resumed. */
+  /**
+   * The voter configuration's generation number, which rises when the voters are forcibly replaced. Saved state from
+   * another generation is not restored.
+   */
   readonly generation: number;
   readonly token: number;
-  /** The last ballot counter used in this session. */
+  /** The number of the last attempt to acquire or renew a lease (the Paxos ballot counter). */
   readonly ballots: number;
   readonly acceptor: AcceptorState;
   readonly agents: readonly LeaseMemory[];
@@ -70,8 +73,8 @@ export class GuardCore {
   #ref: ConfigRef;
   #isVoter = false;
   /**
-   * The earliest deadline of any lease, on the authority clock. `#chainDueMs` is the voter chain's deadline, on the
-   * monotonic clock.
+   * The earliest deadline of any lease, on the clock that includes suspends. `#chainDueMs` is the next deadline for
+   * voter changes, on the monotonic clock.
    */
   #dueMs = -Infinity;
   #chainDueMs = -Infinity;
@@ -127,7 +130,7 @@ export class GuardCore {
         null,
         'this voter lost part of its stored state and has stopped voting',
       );
-      // The stored voter configuration may be outdated, even if the rest of the state is intact.
+      // Ask peers for the voter configuration, because the records that were lost may have included a newer one.
       this.#reminders.mustAsk();
     }
     this.#noteVoters();
@@ -177,17 +180,19 @@ export class GuardCore {
     this.#shared.ballots.last = memory.ballots;
     this.#acceptor.resume(memory.acceptor);
     for (const state of memory.agents) this.#agents.add(state.name)?.lease.resume(state);
-    // The daemon may have been killed along with the previous guard. If it is running, it connects well before the
-    // alarm is raised.
+    // The daemon may have been killed along with the previous guard process, so start the timer for the missing-daemon
+    // alarm. A running daemon connects well before it fires.
     this.#isDaemonDue = memory.isDaemonDue ?? false;
     if (this.#isDaemonDue) this.#onDaemonMissed();
   }
 
   #startNewSession(start: CoreStart, now: Instant): void {
     this.#shared.session = newSession(this.#shared.random);
-    // The voters may have been changed or forced while this host was down, so ask peers before voting for ourselves.
+    // The voters may have changed while this host was down, so ask peers for the current ones before acquiring any
+    // lease with this host's own vote.
     this.#reminders.mustAsk();
-    // A host that has never known a voter configuration has granted nothing, so it does not need to abstain.
+    // A host that has never known a voter configuration cannot have granted any lease, so it may vote without waiting
+    // for old leases to expire.
     const silentMs = silenceMs(this.#chain.exclusionMsMax());
     if (silentMs <= 0) return;
     const fromMs = start.isFreshBoot ? Math.min(start.bootMonoMs, now.monoMs) : now.monoMs;
@@ -202,7 +207,7 @@ export class GuardCore {
     const turn = this.#turn;
     if (this.#isStarted) turn.begin(now);
     else {
-      // Effects produced during construction come first.
+      // The first event also returns the actions that the constructor produced, ahead of its own.
       const first = turn.effects;
       turn.begin(now);
       turn.effects = first;
@@ -246,7 +251,8 @@ export class GuardCore {
   }
 
   /**
-   * Whether the lease is not held here and its gate was left empty, so that any process in the gate is unauthorized.
+   * Whether this host does not hold the lease and has emptied the lease's cgroup, so that any process in it is
+   * unauthorized.
    */
   isVacant(name: string): boolean {
     const lease = this.#agents.get(name)?.lease;
@@ -254,8 +260,8 @@ export class GuardCore {
   }
 
   /**
-   * Returns the guard's status. `wallMs` is the current wall-clock time, used for history timestamps. The guard process
-   * fills in the process id, version and gate error.
+   * Returns the guard's status. `wallMs` is the current wall-clock time, used for history timestamps. The caller fills
+   * in the process id, the version and the result of the cgroup self-test.
    */
   status(now: Instant, wallMs = 0): GuardStatus {
     const leases = [...this.#agents.leases()]
@@ -344,8 +350,8 @@ export class GuardCore {
         }
         return;
       case 'release':
-        // Accept a release under any voter configuration, because it only revokes grants made to the sender's own
-        // session.
+        // Accept a lease release whichever voter configuration the sender has. This is safe because a sender can give
+        // up only its own lease.
         if (message.env !== this.#ref.env || this.#acceptor.isSilent(turn)) return;
         this.#acceptor.onRelease(from, message, turn);
         return;
@@ -367,7 +373,7 @@ export class GuardCore {
         if (message.env === this.#ref.env) this.#agents.onMessage(from, message, turn);
         return;
       case 'stopping':
-        // The guard process handles this message itself, by issuing park commands.
+        // A peer's shutdown announcement needs no action here, because `guard/auto-park.ts` handles it.
         return;
       case 'config':
       case 'config-ask':
@@ -380,8 +386,8 @@ export class GuardCore {
   }
 
   /**
-   * Whether the local voter should handle this request, which requires the same voter configuration on both sides. An
-   * outdated sender receives the newer configuration. An abstaining voter sends nothing.
+   * Whether this host should vote on the lease request, which requires the same voter configuration on both sides. A
+   * sender with an older configuration is sent the newer one. A voter that is temporarily not voting sends nothing.
    */
   #isForVoter(from: HostId, message: Prepare | Accept, now: Instant): boolean {
     const ref = this.#ref;
@@ -411,7 +417,10 @@ export class GuardCore {
     this.#dueMs = -Infinity;
   }
 
-  /** Handles a resume from suspend or from a snapshot, which invalidates this host's timing assumptions and grants. */
+  /**
+   * Handles a resume from suspend or from a VM snapshot. An unknown amount of time has passed, so this host can trust
+   * neither the leases it holds nor those it has granted.
+   */
   #onSuspend(now: Instant): void {
     const turn = this.#turn;
     this.#agents.each((agent) => agent.lease.dropAll(turn));
@@ -419,8 +428,8 @@ export class GuardCore {
     const silentMs = silenceMs(this.#chain.exclusionMsMax());
     this.#acceptor.silence(turn.monoMs + silentMs);
     this.#runChain(this.#chain.start(now));
-    // There are no records to write, but the empty write forces the volatile state to be saved, so that a restart
-    // cannot resume the old one.
+    // Request an empty disk write only to make the guard process save its in-memory state, so that a restart cannot
+    // restore the state from before the suspend.
     turn.persist([]);
     turn.event(
       'lease.clock-jump',
@@ -521,7 +530,8 @@ export class GuardCore {
       );
     }
     if (!adoption.mustDrop) return [];
-    // This host was declared dead in a forced reconfiguration, so all of its leases and grants are invalid.
+    // An operator declared this host dead when forcibly replacing the voters, so all leases that it holds or has
+    // granted are invalid.
     this.#acceptor.forget();
     this.#agents.each((agent) => agent.lease.forcedOut(this.#turn));
     return [];

@@ -6,7 +6,10 @@ import type { GuardDesired, LeaseDesired } from './guard-api.ts';
 import { leaseLimits } from './model.ts';
 import type { LeaseName } from './model.ts';
 
-/** The name prefixes of leases that are acquired by command. Any host in the environment may hold them. */
+/**
+ * The name prefixes of leases that clients acquire directly, outside the desired state. Any host in the environment may
+ * hold them.
+ */
 const dynamicPrefixes = ['lock/', 'job/', 'invite/', 'rollout/'] as const;
 
 export class DesiredLeases {

@@ -1,7 +1,7 @@
 /**
- * The context for handling one event: the clock readings and the ordered list of resulting effects.
+ * The context for handling one event: the clock readings and the ordered list of resulting actions.
  *
- * Messages addressed to the local host bypass the network. The core delivers them before the event finishes.
+ * Messages addressed to the local host bypass the network and are delivered before the event finishes.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { CoreEffect, DurableRecord } from './core-api.ts';
@@ -11,7 +11,7 @@ import type { Instant, LeaseName } from './model.ts';
 
 const noEffects: readonly CoreEffect[] = Object.freeze([]);
 
-/** A command whose reply is pending, with its deadline on the authority clock. */
+/** A command whose reply is pending, with the time at which it times out. */
 export interface PendingCommand {
   readonly id: number;
   readonly untilMs: number;
@@ -39,8 +39,8 @@ export class EventContext {
   }
 
   /**
-   * Returns a token that identifies one disk write or gate operation. Tokens are never reused, even after a restart
-   * that resumes saved state.
+   * Returns an id for one disk write or cgroup operation. Ids are never reused, even after a restart that resumes saved
+   * state.
    */
   nextToken(): number {
     return ++this.#token;
@@ -55,7 +55,7 @@ export class EventContext {
     else this.effects.push({ kind: 'send', to, message });
   }
 
-  /** Requests a durable write, and returns the token that its `persisted` event will carry. */
+  /** Requests a durable write, and returns the id with which a `persisted` event will report its completion. */
   persist(records: readonly DurableRecord[]): number {
     const token = this.nextToken();
     this.effects.push({ kind: 'persist', token, records, then: noEffects });
@@ -79,7 +79,10 @@ export class EventContext {
     this.notice({ kind: 'event', event, severity, name, text });
   }
 
-  /** Receives replies to the subcommands that the core splits a command into. Their ids are negative. */
+  /**
+   * Receives the replies to internal subcommands, which have negative ids. A command that applies to several leases is
+   * split into one subcommand per lease.
+   */
   onInnerReply: ((id: number, reply: GuardReply) => void) | null = null;
 
   reply(id: number, reply: GuardReply): void {

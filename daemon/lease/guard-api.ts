@@ -1,10 +1,10 @@
 /**
- * The protocol between the daemon and its guard process: one JSON value per line, on a Unix socket that only root can
- * open.
+ * The protocol between the daemon and its guard process, which holds this host's leases: one JSON value per line, on a
+ * Unix socket that only root can open.
  *
- * The protocol is level-triggered. `desired` contains the complete desired state and is sent on connect and after every
- * change. The guard saves the latest one in its state directory, so it keeps working without a daemon, even after a
- * reboot. The guard never asks the daemon for permission to renew or fence.
+ * A `desired` message contains the complete desired state, and is sent on connect and after every change. The guard
+ * saves the latest one in its state directory, so it keeps working without a daemon, even after a reboot. The guard
+ * never asks the daemon for permission to renew a lease or to stop a workload.
  */
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { ChosenConfig, Epoch, Fence, LeaseName, OnLoss, Owner, ProfileName } from './model.ts';
@@ -18,11 +18,11 @@ export interface GuardDesired {
   readonly cluster8: string;
   readonly env: string;
   readonly self: HostId;
-  /** The members and witnesses of the environment, with their addresses and identities. */
+  /** The hosts of the environment, including those that only vote, with their addresses and identities. */
   readonly peers: readonly GuardPeer[];
   /**
-   * All leases of the environment, including those that this host may not hold. Acceptors reject leases that are not
-   * listed.
+   * All leases of the environment, including those that this host may not hold, because a voter refuses to grant a
+   * lease that is not listed.
    */
   readonly leases: readonly LeaseDesired[];
   /**
@@ -38,7 +38,8 @@ export interface GuardDesired {
   /** The desired voters, as selected by the holder of `planner/<env>`, or null to leave them unchanged. */
   readonly votersWanted: readonly HostId[] | null;
   /**
-   * Blocks new acquisitions and handovers, for the whole environment or for this host. Renewals and fencing continue.
+   * Whether an operator has frozen the environment or this host, which blocks acquiring and handing over leases. Held
+   * leases are still renewed, and workloads are still stopped if their lease is lost.
    */
   readonly isFrozen: boolean;
   /**
@@ -53,7 +54,7 @@ export interface GuardDesired {
 export interface GuardPeer {
   readonly host: HostId;
   readonly name: string;
-  /** The host's libp2p peer id. The corresponding key signs the certificate for the host's lease key. */
+  /** The host's libp2p peer id. The corresponding key signs the certificate of the host's guard process. */
   readonly node: NodeId;
   /** The addresses of the peer's guard process, as 'address:port'. Empty if unknown. */
   readonly addresses: readonly string[];
@@ -66,8 +67,8 @@ export interface LeaseDesired {
   readonly profile: ProfileName;
   readonly onLoss: OnLoss;
   /**
-   * The eligible hosts in order of preference. Acceptors grant the lease only to these, and lower-ranked candidates
-   * wait longer before trying.
+   * The hosts that may hold the lease, in order of preference. Voters grant the lease only to these, and lower-ranked
+   * hosts wait longer before requesting it.
    */
   readonly candidates: readonly HostId[];
   /**
@@ -89,24 +90,24 @@ export interface LeaseDesired {
   /** Blocks new acquisitions and handovers of this lease. */
   readonly isFrozen: boolean;
   /**
-   * The name of the gate's cgroup, matching [a-z0-9-]{1,80}. Null for leases without a workload (planner, invitations,
-   * jobs).
+   * The name of the cgroup that is frozen when the lease is lost, matching [a-z0-9-]{1,80}. Null for leases without a
+   * workload (planner, invitations, jobs).
    */
   readonly gate: string | null;
   /** The container addresses whose traffic is blocked unless the lease is held. */
   readonly traffic: readonly string[];
   readonly fence: Fence;
   /**
-   * The command, as an argument list, that a new holder runs before starting the workload. Required when `fence` is
-   * 'command'.
+   * The command, as an argument list, that a new holder runs to make sure that the previous holder's host is off.
+   * Required when `fence` is 'command'.
    */
   readonly fenceCommand: readonly string[];
   /** How much longer other hosts must wait after the lease expires without being released. */
   readonly lockDelayMs: number;
   /**
-   * What happens when the holder's daemon dies. With `stay`, the lease stays. With `move`, it is handed over after 30 s
-   * if a candidate is ready. A `move` lease without a gate also moves after a clean daemon stop, and is not acquired
-   * while the daemon is down.
+   * What happens when the holder's daemon dies. With `stay`, the host keeps the lease. With `move`, the lease is handed
+   * over after 30 s if another host is ready. A `move` lease without a workload also moves after a clean daemon stop,
+   * and is not acquired while the daemon is down.
    */
   readonly onDaemonDown: 'stay' | 'move';
   /** Set for leases of replicated storage, whose holder may have writes that no other host has. */
@@ -137,10 +138,10 @@ export type GuardCommand =
   /** Ends a pause early. Fails if the workload did not stay frozen until now. */
   | { readonly kind: 'resume'; readonly name: LeaseName }
   /**
-   * Acquires a lease for the lifetime of the client's connection and of the guard process (used for `trellis lock`,
-   * jobs and invitations). Only one request per name is allowed, and `release` also cancels a pending one. The epoch is
-   * at least `epochMin`, and exactly that if no epoch this high was ever granted, so callers can use it to run numbered
-   * tasks at most once.
+   * Acquires a lease until the client disconnects or the guard process stops (used for `trellis lock`, jobs and
+   * invitations). Only one request per name is allowed, and `release` also cancels a pending one. The lease's epoch
+   * (its ever-increasing counter) is at least `epochMin`, and exactly that if no epoch this high was ever granted, so
+   * callers can use it to run numbered tasks at most once.
    */
   | {
       readonly kind: 'acquire';
@@ -155,8 +156,8 @@ export type GuardCommand =
   | { readonly kind: 'park'; readonly name: LeaseName | null }
   | { readonly kind: 'unpark'; readonly name: LeaseName | null }
   /**
-   * Takes a lease from a holder that an operator has declared dead. A park is overridden, but any other grant must
-   * expire first, because voters never end one early.
+   * Takes a lease from a holder that an operator has declared dead. A parked lease, which never expires, is taken away,
+   * but any other lease must expire first, because voters never end one early.
    */
   | {
       readonly kind: 'force-active';
@@ -168,15 +169,15 @@ export type GuardCommand =
       readonly of: HostId | null;
     }
   /**
-   * Recovers from a lost quorum by making the survivors the voters of a new generation, after waiting twice the maximum
-   * exclusion period.
+   * Recovers from a lost quorum by making the surviving hosts the new voters, after waiting twice the longest lease
+   * duration.
    */
   | {
       readonly kind: 'force-voters';
       readonly voters: readonly HostId[];
       readonly assertDead: readonly HostId[];
     }
-  // The remaining commands include the daemon's responses to the guard's notices.
+  // The following commands are mostly the daemon's answers to requests from the guard process.
   /**
    * Reports whether the handover target is ready (image pulled, container created, storage nearly in sync), and if not,
    * why.
@@ -226,12 +227,15 @@ export type GuardReply =
       readonly epoch?: Epoch;
       readonly holder?: HostId;
       /**
-       * For `acquire` with a gate: the files (one per cgroup hierarchy) to write a process id to, so that the process
-       * and its children run inside the gate. The gate is frozen unless the lease is valid, and is empty when this
-       * reply is sent.
+       * For an `acquire` of a lease with a cgroup: the files (one per cgroup hierarchy) to write a process id to, so
+       * that the process and its children run in that cgroup. The cgroup is frozen unless the lease is valid, and is
+       * empty when this reply is sent.
        */
       readonly gateProcs?: readonly string[];
-      /** For `acquire` with a gate: the directory that contains `epoch` and `lease.json`. */
+      /**
+       * For an `acquire` of a lease with a cgroup: the directory that contains the files `epoch` and `lease.json`,
+       * which tell processes about their lease.
+       */
       readonly leaseDir?: string;
     }
   | {
@@ -246,8 +250,8 @@ export type GuardReply =
 /** A notification from the guard process that a client must act on or record as an event. */
 export type GuardNotice =
   /**
-   * The gate is open, so the workload can start in this epoch. `isResumed` is true if it was only frozen and is still
-   * running.
+   * The lease is held and its cgroup is thawed, so the workload can start. `isResumed` is true if the workload had only
+   * been frozen and is running again.
    */
   | {
       readonly kind: 'open';
@@ -255,7 +259,9 @@ export type GuardNotice =
       readonly epoch: Epoch;
       readonly isResumed: boolean;
     }
-  /** The gate is closed. Its processes were killed if `isKilled` is true, and are frozen otherwise. */
+  /**
+   * The lease's workload may no longer run. Its processes were killed if `isKilled` is true, and are frozen otherwise.
+   */
   | {
       readonly kind: 'closed';
       readonly name: LeaseName;
@@ -292,10 +298,10 @@ export type LeaseState =
   /** This host is waiting for another host's lease to expire, or for its next attempt. */
   | 'waiting'
   | 'acquiring'
-  /** The lease is held, and its gate is being emptied and opened. */
+  /** The lease was just acquired. Leftover processes are being killed before its cgroup is thawed. */
   | 'opening'
   | 'active'
-  /** The lease is held, but its gate is closed because it expires in less than `freezeBeforeMs`. */
+  /** The lease is still held, but its workload is frozen because the lease expires in less than `freezeBeforeMs`. */
   | 'frozen'
   | 'handing-over'
   | 'parked';
@@ -317,11 +323,14 @@ export interface LeaseStatus {
   readonly title: string;
   readonly state: LeaseState;
   /**
-   * Set if the lease was parked temporarily because guards were stopped, and will be resumed automatically. Omitted if
-   * an operator parked it or it is not parked.
+   * Set if the lease is parked (held without renewal) only because guard processes were stopped, and renewal will
+   * resume automatically. Omitted if an operator parked it or it is not parked.
    */
   readonly isForMoment?: true;
-  /** This host's epoch if it holds the lease, and otherwise the newest known epoch. */
+  /**
+   * The lease's epoch, which increases with every new holder: the one in which this host holds it, or else the newest
+   * known.
+   */
   readonly epoch: Epoch;
   /** The current holder as far as this guard knows, or null if there is none. */
   readonly holder: {
@@ -340,7 +349,10 @@ export interface LeaseStatus {
   readonly why: string;
   /** The handover in progress on the holder. Null or omitted if there is none. */
   readonly moving?: LeaseMoving | null;
-  /** The newest grant that this host voted for since it booted. Omitted if there is none, and by older guards. */
+  /**
+   * The holder and epoch that this host most recently voted for since it booted. Omitted if it has not voted on this
+   * lease, and by older guard processes.
+   */
   readonly granted?: LastGrant;
   /** The lease's recent history, newest last, with at most `historyMax` entries. */
   readonly history: readonly LeaseHistory[];
@@ -386,8 +398,8 @@ export interface GuardStatus {
   readonly pid: number;
   readonly version: string;
   /**
-   * The guard's lease port, as in `hello`, where it is 0 if the guard started before the host joined a cluster. Omitted
-   * by older guards.
+   * The port on which the guard process listens for other guards. The `hello` message has it too, but as 0 if the guard
+   * started before the host joined a cluster. Omitted by older guards.
    */
   readonly leasePort?: number;
   readonly chosen: ChosenConfig | null;
@@ -405,14 +417,17 @@ export interface GuardStatus {
   }[];
   /** Whether a majority of the voters is responding. */
   readonly hasQuorum: boolean;
-  /** How much longer the local voter abstains, in milliseconds, or 0 if it is not waiting. */
+  /** How much longer this host must wait before it may vote, in milliseconds, or 0 if it is not waiting. */
   readonly silentMs: number;
-  /** True if the local voter lost durable state. It abstains until it is removed and added again. */
+  /**
+   * True if this host has lost its on-disk voting state. It does not vote until it has been removed from the voters and
+   * added again.
+   */
   readonly hasForgotten: boolean;
   readonly isParked: boolean;
   /**
-   * The reason why exclusive workloads cannot be fenced on this host, or null if the cgroup gate works. The gate is
-   * tested with a real process at startup and by `doctor`.
+   * The reason why this host cannot freeze exclusive workloads, or null if it can. Freezing is tested with a real
+   * process at startup and by `trellis doctor`.
    */
   readonly gateFault: string | null;
   /** The state of the hardware watchdog. Omitted unless a lease uses `fence: watchdog`, and by older guards. */
@@ -433,7 +448,7 @@ export type ToGuard =
   | { readonly kind: 'desired'; readonly desired: GuardDesired }
   | { readonly kind: 'command'; readonly id: number; readonly command: GuardCommand }
   | { readonly kind: 'status'; readonly id: number }
-  /** Tests freezing, starting and killing a real process in a scratch gate. The result is sent as a reply. */
+  /** Tests freezing, starting and killing a real process in a temporary cgroup. The result is sent as a reply. */
   | { readonly kind: 'test-gate'; readonly id: number };
 
 export type FromGuard =

@@ -65,8 +65,8 @@ export const guardRunFiles = {
   keeper: 'keeper.pid',
   log: 'guard.log',
   /**
-   * Contains one directory per gate, `<gate>/{epoch,lease.json}`, which is mounted into its containers at
-   * /run/trellis/lease.
+   * Contains one directory per lease, named after its cgroup, with the files `epoch` and `lease.json`. That directory
+   * is mounted into the lease's containers at /run/trellis/lease.
    */
   leases: 'lease',
 } as const;

@@ -1,6 +1,6 @@
 /**
- * Exchanges hints with other hosts about who holds a lease. Hints only affect when and where attempts are made; they
- * never allow a workload to start.
+ * Exchanges hints with other hosts: informal announcements of who holds a lease. They only affect when and where a host
+ * tries to acquire the lease, and never allow a workload to start.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Expired, Learn } from './wire/messages.ts';
@@ -11,10 +11,10 @@ import type { Hint } from './status.ts';
 import type { EventContext } from './event-context.ts';
 
 const hintIntervalMs = 5_000;
-/** How long a hint may be delayed so that it can be sent along with a renewal. */
+/** How long an announcement of the lease's holder may be delayed so that it can be sent along with a renewal. */
 const hintDelayMsMax = 1_500;
 
-/** The view of a lease that `Hints` needs. */
+/** The properties of a lease that are needed to announce its holder to other hosts. */
 export interface HintedHost {
   readonly name: LeaseName;
   readonly env: string;
@@ -26,7 +26,7 @@ export class Hints {
   readonly #host: HintedHost;
   readonly #shared: Shared;
   #last: Hint | null = null;
-  /** When the next hint is due, on the authority clock. */
+  /** The time at which this host should next announce that it holds the lease. */
   #tellMs = Infinity;
 
   constructor(host: HintedHost, shared: Shared) {
@@ -34,28 +34,37 @@ export class Hints {
     this.#shared = shared;
   }
 
-  /** The hint with the highest epoch, or null if there is none or this host holds the lease. */
+  /**
+   * The newest announcement received about the lease's holder, by epoch, or null if there is none or this host holds
+   * the lease.
+   */
   get last(): Hint | null {
     return this.#last;
   }
 
-  /** The host that holds the lease according to the latest hint. */
+  /** The host that holds the lease according to the latest announcement received. */
   get holder(): HostId | null {
     return this.#last?.state === 'active' ? this.#last.owner.host : null;
   }
 
-  /** Makes a hint due immediately. Used after a guard restart, when peers may not have received one for a long time. */
+  /**
+   * Schedules an immediate announcement that this host holds the lease. Used after a restart of the guard process, when
+   * peers may not have received one for a long time.
+   */
   tellSoon(): void {
     this.#tellMs = 0;
   }
 
-  /** The time at which the holder sends its next hint even if there is no renewal to send it with. */
+  /**
+   * The time by which the holder must announce itself again, even if there is no renewal to send the announcement with.
+   */
   get tellAtLatestMs(): number {
     return this.#tellMs + hintDelayMsMax;
   }
 
   /**
-   * Whether to send a hint now. `isRenewing` means that a renewal is being sent, so most peers get both in one frame.
+   * Whether to announce now that this host holds the lease. `isRenewing` means that a renewal is being sent, so most
+   * peers get both in one network frame.
    */
   isHintDue(isRenewing: boolean, turn: EventContext): boolean {
     return turn.authorityMs >= (isRenewing ? this.#tellMs : this.tellAtLatestMs);
@@ -75,7 +84,7 @@ export class Hints {
       this.#last = { ...this.#last, state: 'released' };
   }
 
-  /** Whether the latest hint has a higher epoch than the given one. */
+  /** Whether the given epoch is outdated, because another host has announced the lease with a higher one. */
   isPast(epoch: Epoch): boolean {
     return this.#last !== null && epoch < this.#last.epoch;
   }

@@ -5,7 +5,9 @@ import { leaseLimits } from './model.ts';
 import type { Epoch, Instant } from './model.ts';
 
 export interface HistoryEntry extends Omit<LeaseHistory, 'atWallMs'> {
-  /** The time of the entry on the authority clock. May be negative for entries from an earlier process. */
+  /**
+   * The time of the entry on the clock used for lease deadlines. May be negative for entries from an earlier process.
+   */
   readonly atMs: number;
 }
 
@@ -43,7 +45,7 @@ export class History {
     this.#entries.push({ what, epoch, host, why, atMs: authorityMs });
   }
 
-  /** Removes the last entry if it is of the given kind, because it turned out to be wrong. */
+  /** Removes the last history entry if it is of the given kind. Used when that entry turns out to be wrong. */
   takeBack(what: LeaseHistory['what']): void {
     if (this.#entries.at(-1)?.what !== what) return;
     this.#entries.pop();

@@ -69,16 +69,16 @@ export class Acquiring {
   }
 
   /**
-   * Fails the pending command. `other` is the holder seen in this attempt, if any, and `hinted` is the holder according
-   * to hints.
+   * Fails the pending `acquire` command. `other` is the holder that the voters reported in this attempt, if any, and
+   * `hinted` is the host that last announced holding the lease.
    */
   refuse(other: Owner | null, hinted: HostId | null, turn: EventContext): void {
     const waiting = this.#waiting!;
     this.#waiting = null;
     const name = this.#name;
     const holder = other?.host ?? this.#rival?.owner?.host ?? hinted;
-    // A rejection by the voters must not be reported as a missing quorum, because some callers proceed on their own
-    // without one.
+    // If the voters refused because the lease is taken, report it as busy rather than timed out. Some callers treat a
+    // timeout as a missing quorum and proceed without the lease.
     if (holder || this.#rival !== null)
       turn.refuse(waiting.id, 'LEASE_BUSY', {
         name,

@@ -1,8 +1,9 @@
 /**
- * Drives one lease on this host, deciding when to acquire, renew, open, hand over, park and release it.
+ * Manages one lease on this host, deciding when to acquire, renew, hand over and release it, and when its workload may
+ * run.
  *
- * Event handlers only record what happened. `settle` then checks every deadline against the clock and advances the
- * lease's components.
+ * Event handlers only record what happened. `settle` then checks every deadline against the clock and takes the
+ * resulting actions.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { AcquireRequest } from './acquiring.ts';
@@ -16,17 +17,20 @@ import type { EventContext } from '../event-context.ts';
 import { Lease } from './lease.ts';
 
 /**
- * After a reboot, a host that parked a replicated storage lease has this long to start its daemon and reclaim the
- * lease.
+ * A host that shuts down keeps its leases of replicated storage reserved. After booting, it has this long to start its
+ * daemon and reclaim such a lease.
  */
 export const reclaimMs = 120_000;
 
 export class LeaseAgent {
   readonly lease: Lease;
   readonly #shared: Shared;
-  /** The result of `nextMs` after the last `settle`, cached by the lease core. */
+  /** The lease's next deadline, cached from `nextMs` after each update. */
   dueMs = -Infinity;
-  /** The time until which a park from before the reboot keeps other hosts out, or null if no voter has reported one. */
+  /**
+   * The time at which this host gives up a lease that it had reserved before rebooting, or null if no voter has
+   * reported such a reservation.
+   */
   #reclaimUntilMs: number | null = null;
 
   constructor(name: LeaseName, shared: Shared) {
@@ -38,9 +42,10 @@ export class LeaseAgent {
   // -----------------------------------------------------------------------------------------------------
 
   /**
-   * Advances the lease and maintains these invariants: the gate is open only while the lease is valid; no attempt is
-   * made while the lease is frozen, parked or backing off; a held lease is renewed until it is released; and a release
-   * is sent only after the gate was verified empty.
+   * Takes whatever action the lease needs now, and maintains these invariants: the workload runs only while the lease
+   * is valid; this host does not try to acquire a lease that is frozen by an operator, parked or in backoff; a held
+   * lease is renewed until it is released; and a release is sent only after all of the workload's processes are
+   * verified to be gone.
    */
   settle(turn: EventContext): void {
     const { lease } = this;
@@ -99,7 +104,7 @@ export class LeaseAgent {
     );
   }
 
-  /** Returns the lease's next deadline, on the authority clock. */
+  /** Returns the lease's next deadline, on the clock that includes time spent suspended. */
   nextMs(): number {
     const { lease } = this;
     let next = Math.min(lease.proposer.nextMs(), lease.handovers.nextMs());
@@ -160,12 +165,16 @@ export class LeaseAgent {
     lease.parking.onParked(turn);
   }
 
-  /** Resumes a parked lease in the same session. No majority can have granted it to another host in the meantime. */
+  /**
+   * Resumes renewing a lease that this host had parked (held without renewal). No majority can have granted it to
+   * another host in the meantime.
+   */
   #onResumed(turn: EventContext): void {
     const { lease } = this;
     lease.isParked = false;
     lease.isHolding = true;
-    // Renew immediately, because the voters keep the lease parked until they receive a renewal with a deadline.
+    // Renew immediately, because the voters treat the lease as never expiring until they receive a renewal with a
+    // deadline.
     lease.renewal.dueMs = turn.authorityMs;
     lease.parking.onUnparked(turn);
     lease.news.unparked(turn);
@@ -210,7 +219,10 @@ export class LeaseAgent {
     lease.candidate.onLearn(message, turn);
   }
 
-  /** Handles a voter's report of a lease that this host parked in an earlier session and no longer knows about. */
+  /**
+   * Handles a voter's report that a lease is still parked (reserved indefinitely) for this host, which has forgotten
+   * about it, for example after a reboot.
+   */
   #onOwnPark(from: HostId, message: Learn, turn: EventContext): void {
     const { lease } = this;
     const { electorate, session } = this.#shared;
@@ -218,7 +230,8 @@ export class LeaseAgent {
       return;
     if (lease.isHolding) return;
     if (lease.gate.hasGate && !lease.isGateEmpty) {
-      // Kill any remaining processes first. The voters will report the parked lease again.
+      // Kill any remaining processes before giving up the reserved lease. The voters will report the reservation again,
+      // which brings us back here.
       lease.contents.evict();
       return;
     }
@@ -296,7 +309,10 @@ export class LeaseAgent {
       turn.notice({ kind: 'open', name: lease.name, epoch: lease.gate.epoch, isResumed: true });
   }
 
-  /** Handles a step of the wall clock by closing the gate until the next renewal succeeds. */
+  /**
+   * Handles a jump of the wall clock, which can mean that the machine was paused, by freezing the workload until the
+   * next lease renewal succeeds.
+   */
   onWall(turn: EventContext): void {
     const { lease } = this;
     if (!lease.isHolding) return;
