@@ -13,7 +13,7 @@ export interface LogSpan {
   /** The bounds of the time span as exact timestamps. Both are exclusive. */
   readonly before?: string;
   readonly after?: string;
-  /** Set to request a larger page for searching. Only part of such a page is rendered. */
+  /** Set to request a larger page of log lines for a search. Only the lines around a match are rendered. */
   readonly isLong?: true;
 }
 
@@ -27,7 +27,10 @@ export interface MissingOutput {
 interface FollowHooks {
   readonly onBegin: () => void;
   readonly onRow: (row: LogRow) => void;
-  /** Called when too many lines were written to catch up, so there is a gap between the loaded rows and this time. */
+  /**
+   * Called when the stream has skipped lines because too many were written to catch up. The lines between the loaded
+   * rows and the time `at` are missing.
+   */
   readonly onGap: (at: string) => void;
 }
 
@@ -38,8 +41,8 @@ export interface LogSource {
     signal: AbortSignal,
   ): Promise<Page & { readonly missing: readonly MissingOutput[] }>;
   /**
-   * Streams new rows. Resolves when no more are expected for now, and rejects if the stream is interrupted. Omitted if
-   * the log can no longer grow.
+   * Streams new log rows. Resolves when the stream ends normally, for example because no instance is running, and
+   * rejects if it is interrupted. Omitted if the log can no longer grow.
    */
   follow?(
     after: ReadonlyMap<string, string>,
@@ -59,7 +62,7 @@ export interface FeedOptions {
   /** Schedules a callback for the next animation frame. */
   readonly onDraw: (draw: () => void) => void;
   readonly wait: (ms: number, signal: AbortSignal) => Promise<void>;
-  /** Returns the current time according to the hosts. */
+  /** Returns the current time by the host's clock rather than the browser's. */
   readonly nowMs: () => number;
   /** Returns the message to show for an error, or null if the error is a bug in the web UI. */
   readonly wordsOf: (error: unknown) => string | null;
@@ -80,8 +83,8 @@ const retryDelaysMs = [250, 1_000, 2_000, 5_000] as const;
 const quietMs = 20_000;
 const beginMs = 3_000;
 /**
- * The initial time span for paging forward. The API returns only the last lines of a span, so the span is adjusted
- * until it contains less than one page.
+ * The initial time span for loading newer log lines. The API returns only the last lines of a span, so the span is
+ * adjusted until all of its lines fit in one page.
  */
 const spanMsFirst = 60_000;
 const spanFactor = 8;
@@ -110,10 +113,15 @@ export class LogFeed {
   readonly #at: string | null;
   #window = new LogWindow();
   #isOpen = false;
-  /** The timestamp of the newest row from each instance and host, even if that row is not in the window. */
+  /**
+   * The timestamp of the newest log row received from each instance and host, even if that row is no longer in memory.
+   */
   readonly #newest = new Map<string, string>();
   #buffered: LogRow[] = [];
-  /** The time from which the loaded rows are complete, or '' to use the time of the first row. */
+  /**
+   * After the stream has skipped lines, the time at which it resumed. Otherwise '', and the loaded range starts at the
+   * first row.
+   */
   #from = '';
   #isDrawDue = false;
   #spanMs = spanMsFirst;
@@ -168,7 +176,8 @@ export class LogFeed {
     this.endTurn();
     await this.#loadPage(async (signal) => {
       const page = await this.#options.source.past({}, signal).catch((error: unknown) => {
-        // Stop following, so that the user sees the error and can decide when to retry.
+        // If loading the newest rows fails, turn off automatic scrolling, so that the user sees the error and can
+        // decide when to retry.
         if (!signal.aborted) this.stay();
         throw error;
       });
@@ -184,7 +193,8 @@ export class LogFeed {
     if (first === undefined || !this.hasOlder.peek()) return;
     await this.#loadPage(async (signal) => {
       const page = await this.#options.source.past({ before: first.at }, signal);
-      // During a flood the oldest rows may have been dropped in the meantime, so this page would leave a gap.
+      // Discard the page if the oldest loaded rows were dropped while it was loading, which happens when new lines
+      // arrive quickly. Adding the page would leave a gap.
       if (this.#window.first !== first) return;
       this.#takePage(page);
       if (this.#window.dropNewest()) this.#leaveEnd();
@@ -193,8 +203,8 @@ export class LogFeed {
   }
 
   /**
-   * Searches older pages without rendering them, and jumps to the first row for which `has` is true. Returns false if
-   * there is no match or the user cancels the search.
+   * Searches older log pages without rendering them, and jumps to the newest row for which the `has` predicate is true.
+   * Returns false if there is no match or the user cancels the search.
    */
   async seek(
     has: (row: LogRow) => boolean,
@@ -343,8 +353,8 @@ export class LogFeed {
   }
 
   /**
-   * Marks the stream as live only after it has stayed open for a while. A stream ends immediately if nothing is running
-   * or the host rejects it.
+   * Marks the log stream as live. After an error or an idle period, first waits to see whether the stream stays open,
+   * because it ends immediately if nothing is running or the host rejects it.
    */
   async #begin(stream: AbortSignal, markHealthy: () => void): Promise<void> {
     if (this.state.peek() === 'quiet' || this.trouble.peek() !== null)
@@ -355,8 +365,9 @@ export class LogFeed {
   }
 
   /**
-   * Skips a gap in the stream; the skipped rows are loaded when the user scrolls up. If the user is reading older rows,
-   * those are kept instead.
+   * Handles a gap in the log stream. If the view is following new output, it restarts after the gap, and the skipped
+   * rows are loaded when the user scrolls up. If the user is reading older rows, streaming stops and those rows stay on
+   * screen.
    */
   #jump(at: string): void {
     if (!this.isFollowing.peek()) return this.#leaveEnd();
@@ -379,7 +390,8 @@ export class LogFeed {
   #take(row: LogRow): void {
     this.#know(sourceKey(row), row.at);
     this.#buffered.push(row);
-    // A hidden tab renders no frames, so flush the buffer here to keep it from growing without limit.
+    // Browsers run no animation frames in a hidden tab, so also flush the buffer here to keep it from growing without
+    // limit.
     if (this.#buffered.length >= rowsMax) this.#absorb();
     if (this.#isDrawDue) return;
     this.#isDrawDue = true;

@@ -9,7 +9,7 @@ export function LineActions({ row, look }: { readonly row: LogRow; readonly look
   const isCopied = useSignal(false);
   const copy = (): void => {
     const { service, instance } = look;
-    // The same path works on every host.
+    // The link's path does not depend on the host, so it also works in any other host's web UI.
     const address = addressOf(['services', service], {
       ...(instance === null ? {} : { instance }),
       at: row.at,

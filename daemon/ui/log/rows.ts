@@ -52,8 +52,9 @@ export interface Page {
 }
 
 /**
- * Merges the output of several instances, up to `tail` lines each, into one page without gaps. That many lines may
- * cover a minute for one instance and a day for another, so the page starts where all instances are complete.
+ * Merges the logs of several instances, up to `tail` lines each, into one page without gaps. The same number of lines
+ * may cover a minute for one instance and a day for another, so the page includes only the period for which no
+ * instance's lines were cut off.
  */
 export function pageOf(given: readonly LogRow[], tail: number): Page {
   const places = new Map<string, { lines: number; oldest: string }>();

@@ -1,7 +1,7 @@
 /**
- * Preserves the scroll position of a log: it follows the end as lines arrive, or keeps the top line in place when older
- * lines are inserted. Native scroll anchoring is not available in all browsers or at the very top. Also loads more
- * lines near either end.
+ * Manages the scroll position of a log. It follows the end as lines arrive, keeps the top line in place when older
+ * lines are inserted, and loads more lines near either end. The browser's own scroll anchoring is not used, because
+ * some browsers lack it and it does not work at the very top.
  */
 import type { RefObject } from 'preact';
 import { useEffect, useLayoutEffect, useMemo } from 'preact/hooks';
@@ -25,7 +25,8 @@ export function useLogScroll(
   useEffect(() => {
     const { current } = content;
     if (current === null) return;
-    // Blocks can turn out taller than estimated when they scroll into view.
+    // Restore the scroll position whenever the content is resized, because off-screen lines have only an estimated
+    // height until they scroll into view.
     const observer = new ResizeObserver(() => place.keep());
     observer.observe(current);
     return () => observer.disconnect();

@@ -22,7 +22,7 @@ export interface LogChoice {
   readonly service: string;
   /** The selected instance, or null for all instances. */
   readonly instance: string | null;
-  /** The start attempt to show: 0 for the latest, 1 for the one before it, or null for all. */
+  /** The container run to show: 0 for the latest, 1 for the one before it, or null for all. */
   readonly attempt: number | null;
 }
 
@@ -41,7 +41,7 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
     );
     return { ...pageOf(rows, tail), missing };
   };
-  // An earlier attempt produces no new output, so there is nothing to follow.
+  // An earlier run of the container produces no new output, so there is nothing to stream.
   if (attempt !== null && attempt > 0) return { past };
   return {
     past,
@@ -80,7 +80,10 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
 
 const nothing = { rows: [], missing: [] };
 
-/** Returns `otherwise` on NOT_FOUND. A service that was just added has no instances yet, so its log is simply empty. */
+/**
+ * Returns the fallback value `otherwise` if the request fails with NOT_FOUND. That happens for a service that was just
+ * added and has no instances yet, whose log should simply appear empty.
+ */
 async function unlessNotFound<Answer>(answer: Promise<Answer>, otherwise: Answer): Promise<Answer> {
   try {
     return await answer;

@@ -1,4 +1,4 @@
-/** A hook that creates and runs the feed of a log view. */
+/** A hook that creates and runs the `LogFeed` that loads the lines of a log view. */
 import { computed, effect, untracked } from '@preact/signals';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { ApiError } from '../data/api.ts';
@@ -13,8 +13,8 @@ import type { LogChoice } from './source.ts';
 const isConnected = computed(() => streamError.value === null);
 
 /**
- * Returns a feed that runs while the log is visible. Changing the selection creates a new feed, but linking to an
- * already loaded line does not.
+ * Returns a `LogFeed` that loads lines while the log is visible. Selecting another service, instance or container run
+ * creates a new feed, but following a link to an already loaded line does not.
  */
 export function useFeed(choice: LogChoice, instances: number, at: string | null): LogFeed {
   const { service, instance, attempt } = choice;

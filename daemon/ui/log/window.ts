@@ -58,7 +58,10 @@ export class LogWindow {
     return gone > 0;
   }
 
-  /** Drops the newest blocks until the window is within its limit. Returns whether any were dropped. */
+  /**
+   * Drops the newest blocks of log rows until the number of rows in memory is within the limit. Returns whether any
+   * were dropped.
+   */
   dropNewest(): boolean {
     let end = this.blocks.length;
     let left = this.count;

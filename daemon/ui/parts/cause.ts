@@ -1,8 +1,8 @@
 import { capitalize } from './sentence.ts';
 
 /**
- * Removes the instance and host from the start of a reason when the table row already shows them. For example, 'mail-1
- * on h2 exited 3 times' becomes 'Exited 3 times'.
+ * Removes the instance and host from the start of a status message when the table row already shows them. For example,
+ * 'mail-1 on h2 exited 3 times' becomes 'Exited 3 times'.
  */
 export function shortenCause(
   cause: string,

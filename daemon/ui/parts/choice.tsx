@@ -16,7 +16,7 @@ interface ChoiceProps {
 export function Choice({ name, all, choices }: ChoiceProps) {
   const value = route.value.query.get(name) ?? '';
   if (choices.length < 2 && value === '') return null;
-  // The URL may contain a value that no longer exists.
+  // The URL may select a value that no longer exists. Add it as an option so that the active filter stays visible.
   const isKnown = value === '' || choices.some(([one]) => one === value);
   const shown = isKnown ? choices : [...choices, [value, value] as const];
   return (

@@ -19,7 +19,8 @@ export function Dialog({ title, children, isWide = false, onClose }: DialogProps
   useLayoutEffect(() => {
     const giveBack = rememberFocus();
     element.current?.showModal();
-    // Elements behind the dialog cannot take the focus until it has been removed.
+    // Restore the focus in a microtask, because elements behind the dialog cannot be focused until the dialog has been
+    // removed.
     return () => queueMicrotask(giveBack);
   }, []);
   return (
@@ -29,8 +30,8 @@ export function Dialog({ title, children, isWide = false, onClose }: DialogProps
       aria-label={title}
       onClose={onClose}
       onCancel={(event) => {
-        // Close synchronously, because the close event fires later, possibly after the dialog was reopened. Ignore
-        // cancel events that bubble up from a file picker.
+        // Call `onClose` now instead of waiting for the `close` event, which fires later, possibly after the dialog was
+        // reopened. Ignore `cancel` events that bubble up from a file picker.
         if (event.target !== event.currentTarget) return;
         event.preventDefault();
         onClose();

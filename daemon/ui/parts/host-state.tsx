@@ -6,7 +6,8 @@ import { statusLabel, toneOfHost } from './tone.ts';
 
 export function HostBadge({ host }: { readonly host: LiveHost }) {
   const { state, silentSince, engineFault } = host;
-  // A missing container engine is not shown, because a new host may not have installed it yet.
+  // Warn only if the container engine hangs. A missing engine is not shown, because a new host may not have installed
+  // it yet.
   const isHung = engineFault === 'hung' && silentSince === null;
   return (
     <>

@@ -1,6 +1,6 @@
 /**
- * Tracks whether a component is still mounted. A long request continues after the user leaves, and must then report its
- * result elsewhere.
+ * Tracks whether a component is still mounted. A long request can finish after the user has left the page, and its
+ * result must then be shown as a notification instead.
  */
 import { useEffect, useRef } from 'preact/hooks';
 

@@ -1,6 +1,6 @@
 /**
- * Shows the last log line of a failing service, so that the cause is visible without a click. It reloads when the
- * finding changes.
+ * Shows the last log line of a failing service, so that the cause is visible without a click. The line is reloaded when
+ * the reported problem changes.
  */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
@@ -33,14 +33,16 @@ async function lastLineOf(service: string, signal: AbortSignal): Promise<string 
   const failing = marks.find(
     ({ host }, i) => host !== null && ['bad', 'warn'].includes(tones[i] ?? ''),
   );
-  // If the failing instance has no host, the output of the healthy instances is irrelevant.
+  // If only healthy instances are running, for example because the missing one could not be placed on any host, their
+  // output does not explain the problem.
   if (failing === undefined && tones.includes('ok')) return null;
   const choice = { service, instance: failing?.slot ?? null };
   const read = async (attempt: number | null) =>
     (await readPast({ ...choice, attempt }, { tail: linesAsked }, signal)).rows;
   try {
     const newest = await read(null);
-    // An instance in a crash loop may have written more lines since its restart, so read the previous attempt instead.
+    // An instance in a crash loop may have written more lines since its restart, so read the log of its previous run
+    // instead.
     const hasRestarted =
       failing !== undefined && toneOfWork(failing.condition) === 'bad' && !newest.some(isEnd);
     return (hasRestarted ? lastLineBeforeExit(await read(1)) : null) ?? lastLineBeforeExit(newest);

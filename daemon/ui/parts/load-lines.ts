@@ -48,7 +48,10 @@ function peakLine(word: string, values: LoadSeries, format: (value: number) => s
   };
 }
 
-/** Adds up series from different hosts. They end at nearly the same time, so they are aligned at their last value. */
+/**
+ * Adds up usage samples from different hosts. The series end at nearly the same time, so they are aligned at their last
+ * sample.
+ */
 function sumOf(series: readonly LoadSeries[]): LoadSeries {
   const length = Math.max(0, ...series.map((one) => one.length));
   return Array.from({ length }, (_, i) => {

@@ -8,7 +8,10 @@ interface Loaded<T> {
   readonly problem: string | null;
 }
 
-/** Loads a value, and reloads it when `of` changes. If `load` resolves to null, `missing` is reported as the error. */
+/**
+ * Loads a value, and reloads it whenever the key `of` changes. If `load` resolves to null, the `missing` text is
+ * reported as the error.
+ */
 export function useLoaded<T>(
   of: string,
   missing: string,

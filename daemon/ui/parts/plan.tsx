@@ -62,7 +62,7 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
 
 function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanProps) {
   if (steps.length + (services?.length ?? 0) === 0) return null;
-  // Older hosts return only the steps, without the summary for each service.
+  // Older hosts return only the plan's individual steps, without a summary for each service.
   if (services === undefined) return <Steps steps={steps} />;
   const still = new Set(interrupts.flatMap((one) => (one.standsStill ? one.service : [])));
   return (

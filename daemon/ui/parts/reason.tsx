@@ -1,8 +1,11 @@
-/** The reason for a status. It is truncated to fit a table row, and expands to the full text and the suggested fix. */
+/**
+ * Shows the explanation for a status. It is truncated to fit a table row, and expands to the full text and the
+ * suggested fix.
+ */
 import { capitalizeMessage } from './sentence.ts';
 import { MessageText } from './message-text.tsx';
 
-/** A reason up to this length is shown in full if there is no suggested fix. */
+/** A status explanation up to this length is shown in full if there is no suggested fix. */
 const shortCharsMax = 100;
 
 interface ReasonProps {
