@@ -20,7 +20,8 @@ function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    // Keep a malformed segment, such as one typed by hand, as it is. It will not match any name.
+    // If a path segment is not valid percent-encoding, for example because it was typed by hand, keep it undecoded. It
+    // will not match any name.
     return part;
   }
 }

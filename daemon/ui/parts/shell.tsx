@@ -1,6 +1,6 @@
 /**
- * An interactive shell in a container. It closes when the user leaves the view or the session ends, and a keyboard
- * shortcut moves the focus out of it.
+ * An interactive shell in a container. The shell closes when the user leaves the page or their login ends.
+ * Ctrl+Shift+Enter moves the keyboard focus out of the terminal.
  */
 import { useSignal } from '@preact/signals';
 import type { Signal } from '@preact/signals';

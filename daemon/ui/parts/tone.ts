@@ -1,6 +1,6 @@
 /**
- * Maps states to tones and labels. Each tone has both a color and an icon shape, so that no state is shown by color
- * alone.
+ * Maps states to labels and to display styles, called tones. Each tone has both a color and an icon shape, so that no
+ * state is shown by color alone.
  */
 import type { HostState } from '../../operations/hosts/host-answers.ts';
 import type { WorkState } from '../../operations/services/service-answers.ts';
@@ -37,7 +37,10 @@ const hosts: Readonly<Record<HostState, Tone>> = {
   left: 'idle',
 };
 
-/** Returns the tone for a service or instance. A newer host may report conditions that this web UI does not know. */
+/**
+ * Returns the status color and icon for a service or instance. A newer host may report states that this web UI does not
+ * recognize, and those are shown as unknown.
+ */
 export function toneOfWork(condition: string): Tone {
   return work[condition as WorkState] ?? 'unknown';
 }
@@ -46,7 +49,7 @@ export function toneOfHost(state: string): Tone {
   return hosts[state as HostState] ?? 'unknown';
 }
 
-/** The labels of API states whose names are not the usual terms. */
+/** Display labels for API state values that would be unclear to users, such as 'partly'. */
 const labels = new Map([
   ['ready', 'Online'],
   ['suspect', 'Not responding'],

@@ -6,7 +6,10 @@
 /** How long to wait for a lazily loaded view to render its heading. */
 const waitMsMax = 5_000;
 
-/** The last focused element outside any dialog. One dialog can open another and close before it. */
+/**
+ * The last focused element outside any dialog. It is the fallback for restoring the focus when one dialog opens another
+ * and closes first.
+ */
 let origin: HTMLElement | null = null;
 
 /**
@@ -29,7 +32,8 @@ export function focusHeading(): void {
   requestAnimationFrame(() => {
     const main = document.getElementById('main');
     if (main === null || document.querySelector('dialog[open]') !== null) return;
-    // The command palette restored the focus to an element that is unrelated to the new view.
+    // Clear the focus first, because the search dialog has just returned it to an element that is unrelated to the new
+    // page.
     if (document.activeElement instanceof HTMLElement) document.activeElement.blur();
     if (tryFocusHeading(main)) return;
     const watch = new MutationObserver(() => {

@@ -1,4 +1,4 @@
-/** Loads the details of the open service that the live stream does not include. */
+/** Loads the details of the displayed service that are not included in the live updates. */
 import type { ReadonlySignal } from '@preact/signals';
 import type { Service } from '../../../crdt/objects.ts';
 import type { LiveService } from '../../live/topics.ts';

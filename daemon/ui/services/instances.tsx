@@ -17,7 +17,8 @@ export function Instances({ service }: { readonly service: string }) {
     .filter((row) => row.service === service)
     .toSorted((a, b) => a.instance.localeCompare(b.instance, 'en', { numeric: true }));
   if (rows.length === 0) {
-    // The instance rows arrive after the service row, which already shows whether any instance has a host.
+    // The instance list arrives later than the service's summary, so use the summary to tell "still loading" from "no
+    // instances".
     const isPlaced = store.services.row(service)?.marks.some(({ host }) => host !== null) === true;
     return <p class="muted">{isPlaced ? 'Loading instances…' : 'No instances on any host.'}</p>;
   }

@@ -13,8 +13,8 @@ export interface Group {
    */
   readonly source: string | null;
   /**
-   * The service names. Empty if all of the project's services are in the problem group, in which case its heading is
-   * still shown.
+   * The names of the services in the group. Empty if all of a project's services are listed under "Unhealthy" instead,
+   * in which case the project's heading is still shown.
    */
   readonly services: readonly string[];
 }

@@ -28,8 +28,8 @@ export interface OpenPort {
 }
 
 /**
- * Returns the URLs of a service's published ports. Cluster-wide ports use `here`, the host that serves the web UI;
- * other ports use a host that runs the service.
+ * Returns the URLs of a service's published ports. A port that is published on every host gets the address of the host
+ * that serves the web UI (`here`). Other ports get the address of a host that runs the service.
  */
 export function openPorts(
   {

@@ -32,7 +32,10 @@ export function describeServiceRemoval(
   ];
 }
 
-/** `gone` lists the objects that will be removed, such as 'service shop-web' and 'storage shop'. */
+/**
+ * Describes what is deleted and what is kept when a project is removed. `gone` lists the objects that will be removed,
+ * such as 'service shop-web' and 'storage shop'.
+ */
 export function describeProjectRemoval(
   source: string,
   gone: readonly string[],

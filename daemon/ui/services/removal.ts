@@ -43,8 +43,8 @@ export async function askToRemove(details: Details): Promise<void> {
 /** Asks for confirmation to remove a whole project, like `trellis down`. */
 export async function askToRemoveAll(source: string): Promise<void> {
   const name = projectName(source);
-  // Overwriting is safe here, because the dialog shows the current state, including changes made since the file was
-  // applied.
+  // Skip the check for changes made since the file was last applied. This is safe because the confirmation dialog shows
+  // the current state, including those changes.
   const params = { source, fileName: source, text: emptyFile, prune: true, overwrite: true };
   try {
     const [{ pruned }, storage, volumes] = await Promise.all([

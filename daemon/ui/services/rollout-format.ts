@@ -24,7 +24,10 @@ export function progressTitle(change: ChangeAnswer): string {
 /** The text that the daemon sends as the version name when the image has not changed. */
 const unnamed = 'the new version';
 
-/** Describes the changed settings, such as 'env A'. Returns null if the two versions have different image tags. */
+/**
+ * Names a rollout after the settings that it changes, such as 'env A'. Returns null if the old and new versions have
+ * different image tags, which are then used as names instead.
+ */
 function nameOf({ to, what }: Pick<ChangeAnswer, 'to' | 'what'>): string | null {
   return to !== unnamed ? null : what === '' ? 'new settings' : what;
 }
@@ -37,8 +40,8 @@ export function describeCompletedRollout({ to, slots }: ChangeAnswer, image: str
 }
 
 /**
- * Describes the effect of starting a rollout before its maintenance window. Only rollouts that cause downtime wait for
- * a window.
+ * Describes the downtime that results from starting a rollout before its maintenance window. There is always some,
+ * because only rollouts that cause downtime wait for a window.
  */
 export function describeImmediateRollout({
   service,
@@ -90,7 +93,7 @@ export function slotTone({ state }: Pick<ChangedSlot, 'state'>): Tone {
   return slotTones[state] ?? 'unknown';
 }
 
-/** Completes 'site-1 on h2 …'. */
+/** Badge labels for the state of one instance in a rollout. */
 const slotLabels: Readonly<Record<ChangedSlot['state'], string>> = {
   there: 'Updated',
   replacing: 'Updating',

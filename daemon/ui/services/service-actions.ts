@@ -47,7 +47,10 @@ function rollbackLabels(service: string, to: string): Required<Omit<ActionLabels
   };
 }
 
-/** Makes an automatic rollback permanent. Until then, the failed version remains the desired state. */
+/**
+ * Builds the action that makes an automatic rollback permanent. Until the user runs it, the configuration still
+ * specifies the version that failed.
+ */
 export function keepPrevious(service: string, previous: string): Action {
   return { ...rollback(service, previous), ...keepLabels(service, previous) };
 }

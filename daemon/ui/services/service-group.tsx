@@ -90,8 +90,8 @@ interface ProjectProps {
 }
 
 /**
- * Adds the project menu next to the group's heading. It cannot be inside the heading, where a click collapses the
- * group.
+ * Adds the project menu next to the project's heading. The menu cannot be inside the heading, because clicking the
+ * heading collapses the group.
  */
 function Project({ source, children }: ProjectProps) {
   if (source === '') return <>{children}</>;

@@ -5,7 +5,7 @@
 import type { CallInputBody, ClientLine } from '../../operations/wire.ts';
 import { base64 } from '../data/base64.ts';
 
-/** Keeps each request below the API's limit of 128 KiB. */
+/** Maximum input per request, which keeps each request below the API's limit of 128 KiB. */
 const requestCharsMax = 90_000;
 const requestLinesMax = 500;
 /** The maximum amount of unsent input. A larger paste is rejected. */
@@ -13,7 +13,10 @@ const heldCharsMax = 4 << 20;
 const pauseMs = 500;
 
 export interface InputOptions {
-  /** Sends one request. If there is no response, it rejects with an error for which `isPassing` returns true. */
+  /**
+   * Sends one request. If the host does not respond, rejects with an error that `isPassing` classifies as temporary, so
+   * that the request is retried.
+   */
   readonly send: (body: CallInputBody) => Promise<unknown>;
   readonly isPassing: (error: unknown) => boolean;
   readonly wait: (ms: number) => Promise<void>;
@@ -85,7 +88,8 @@ export class ShellInput {
         await this.#options.send(body);
         return;
       } catch (error) {
-        // Stop on a permanent error. The call's own response reports why it ended.
+        // Stop sending input after a permanent error. It need not be shown here, because the shell's output stream
+        // reports why the session ended.
         if (!this.#options.isPassing(error)) return this.end();
         await this.#options.wait(pauseMs);
       }

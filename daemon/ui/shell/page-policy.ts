@@ -1,11 +1,14 @@
 /**
  * Makes xterm.js work under the Content Security Policy, which allows only styles that have the page's nonce. xterm.js
- * has no nonce option, so the nonce is added to `<style>` elements as they are created. It also sets true colors
- * through `style` attributes, which the policy blocks, so those are set as properties instead. Preact uses
- * `createElementNS` and is not affected.
+ * has no nonce option, so the nonce is added to `<style>` elements as they are created. xterm.js also sets 24-bit
+ * colors through `style` attributes, which the policy blocks, so those are set as DOM properties instead. Preact
+ * creates elements with `createElementNS` and is not affected.
  */
 
-/** Patches `document.createElement` until the page is closed. */
+/**
+ * Patches `document.createElement` so that the styles that xterm.js creates pass the Content Security Policy. The patch
+ * stays until the page is closed.
+ */
 export function obeyPolicy(): void {
   document.createElement = createElement as Document['createElement'];
 }

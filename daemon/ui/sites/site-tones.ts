@@ -1,4 +1,7 @@
-/** The tones of site and certificate states, and the polling interval. The live stream does not include sites. */
+/**
+ * Status colors for sites and certificates, and the interval at which they are polled, since live updates do not
+ * include sites.
+ */
 import type { Tone } from '../parts/tone.ts';
 
 export const pollIntervalMs = 3_000;
