@@ -1,6 +1,6 @@
 /**
- * Shows the number of open findings in the browser tab's title, and their severity in its icon. The icon is gray while
- * the live stream is paused or disconnected.
+ * Shows the number of unacknowledged problems in the browser tab's title, and their severity in the tab's icon. The
+ * icon is gray while live updates are paused or disconnected.
  */
 import { effect } from '@preact/signals';
 import type { Finding } from '../live/topics.ts';

@@ -9,7 +9,7 @@ import { OperatorButton } from '../parts/operator-button.tsx';
 
 const columns = ['Time', 'Label', 'Type', 'Hosts', 'Actions'];
 
-/** The list is loaded again whenever `refresh` changes. */
+/** Shows the snapshots of a storage, and reloads them whenever the `refresh` key changes. */
 export function Snapshots({ name, refresh }: { readonly name: string; readonly refresh: string }) {
   const { answer, problem } = useAnswer<SnapshotsAnswer>('storage/snapshots', { name }, refresh);
   const { snapshots = [], unreachable = [] } = answer.value ?? {};
@@ -74,7 +74,8 @@ function Snapshot({ name, snapshot }: { readonly name: string; readonly snapshot
         label,
         reason,
         hosts.join(', '),
-        // The latest snapshot is the current data, and is replaced with every write.
+        // The snapshot of type 'latest' gets no buttons, because it mirrors the current data and is replaced as the
+        // data changes.
         reason !== 'latest' && (
           <div class="buttons">
             <OperatorButton onClick={rollBack}>Roll back…</OperatorButton>

@@ -19,7 +19,7 @@ import { OperatorButton } from '../parts/operator-button.tsx';
 import { formatValue } from '../parts/value.ts';
 import { Recommendations } from './recommendations.tsx';
 
-/** Values longer than this are not repeated in the button label. */
+/** A conflicting value that is longer than this is not repeated in the label of the button that selects it. */
 const wordCharsMax = 24;
 const conflictColumns = ['Value', 'Status', 'Operator', 'Time', 'Actions'];
 

@@ -1,5 +1,6 @@
 /**
- * Manages wall displays. Each one has a URL that shows the cluster status without a login until the display is removed.
+ * Manages wall displays, which are read-only status screens. Each one has a URL that shows the cluster status without a
+ * login until the display is removed.
  */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';

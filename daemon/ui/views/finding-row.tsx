@@ -1,4 +1,4 @@
-/** One row of the findings table: the problem, its age, the last log line and the suggested fix. */
+/** One row of the "Needs attention" table: a problem, its age, the last log line and the suggested fix. */
 import { useSignal } from '@preact/signals';
 import type { Finding } from '../../live/topics.ts';
 import { ApiError, call } from '../data/api.ts';
@@ -12,7 +12,10 @@ import { OperatorButton } from '../parts/operator-button.tsx';
 import { at, route, setQuery } from '../route.ts';
 import { logNames, ServiceLog } from './service-log.tsx';
 
-/** Matches a finding's text that needs its subject to form a sentence, such as 'is down'. */
+/**
+ * Matches a problem description that starts with a verb, such as 'is down', and needs the resource's name in front to
+ * form a sentence.
+ */
 const predicate = /^(?:is|are|was|has|have|cannot|does) /;
 
 export const findingColumns = ['Resource', 'Status', 'Details', 'Age', 'Actions'];
@@ -20,8 +23,8 @@ export const findingColumns = ['Resource', 'Status', 'Details', 'Age', 'Actions'
 export function FindingRow({ finding }: { readonly finding: Finding }) {
   const { severity, subject, text, todo, since, acknowledged, objects } = finding;
   const problem = useSignal<string | null>(null);
-  // Offer a log only if the finding is about a service. For host or quorum problems, the logs of affected services do
-  // not help.
+  // Offer logs only if the problem is with a service itself. For host or quorum problems, the logs of affected services
+  // do not help.
   const service = objects[0]?.kind === 'service' ? objects[0] : undefined;
   const isOpen = route.value.query.get('log') === finding.id;
   const place = linkFor(finding);
@@ -89,7 +92,9 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
   );
 }
 
-/** Returns a link to the view where a finding can be resolved, or null if it requires the suggested CLI command. */
+/**
+ * Returns a link to the page where a problem can be resolved, or null if the user must run the suggested CLI command.
+ */
 function linkFor({
   kind,
   objects,

@@ -38,7 +38,7 @@ import { route } from '../route.ts';
 
 /** The polling interval. The live stream does not include the packet counters. */
 const pollIntervalMs = 10_000;
-/** The maximum number of ports to list. The filter finds the others. */
+/** The maximum number of ports to list. Users can find the others with the search filter. */
 const rowsShown = 200;
 const columns = ['Port', 'Allowed from', 'Details', 'Traffic', 'Actions'];
 

@@ -164,7 +164,10 @@ function Drained({ name, drain: { since, endsWithBoot, left } }: DrainedProps) {
   );
 }
 
-/** The suffix that the daemon adds to a reason when `--now` would skip the wait. The web UI shows a button instead. */
+/**
+ * The suffix that the daemon adds to a "waiting" message when the CLI flag `--now` would skip the wait. The web UI
+ * removes it and shows a button instead.
+ */
 const nowSuffix = ' (--now)';
 
 function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {

@@ -13,7 +13,10 @@ import { toneOfHost } from '../parts/tone.ts';
 import { at } from '../route.ts';
 
 const columns = ['Host', 'Status', 'Roles', 'Instances', 'CPU', 'Memory', 'Disk'];
-/** Usage takes one request per host, so it is fetched only for this many rows. The other rows show only their capacity. */
+/**
+ * Fetching resource usage takes one request per host, so it is fetched only for this many hosts. The others show only
+ * their capacity.
+ */
 const measuredMax = 50;
 /** Usage of at least this percentage is highlighted. */
 const highPercent = 90;

@@ -121,7 +121,8 @@ function JoinCommand({ invitation, onAgain }: JoinCommandProps) {
         const rows = await call<readonly InviteRow[]>('invite/ls');
         progress.value = rows.find((row) => row.id === id)?.progress ?? [];
       } catch (error) {
-        // Keep the last known progress. The connection bar already reports that the host is not responding.
+        // Ignore API errors and keep showing the last known join progress. The connection bar already reports that the
+        // host is not responding.
         if (!(error instanceof ApiError)) throw error;
       }
     };

@@ -1,4 +1,7 @@
-/** The wall display view. It shows the open findings and every host and service on one screen, without scrolling. */
+/**
+ * The full-screen status page for wall displays. It shows the unacknowledged problems and every host and service on one
+ * screen, without scrolling.
+ */
 import type { ComponentChildren } from 'preact';
 import type { LiveService } from '../../live/topics.ts';
 import { nowMs } from '../data/clock.ts';
@@ -12,7 +15,7 @@ import { StatusIcon } from '../parts/status-icon.tsx';
 import { statusLabel, toneOfHost, toneOfWork } from '../parts/tone.ts';
 import type { Tone } from '../parts/tone.ts';
 
-/** The maximum number of findings to show, so that the hosts and services still fit on the screen. */
+/** The maximum number of problems to show, so that the hosts and services still fit on the screen. */
 const findingsShown = 5;
 /** With more hosts and services than this, the healthy ones are counted rather than listed. */
 const namesMax = 240;

@@ -1,6 +1,6 @@
 /**
- * The Leases view. It shows which host holds the lease of each exclusive service, the failover order and the quorum
- * status.
+ * The Leases page. For each exclusive service (one that may run on only one host at a time), it shows which host holds
+ * the lease to run it, the failover order and the quorum status.
  */
 import type { LiveRows } from '../../live/topics.ts';
 import type {
@@ -32,14 +32,18 @@ type Lease = LiveRows['leases'];
 const columns = ['Lease', 'Status', 'Holder', 'Failover order', 'Details', 'Actions'];
 const candidateColumns = ['Candidate', 'Status', 'Details'];
 const termsShown = 12;
-/** The problem that the daemon reports for a lease without a holder. The status badge shows it instead. */
+/**
+ * The daemon's message for a lease that no host holds. It is left out of the problem list, because the status badge
+ * already shows it.
+ */
 const noHolder = 'no host holds it';
 
 export function Leases() {
   const known = store.leases
     .all()
     .filter(({ services, holder }) => services.length > 0 || holder !== null);
-  // Hide the planner's lease if it is the only one, because the cluster then has no exclusive services.
+  // If the only lease is the internal one that elects the scheduling host, show an empty list, because no service uses
+  // a lease.
   const rows = known.every(isPlanner) ? [] : known;
   const opened = route.value.query.get('lease');
   return (
@@ -60,7 +64,7 @@ export function Leases() {
   );
 }
 
-/** Whether this is the internal planner lease, whose holder reschedules services automatically. */
+/** Whether this is the internal lease that elects the host that reschedules services automatically. */
 function isPlanner({ name }: Lease): boolean {
   return name.startsWith('planner/');
 }
@@ -169,7 +173,10 @@ function entriesFor({ title, holder }: Lease): readonly MenuEntry[] {
   ];
 }
 
-/** Returns the tone of a lease. It is normal for the lease of a stopped service to have no holder. */
+/**
+ * Returns the status color of a lease. A lease without a holder is not always a problem, since that is normal for a
+ * stopped service.
+ */
 function toneOf({ holder, trouble, state }: Lease): Tone {
   if (holder === null) return trouble.length > 0 ? 'bad' : 'idle';
   if (state !== 'active') return 'busy';
@@ -214,7 +221,7 @@ function HandOver({ row: { title, holder }, others }: HandOverProps) {
   );
 }
 
-/** Shows a lease's history and candidates, and reloads them whenever the lease changes. */
+/** Shows a lease's history and the hosts that could take it over, and reloads them whenever the lease changes. */
 function Details({ row }: { readonly row: Lease }) {
   const asked = { name: row.title };
   const { answer, problem } = useAnswer<LeaseDetails>('lease/show', asked, JSON.stringify(row));
@@ -262,7 +269,10 @@ function Candidate({ candidate: { host, isHolder, mayTake, reasons }, position }
   );
 }
 
-/** A timeline of the lease's holders. Longer terms are wider, but every term is wide enough for its host name. */
+/**
+ * A timeline of the hosts that have held the lease. Longer periods are drawn wider, but each is wide enough for its
+ * host name.
+ */
 function Timeline({ history }: { readonly history: readonly LeaseHistoryRow[] }) {
   const terms = termsOf(history).slice(-termsShown);
   if (terms.length === 0) return null;

@@ -156,7 +156,10 @@ function Box({ box, isSelected, isAside }: BoxProps) {
   );
 }
 
-/** Returns the URL that a box opens, or null if the box summarizes a whole lane. */
+/**
+ * Returns the URL that a box on the cluster map links to, or null if the box stands for a collapsed group of hosts or
+ * services.
+ */
 function addressOf({ kind, name }: MapBox): string | null {
   if (kind === 'host') return at(['hosts', name]);
   if (kind === 'service') return at(['services', name]);

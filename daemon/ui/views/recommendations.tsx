@@ -1,6 +1,6 @@
 /**
- * Lists recommendations, such as moves that would let every instance be placed and hosts that are not needed. Each has
- * a button that shows its plan.
+ * Lists recommendations, such as moving instances to make room for others or removing a host that is not needed. Each
+ * has a button that shows its plan.
  */
 import { useSignal } from '@preact/signals';
 import type { Answer } from '../client/api.ts';
