@@ -2,6 +2,7 @@
 import type { Api } from './api/create-api.ts';
 import type { Metric } from './api/metrics.ts';
 import type { MemberLifecycle } from './member/lifecycle.ts';
+import type { NetworkCounters } from './net/peer-network.ts';
 import { openChoices } from './operations/history/conflict-ranges.ts';
 
 export function collectMetrics(parts: {
@@ -43,7 +44,6 @@ export function collectMetrics(parts: {
 
 function memberMetrics({ member, blobs }: MemberLifecycle): Metric[] {
   const { node, network } = member;
-  const net = network.counters();
   const liveness = new Map<string, number>();
   for (const { liveness: status } of node.members())
     liveness.set(status, (liveness.get(status) ?? 0) + 1);
@@ -54,6 +54,37 @@ function memberMetrics({ member, blobs }: MemberLifecycle): Metric[] {
       type: 'gauge',
       samples: [...liveness].map(([status, value]) => ({ labels: { liveness: status }, value })),
     },
+    ...networkMetrics(network.counters()),
+    counter(
+      'trellis_envelopes_rejected_total',
+      'Configuration changes rejected as invalid.',
+      node.replica.documents.rejected,
+    ),
+    gauge(
+      'trellis_envelopes_parked',
+      'Configuration changes waiting for earlier changes that they depend on.',
+      node.replica.documents.parkedCount(),
+    ),
+    counter(
+      'trellis_facts_rejected_total',
+      'Host status facts rejected as invalid.',
+      node.replica.facts.rejected,
+    ),
+    gauge(
+      'trellis_conflicts',
+      'Unresolved conflicts between concurrent configuration changes.',
+      openChoices(node.conflicts()).length,
+    ),
+    counter(
+      'trellis_blob_fetched_bytes_total',
+      'Blob bytes fetched from other members.',
+      blobs.fetchedBytes,
+    ),
+  ];
+}
+
+function networkMetrics(net: NetworkCounters): Metric[] {
+  return [
     gauge('trellis_connections', 'Open connections to other cluster members.', net.connections),
     counter(
       'trellis_network_sent_bytes_total',
@@ -89,31 +120,6 @@ function memberMetrics({ member, blobs }: MemberLifecycle): Metric[] {
       'trellis_protocol_errors_total',
       'Messages from cluster members that were malformed or not meant for this cluster.',
       net.protocolErrors,
-    ),
-    counter(
-      'trellis_envelopes_rejected_total',
-      'Configuration changes rejected as invalid.',
-      node.replica.documents.rejected,
-    ),
-    gauge(
-      'trellis_envelopes_parked',
-      'Configuration changes waiting for earlier changes that they depend on.',
-      node.replica.documents.parkedCount(),
-    ),
-    counter(
-      'trellis_facts_rejected_total',
-      'Host status facts rejected as invalid.',
-      node.replica.facts.rejected,
-    ),
-    gauge(
-      'trellis_conflicts',
-      'Unresolved conflicts between concurrent configuration changes.',
-      openChoices(node.conflicts()).length,
-    ),
-    counter(
-      'trellis_blob_fetched_bytes_total',
-      'Blob bytes fetched from other members.',
-      blobs.fetchedBytes,
     ),
   ];
 }
