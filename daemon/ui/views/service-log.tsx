@@ -1,6 +1,6 @@
 /**
- * The log of a service, with a button that opens a shell. The selected instance, attempt and line are stored in the
- * URL.
+ * The log of a service, with a button that opens a shell. The selected instance, container run and line are stored in
+ * the URL.
  */
 import squareTerminal from 'icon:square-terminal';
 import { useSignal } from '@preact/signals';

@@ -30,7 +30,7 @@ export function Service({ name }: { readonly name: string }) {
   }, [name]);
   if (row === undefined) return <ServiceNotFound name={name} />;
   const { condition, todo, image, role, change } = row;
-  // If the cause comes from a rollout, it is shown in the rollout section instead.
+  // If a rollout explains the service's status, the explanation is shown in the rollout section and not repeated here.
   const cause = row.cause === change?.cause ? null : row.cause;
   const last = change === undefined ? details?.change : undefined;
   return (
@@ -131,7 +131,7 @@ function LogSection({ service }: { readonly service: string }) {
   );
 }
 
-/** How long to wait for a newly added service to appear in the live stream before reporting it as not found. */
+/** How long to wait for a newly added service to appear in the live updates before reporting it as not found. */
 const appearMsMax = 2_000;
 
 function ServiceNotFound({ name }: { readonly name: string }) {

@@ -1,4 +1,7 @@
-/** The Storage view. For each storage, it shows the primary host, the replication lag and any quarantined data. */
+/**
+ * The Storage page. For each storage, it shows the primary host, the replication lag and any quarantined data (files
+ * that Trellis set aside instead of deleting).
+ */
 import { useComputed } from '@preact/signals';
 import type {
   AsideRow,
@@ -32,7 +35,7 @@ const pollIntervalMs = 10_000;
 const columns = ['Host', 'Status', 'Details', 'Size', 'Actions'];
 
 export default function Storage() {
-  // Also refresh after an action completes, which changes the notification.
+  // Refresh periodically, and also whenever a new notification appears, which means that a user action has completed.
   const refreshKey = useComputed(
     () => `${Math.floor(nowMs.value / pollIntervalMs)} ${notice.value?.text}`,
   );
