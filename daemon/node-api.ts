@@ -23,7 +23,7 @@ export interface EditReceipt {
 export type DocName = string;
 
 export interface ConflictEntry {
-  /** A stable ID of 12 hex digits, hashed from the document, object and field pointer. */
+  /** The conflict's stable ID: 12 hex digits, hashed from the document, the object and the field's path. */
   readonly id: string;
   readonly doc: DocName;
   readonly object: ObjectId | 'names' | 'settings';
@@ -45,7 +45,7 @@ export interface ChangeBy {
   readonly object: LeafPut['object'];
   readonly pointer: string;
   readonly now: LeafValue;
-  /** The value from the most recent edit that was not selected, or null if there is no such edit. */
+  /** The value that the field had before the matching edits changed it, or null if it had none. */
   readonly before: LeafValue;
   readonly session: SessionId;
   readonly atWallMs: number;
@@ -61,7 +61,7 @@ export interface PastEdit {
   readonly doc: DocName;
   readonly hash: Hash;
   readonly session: SessionId;
-  /** The edit's position, starting at 1, among the edits that its session signed for this document. */
+  /** The edit's sequence number. Each login session numbers its edits to a document, starting at 1. */
   readonly seq: number;
   readonly opCount: number;
   readonly message: string;
@@ -89,12 +89,15 @@ export interface EditHistoryReader {
   /** Looks up an edit by hash. Returns null if this host does not have it, or no longer has it. */
   edit(hash: Hash): PastEdit | null;
   operatorOf(edit: PastEdit): string;
-  /** Lists the field writes of an edit. This is faster than `changes`. */
+  /**
+   * Lists the fields that an edit set, with their new values. This is faster than `changes`, which also looks up
+   * previous values.
+   */
   writes(edit: PastEdit): readonly LeafPut[];
   changes(edit: PastEdit): readonly PastChange[];
 }
 
-/** A host privilege in the configuration that was not set by an admin. */
+/** A setting that gives root-level access to a host and was made by an operator who is not an admin. */
 export interface OperatorPrivilege {
   readonly text: string;
   readonly operators: readonly string[];
@@ -104,13 +107,14 @@ export interface FactEntry {
   readonly owner: NodeId;
   readonly topic: string;
   /**
-   * The fact's payload. The topics 'host', 'docker' and 'turns' are normalized to `HostFact`, `InstancesFact` and
-   * `TurnsFact`, whichever release published them. Other topics are returned as published.
+   * The status data that the host published. For the topics 'host', 'docker' and 'turns', it is normalized to
+   * `HostFact`, `InstancesFact` and `TurnsFact`, whichever release published it. Other topics are returned as
+   * published.
    */
   readonly value: unknown;
-  /** The fact's age when it arrived plus the time elapsed since on the local clock. */
+  /** The age of this status record: its age when it arrived, plus the time elapsed since then on the local clock. */
   readonly ageMs: number;
-  /** Identifies the run of the daemon that published the fact. Omitted if unknown. */
+  /** A number that increases each time the publishing host's daemon starts. Omitted if unknown. */
   readonly run?: number;
 }
 
@@ -158,8 +162,8 @@ export interface CommittedPlan {
   readonly plan: Plan;
   readonly inputs: PlanInputs;
   /**
-   * Whether this host follows the plan. False if the plan differs from what this host computes from the same inputs and
-   * no operator signed it.
+   * Whether this host follows the deployment plan. False if no operator signed the plan and this host computes a
+   * different one from the same inputs.
    */
   readonly isAccepted: boolean;
 }
@@ -167,7 +171,7 @@ export interface CommittedPlan {
 /** Which hosts have received an edit or a plan. */
 export interface Propagation {
   readonly hash: Hash;
-  /** The live members that have received it. `missing` lists those that have not yet. */
+  /** The live hosts that have received the change. `missing` lists those that have not yet. */
   readonly have: readonly HostId[];
   readonly missing: readonly HostId[];
 }
@@ -179,7 +183,7 @@ export interface Exclusion {
    * same ID. A surplus host keeps running its services.
    */
   readonly how: 'removed' | 'left' | 'surplus';
-  /** The reason that the operator gave. */
+  /** The reason that the operator gave for removing the host. */
   readonly reason: string;
 }
 
@@ -207,7 +211,10 @@ export interface NodeApi {
   exclusion(): Exclusion | null;
   /** Names of removed hosts that are running again and have recently tried to connect to this host. */
   returned(): readonly string[];
-  /** Lists access problems: signatures made with ended logins, and operators who removed each other. */
+  /**
+   * Lists security problems with operator access: records signed with a revoked login, and operators who removed each
+   * other.
+   */
   accessProblems(): readonly AccessProblem[];
 
   envView(): EnvView;
@@ -217,13 +224,18 @@ export interface NodeApi {
   members(): readonly MemberInfo[];
   facts(topic: string): readonly FactEntry[];
   fact(topic: string, owner: NodeId): FactEntry | null;
-  /** Publishes a status fact about this host. An unchanged value is not published again. */
+  /**
+   * Publishes part of this host's status to the cluster under the given topic. An unchanged value is not published
+   * again.
+   */
   publishFact(topic: string, value: unknown): void;
 
   reader(doc: DocName): LeafSource;
-  /** Returns the document as it was after the most recent edit from this source, or null if there is no such edit. */
+  /**
+   * Returns the configuration as it was just after `source` (such as a file) was last applied, or null if it never was.
+   */
   readerAtLastApply(doc: DocName, source: string): LeafReader | null;
-  /** Lists the objects created by each edit from this source, oldest edit first. */
+  /** Lists the objects that were created each time `source` (such as a file) was applied, oldest first. */
   createdTogether(doc: DocName, source: string): readonly (readonly ObjectId[])[];
   /**
    * Applies an edit and calls `done` once it is synced to this host's disk. Fields that already have the requested
@@ -241,7 +253,7 @@ export interface NodeApi {
   spread(hash: Hash): Propagation;
   conflicts(): readonly ConflictEntry[];
   operatorPrivileges(): readonly OperatorPrivilege[];
-  /** Lists the fields whose most recent edit matches `isMeant`, that is, fields that have not been changed since. */
+  /** Lists the configuration fields that were last changed by an edit for which `isMeant` returns true. */
   changesBy(isMeant: (edit: EditBy) => boolean): readonly ChangeBy[];
   /** The edit history, including authors and changed fields. */
   readonly past: EditHistoryReader;
@@ -250,8 +262,8 @@ export interface NodeApi {
   planInputs(supposed?: HypotheticalCluster): PlanInputs;
   committedPlan(): CommittedPlan | null;
   /**
-   * Whether other hosts plan with a newer release. If so, this host commits no plans automatically, and may be unable
-   * to commit any.
+   * Whether other hosts create deployment plans with a newer release than this host runs. If so, this host commits no
+   * plans automatically, and may be unable to commit any.
    */
   isBehind(): boolean;
   /** Commits a plan, signed by the operator of `session`, or by this host if `session` is null (automatic planning). */
@@ -267,13 +279,17 @@ export interface NodeApi {
   effectivePlacements(): readonly Placement[];
 
   /**
-   * Returns the inputs for choosing lease candidates: the committed inputs and placements, with current host liveness.
-   * Null if no plan has been committed. The same object is returned until its content changes.
+   * Returns the data used to choose which hosts may acquire each lease: the committed plan's inputs and placements,
+   * with current host liveness. Null if no plan has been committed. The same object is returned until its content
+   * changes.
    */
   leaseInputs(): PlanInputs | null;
-  /** Returns the lease holders as reported by the hosts themselves. This is only a hint. */
+  /** Returns the lease holders as reported by the hosts themselves. The reports may be outdated or wrong. */
   leaseHolders(): ReadonlyMap<LeaseName, Holder>;
-  /** Returns the lease grants that a majority of voters report. A host's claim that contradicts them is false. */
+  /**
+   * Returns which host holds each lease according to a majority of the voting hosts. This takes precedence over a
+   * host's own claim to hold a lease.
+   */
   leaseGrants(): Grants | null;
 
   events(): readonly EventEntry[];

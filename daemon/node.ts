@@ -33,19 +33,22 @@ export interface NodeOptions {
   readonly clusterId: ClusterId;
   readonly self: { readonly node: NodeId; readonly host: HostId };
   readonly keys: KeyPair;
-  /** The incarnation number of this daemon run. It must be higher than that of any earlier run. */
+  /** A number that identifies this run of the daemon. It must be higher than that of any earlier run. */
   readonly incarnation: number;
   readonly ports: Ports;
   readonly config: Config;
   readonly signer: SessionSigner;
-  /** This host's feature level. Defaults to the level of this release. */
+  /**
+   * The highest feature level (version of the configuration features) that this host supports. Defaults to the level of
+   * this release.
+   */
   readonly level?: number;
   /**
    * Whether the default gateway is reachable. Checked when a host in an environment of at most two hosts loses contact
    * with the other one.
    */
   hasGateway(): boolean;
-  /** The leases held by the guards of all hosts. If omitted, no leases are held and no host plans automatically. */
+  /** Access to the state of the leases on all hosts. If omitted, no leases are held and no host plans automatically. */
   readonly leases?: PlanningLeases;
   /** The file that records which hosts have data for which instances. If omitted, this is not persisted. */
   readonly dataFile?: DataFile;
@@ -55,7 +58,10 @@ export interface NodeOptions {
   onDead?(node: NodeId): void;
 }
 
-/** Facts and views are re-evaluated at least this often, so that age limits and hold-down timers take effect. */
+/**
+ * Host status and the state derived from it are re-evaluated at least this often, so that expiry times and failover
+ * delays take effect.
+ */
 const housekeepingMs = 1_000;
 
 export class TrellisNode extends NodeApiImpl {
@@ -155,7 +161,8 @@ export class TrellisNode extends NodeApiImpl {
       committed: () => this.committedPlan(),
       isMergePending: () => this.replica.plans.isMergePending(this.env),
       isRefusing: () => this.replica.plans.isRefusing(this.env),
-      // While it is disputed which operators' edits are valid, leave the running services unchanged.
+      // While two operators have removed each other and it is unclear whose changes are valid, leave the running
+      // services unchanged.
       isBehind: () => this.isBehind() || this.replica.roster.authorization().disputed().size > 0,
       facts: () => this.facts('docker'),
       factsOf: (topic) => this.facts(topic),
@@ -217,8 +224,8 @@ export class TrellisNode extends NodeApiImpl {
       return;
     }
     if (!this.replica.roster.members().has(from)) {
-      // The sender may be a member that this host does not know yet, and its message may prove that. Process only the
-      // roster records.
+      // The sender is not a known member, but it may have joined recently and its message may prove that. Process only
+      // the membership records in it.
       if (message.t === 'push' && message.r !== undefined)
         this.replica.onMessage(from, { t: 'push', r: message.r });
       return;

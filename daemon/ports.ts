@@ -49,7 +49,7 @@ export interface Network {
 export interface Damage {
   readonly name: string;
   readonly kind: 'torn-tail' | 'corrupt' | 'missing';
-  /** Where the damaged bytes were quarantined, or null if they were only truncated. */
+  /** The path to which the damaged bytes were moved, or null if they were discarded. */
   readonly setAside: string | null;
   readonly detail: string;
 }

@@ -1,7 +1,7 @@
 /**
- * Makes plugins that open ports wait until the firewall has processed the rules for them. Plugins run concurrently, so
- * a new port could otherwise be briefly open to everyone. The wait is limited, so that a hung firewall cannot keep
- * services from running.
+ * Makes plugins that open ports wait until the firewall has processed the rules for those ports. Plugins run
+ * concurrently, so a new port could otherwise be briefly open to everyone. The wait is limited, so that a hung firewall
+ * cannot keep services from running.
  */
 import type { DesiredView, RunningPlugin } from '../../plugins/api.ts';
 import type { DesiredRule } from '../../plugins/firewall-api.ts';
@@ -14,7 +14,7 @@ export class FirewallFirst {
   readonly #clock: Clock;
   readonly #onPassed: () => void;
   /**
-   * The restricted ports in the last desired state that the firewall processed, or null if no firewall plugin is
+   * The ports with source restrictions that the firewall has already processed, or null if no firewall plugin is
    * running.
    */
   #passed: ReadonlySet<string> | null = null;

@@ -32,7 +32,7 @@ export interface PluginHostOptions {
   stateDir(plugin: string): string;
   requestReconcile(plugin: string, reason: string): void;
   publish(topic: string, value: unknown): void;
-  /** See `PluginContext.once`. */
+  /** Passed to each plugin as `PluginContext.once`, where it is documented. */
   readonly once?: PluginContext['once'];
   /** Called when a plugin finishes starting after `start` has already returned. */
   onLateStart(started: Started): void;

@@ -19,12 +19,15 @@ import { reasonOf } from '../errors.ts';
 /** The timeout after which a run is aborted and retried. It is long because a run may pull images. */
 const runLimitMs = 15 * 60_000;
 /**
- * A run that takes longer than this is followed by a delay of twice the excess. This throttles busy hosts, where each
- * of many starting containers makes every host recheck its rules and also slows down the container engine.
+ * If a resource-heavy plugin takes longer than this to reconcile, its next run is delayed by twice the excess. This
+ * limits the load when many containers start at once, since each start makes every host recheck its rules.
  */
 const quickMsMax = 150;
 const restMsMax = 1_000;
-/** How long shutdown waits for an aborted run. Services keep running without the daemon, so it need not wait longer. */
+/**
+ * How long daemon shutdown waits for an aborted plugin run to finish. A short wait is enough, because services keep
+ * running without the daemon.
+ */
 const stopLimitMs = 5_000;
 
 export interface ReconcilerOptions {
@@ -35,8 +38,8 @@ export interface ReconcilerOptions {
   /** Returns this host's desired state, or null if it is unknown, in which case nothing is changed. */
   view(): DesiredView | null;
   /**
-   * Returns a key that identifies the plan behind the desired state. A run is attributed to the key that was current
-   * when it started.
+   * Returns a key that identifies the current deployment plan. It is read when a plugin run starts, to track which plan
+   * each plugin has applied.
    */
   planKey(): string | null;
   /** Called after each run has finished, even if it changed nothing. */
@@ -70,7 +73,7 @@ export class Reconciler {
       if (plugin === undefined || loop.name === plugin) loop.request();
   }
 
-  /** Requests a run of all plugins except the given one, which the change does not affect. */
+  /** Requests a run of every plugin except the given one. */
   requestOthers(plugin: string): void {
     for (const loop of this.#loops) if (loop.name !== plugin) loop.request();
   }
@@ -146,8 +149,8 @@ class PluginLoop {
   }
 
   /**
-   * A run in progress does not count as busy. It finishes quickly, and reporting it would trigger a reevaluation on
-   * every host.
+   * Whether the plugin has background work or a failure to retry. A run in progress does not count: it finishes
+   * quickly, and publishing that state would trigger a reevaluation on every host.
    */
   isBusy(): boolean {
     return this.#hasPending || this.failures.some((failure) => failure.isTransient);
@@ -198,7 +201,8 @@ class PluginLoop {
     this.failures = outcome.failures;
     this.#hasPending = (outcome.pending?.length ?? 0) > 0;
     this.#attempt = outcome.failures.some((failure) => failure.isTransient) ? this.#attempt + 1 : 0;
-    // Clear this before reporting the outcome, because the listener checks whether this loop is still busy.
+    // Mark the run as finished before reporting its outcome, because the listener checks whether this plugin is still
+    // busy.
     this.#current = null;
     // A run that was aborted by daemon shutdown is not a failure.
     this.#options.onOutcome(this.name, this.#isStopped ? { ...outcome, failures: [] } : outcome);

@@ -1,10 +1,10 @@
 /**
- * Determines which of the hosts that were ever admitted are current members. A member has not been removed, is within
- * its invitation's use limit, has a unique host ID, and was admitted by an authorized host. The result depends only on
- * the roster records, so every host agrees.
+ * Determines which of the hosts that ever joined are current members. A member has not been removed, is within its
+ * invitation's use limit, has a unique host ID, and was admitted by an authorized host. The result depends only on the
+ * signed membership records, so every host agrees.
  *
- * If an invitation admitted too many hosts, the latest are excluded. A host whose admission was confirmed by a quorum
- * of voters takes precedence over one admitted by a single member.
+ * If an invitation was used by too many hosts, the latest are excluded. A host whose join was confirmed by a quorum
+ * takes precedence over one admitted by a single member.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -22,7 +22,7 @@ export interface MemberEntry {
 }
 
 export interface AdmissionRecords {
-  /** All admissions of each node key. There can be several if a host joined through two members at once. */
+  /** The signed join records for each host key. There can be several if a host joined through two members at once. */
   readonly members: ReadonlyMap<NodeId, readonly MemberEntry[]>;
   readonly invites: ReadonlyMap<string, HashedRecord<InviteRecord>>;
   readonly authorization: Authorization;
@@ -65,7 +65,9 @@ export function admitted(records: AdmissionRecords): Admitted {
   };
 }
 
-/** Sorts founders first, then hosts whose admission the voters confirmed, then by admission time. */
+/**
+ * Sorts the hosts that created the cluster first, then hosts whose join was confirmed by a quorum, then by join time.
+ */
 export function byRank(a: MemberEntry, b: MemberEntry): number {
   return (
     Number(b.record.invite === undefined) - Number(a.record.invite === undefined) ||
@@ -76,8 +78,8 @@ export function byRank(a: MemberEntry, b: MemberEntry): number {
 }
 
 /**
- * Checks whether an admission was authorized. Results are cached because many hosts are admitted by the same few
- * members.
+ * Checks whether a host was admitted to the cluster by an authorized member. Results are cached because many hosts are
+ * admitted by the same few members.
  */
 class AdmissionValidator {
   readonly #records: AdmissionRecords;
@@ -95,7 +97,8 @@ class AdmissionValidator {
   counts(entry: MemberEntry): boolean {
     const known = this.#verdicts.get(entry.hash);
     if (known !== undefined) return known;
-    // Treat the admission as invalid while it is being checked, so that two hosts cannot authorize each other.
+    // Treat this host's join as invalid while it is being checked, so that two hosts cannot become members by admitting
+    // each other.
     this.#verdicts.set(entry.hash, false);
     const verdict = this.#isEntitled(entry);
     this.#verdicts.set(entry.hash, verdict);

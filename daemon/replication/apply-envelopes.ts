@@ -1,4 +1,4 @@
-/** Applies validated envelopes to their document. */
+/** Applies validated, signed changes to their configuration document. */
 import type { ApplyOutcome, Container, LeafRef } from '../../crdt/document/document.ts';
 import type { Log } from '../ports.ts';
 import { entryOf, indexOf } from './chain-entry.ts';
@@ -35,8 +35,8 @@ export function applyEnvelopes(
 }
 
 /**
- * Applies all envelopes in one batch, which is four times faster. If that fails, applies them one at a time and skips
- * those that cannot be applied.
+ * Applies all changes in one batch, which is four times faster than applying them individually. If that fails, applies
+ * them one at a time and skips those that fail.
  */
 function* batches(
   state: DocState,

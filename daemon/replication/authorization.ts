@@ -1,15 +1,15 @@
 /**
  * Decides whether a signer is authorized for a record. All kinds of records use this check, however they arrive.
  *
- * The roster has already verified the signature. This module checks that the signer had permission and had not been
- * revoked. It uses no clocks: a revocation (of a login, operator, host or invitation) lists all of the subject's
- * records that its author knew, and any unlisted record is invalid. The result therefore depends only on the set of
- * records, and members with the same records agree regardless of arrival order.
+ * The signature has already been verified. This module checks that the signer had permission and had not been revoked.
+ * It uses no clocks: a revocation (of a login, operator, host or invitation) lists all of the subject's records that
+ * its author knew, and any unlisted record is invalid. The result therefore depends only on the set of records, and
+ * members with the same records agree regardless of arrival order.
  *
- * Revocations are signed too, so one that is not listed in its signer's own revocation was signed later and is invalid.
- * If two operators remove each other concurrently, both are removed, and the owner of the recovery key must resolve the
- * dispute. Either could be an attacker with a stolen key who pretends not to know the other's work, so until then none
- * of their changes are reverted and no new ones are accepted.
+ * The same rule applies to revocations: one signed by an operator who was already revoked is invalid. If two operators
+ * remove each other concurrently, both are removed, and the owner of the recovery key must resolve the dispute. Either
+ * could be an attacker with a stolen key who pretends not to know the other's work, so until then none of their changes
+ * are reverted and no new ones are accepted.
  */
 import { hex, unhex } from '../../crdt/ids.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
@@ -21,7 +21,10 @@ export type Right = 'viewer' | 'operator' | 'admin';
 export interface RequiredPermission {
   readonly right: Right;
   readonly env: string | null;
-  /** Whether the permission must come from an operator invitation, which cannot be used for anything else. */
+  /**
+   * Whether the permission must be granted by an invitation to become an operator. Such an invitation can be used only
+   * to enroll the new operator.
+   */
   readonly isInvited?: boolean;
 }
 
@@ -39,14 +42,14 @@ export interface HashedRecord<T> {
 export interface AuthorizationRecords {
   readonly ends: readonly HashedRecord<RemovalRecord>[];
   readonly operators: readonly HashedRecord<OperatorRecord>[];
-  /** The operators appointed by the cluster authority, who are admins everywhere. */
+  /** The keys of the operators appointed with the cluster's root key. They are admins in every environment. */
   readonly firstOperators: ReadonlySet<string>;
   signer(session: SessionId): Signer | null;
   /** Returns the environment of a member or an invitation, or null if it is not known yet. */
   envOf(subject: 'member' | 'invite', id: string): string | null;
 }
 
-/** Identifies an edit by its position in its session's chain. */
+/** Identifies an edit by its document, the login session that signed it, and its sequence number in that session. */
 export interface EditPosition {
   readonly doc: string;
   readonly session: SessionId;
@@ -55,7 +58,10 @@ export interface EditPosition {
 }
 
 const ranks: Readonly<Record<string, number>> = { viewer: 1, operator: 2, admin: 3 };
-/** The number of hash characters that a revocation stores for each record that it lists. */
+/**
+ * A revocation lists the records that remain valid by a prefix of their hash. This is the length of that prefix, in hex
+ * characters.
+ */
 const nameChars = 16;
 
 type Node = HashedRecord<RemovalRecord> | HashedRecord<OperatorRecord>;
@@ -67,7 +73,7 @@ export class Authorization {
   readonly #names = new Map<Hash, ReadonlySet<string>>();
   /** Whether each revocation and operator record is valid, by hash. */
   readonly #verdicts = new Map<Hash, boolean>();
-  /** The revocations by operators who removed each other. */
+  /** The hashes of the revocations with which two operators removed each other concurrently. */
   readonly #disputed: ReadonlySet<Hash>;
 
   constructor(records: AuthorizationRecords) {
@@ -109,7 +115,7 @@ export class Authorization {
     return this.#revocationsOf(signer)[0]?.record ?? null;
   }
 
-  /** Whether the login has been revoked, which fixes the list of its valid edits. */
+  /** Whether the login has been revoked. If so, only the edits listed in the revocation remain valid. */
   isLoginOver(login: string): boolean {
     return this.#validRevocations(`login/${login}`).length > 0;
   }
@@ -184,7 +190,7 @@ export class Authorization {
     return this.#disputed;
   }
 
-  /** Whether the operator is involved in a mutual removal. */
+  /** Whether this operator and another one removed each other concurrently. */
   isDisputed(operator: string): boolean {
     return this.#validRevocations(`operator/${operator}`).some(({ hash }) =>
       this.#disputed.has(hash),
@@ -196,20 +202,29 @@ export class Authorization {
     return this.#verdict(signer, (revocation) => this.#lists(revocation, hash)) === false;
   }
 
-  /** Whether a record that requires a permission is valid, or null if its signer's revocation is disputed. */
+  /**
+   * Whether a record that requires a permission is valid. Returns null if that is undecided because its signer and
+   * another operator removed each other.
+   */
   countsRecord(signer: Signer, need: RequiredPermission, hash: Hash): boolean | null {
     if (!this.hasRight(signer.operator, need)) return false;
     return this.#verdict(signer, (revocation) => this.#lists(revocation, hash));
   }
 
-  /** Whether an admission is listed in every revocation of the host that signed it and of its invitation. */
+  /**
+   * Whether a host's join is still valid. If the member that admitted it or its invitation was revoked, the join must
+   * be listed in each of those revocations.
+   */
   countsAdmission(host: string, invite: string, hash: Hash): boolean {
     return [`member/${host}`, `invite/${invite}`].every((cover) =>
       this.#validRevocations(cover).every((revocation) => this.#lists(revocation, hash)),
     );
   }
 
-  /** Whether an edit is unaffected by revocations of its signer, or null if the revocation is disputed. */
+  /**
+   * Whether an edit is still valid given any revocations of its signer. Returns null if that is undecided because its
+   * signer and another operator removed each other.
+   */
   countsEdit(signer: Signer, edit: EditPosition): boolean | null {
     return this.#verdict(signer, (revocation) => this.#listsEdit(revocation, signer, edit));
   }
@@ -265,8 +280,8 @@ export class Authorization {
   }
 
   /**
-   * Whether a revocation lists the edit. A revocation that lists a login's revocation also covers the edits listed
-   * there.
+   * Whether a revocation lists the edit as signed earlier and therefore still valid. The listing may be indirect,
+   * through an earlier revocation of the edit's login.
    */
   #listsEdit(revocation: HashedRecord<RemovalRecord>, signer: Signer, edit: EditPosition): boolean {
     const { knew } = revocation.record;
@@ -382,10 +397,13 @@ export class Authorization {
     return (this.#operators.get(operator) ?? []).filter(({ record }) => grants(record, need));
   }
 
-  /** Whether a revocation invalidates another record, or all the grants that authorized its signer. */
+  /**
+   * Whether the revocation `by` invalidates the record `other`, either directly or by invalidating every grant that
+   * gave the signer of `other` permission.
+   */
   #invalidates(by: Node, other: Node, seen: ReadonlySet<Hash> = new Set()): boolean {
     if (by.record.kind !== 'removal') return false;
-    // A chain of grants that leads back to the same record does not authorize it.
+    // A record cannot be authorized by a chain of permission grants that leads back to the record itself.
     if (seen.has(other.hash)) return true;
     const revocation = by as HashedRecord<RemovalRecord>;
     const signer = this.#signerOf(other);
@@ -421,7 +439,8 @@ export class Authorization {
   }
 
   /**
-   * Returns the record's signer, or null if it was signed by the cluster authority or by a host that removed itself.
+   * Returns the operator session that signed the record, or null if it was signed with the cluster's root key or by a
+   * host that removed itself.
    */
   #signerOf({ record }: Node): Signer | null {
     const session = record.kind === 'removal' ? record.by : record.signedBy;
@@ -503,7 +522,7 @@ function unpackHashes(bytes: Uint8Array): ReadonlySet<string> {
   return names;
 }
 
-/** Packs shortened record hashes for a revocation's `knew` field. */
+/** Packs shortened record hashes into bytes, for the list of still-valid records in a revocation (its `knew` field). */
 export function packHashes(hashes: readonly Hash[]): Uint8Array {
   return unhex(hashes.map((hash) => hash.slice(0, nameChars)).join('')) ?? new Uint8Array();
 }

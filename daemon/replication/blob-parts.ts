@@ -1,7 +1,7 @@
-/** Reassembles plan blobs that are downloaded in sequential chunks. */
+/** Reassembles deployment plan data that is downloaded in sequential chunks. */
 import type { Hash } from '../../crdt/ids.ts';
 
-/** The size of one downloaded chunk of a plan blob. */
+/** The chunk size for downloading a deployment plan from a peer. */
 export const planPartBytes = 256 << 10;
 
 export interface BlobPart {
@@ -23,7 +23,7 @@ export class BlobParts {
     for (const known of this.#parts.keys()) if (!wanted.has(known)) this.#parts.delete(known);
   }
 
-  /** Adds the next chunk. Returns the complete blob after the last chunk, or null if more are expected. */
+  /** Adds the next chunk. Returns the complete data after the last chunk, or null if more chunks are expected. */
   add({ hash, offset, total, bytes }: BlobPart): Uint8Array | 'rejected' | null {
     const length = offset + bytes.length;
     if (length > total || (bytes.length === 0 && length < total)) {

@@ -1,13 +1,16 @@
 /**
- * Types for accepted envelopes and the heads of their chains. Code that compares, stores or sends edits needs only this
- * module, not Automerge or the documents.
+ * Types for accepted envelopes (signed configuration changes) and for the latest envelope of each login session. Code
+ * that compares, stores or sends edits needs only this module, not Automerge or the documents.
  */
 import type { DecodedChange } from '../../crdt/document/document.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
 import type { Opened, SignedBytes } from '../../crdt/records.ts';
 import type { DocName } from '../node-api.ts';
 
-/** An accepted envelope. The decoded change is not stored; it is decoded from `signed` when needed. */
+/**
+ * A signed configuration change that this host has accepted. The decoded change is not stored; it is decoded from
+ * `signed` when needed.
+ */
 export interface Entry {
   readonly doc: DocName;
   readonly hash: Hash;
@@ -24,11 +27,12 @@ export interface Entry {
 }
 
 /**
- * Maps each session to the sequence number and hash of its latest envelope. Anti-entropy compares these between hosts.
+ * Maps each login session to the sequence number and hash of its latest edit. Hosts compare these to find out which
+ * edits they are missing.
  */
 export type ChainHeads = Record<string, readonly [number, Hash]>;
 
-/** The fields of an entry that require decoding the change. */
+/** The fields of a stored edit that can be obtained only by decoding its Automerge change. */
 type ChangeIndex = Pick<Entry, 'changeHash' | 'deps' | 'startOp' | 'opCount'>;
 
 export function entryOf(opened: Opened<'envelope'>, hash: Hash, index: ChangeIndex): Entry {
@@ -53,7 +57,7 @@ export function indexOf({ hash, deps, startOp, ops }: DecodedChange): ChangeInde
   return { changeHash: hash, deps, startOp, opCount: ops.length };
 }
 
-/** Returns the total number of edits in these chains. */
+/** Returns the total number of edits across all sessions, by adding up each session's latest sequence number. */
 export function countOf(heads: ChainHeads): number {
   return Object.values(heads).reduce((sum, [seq]) => sum + seq, 0);
 }

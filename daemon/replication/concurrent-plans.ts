@@ -1,6 +1,6 @@
 /**
- * Tracks plans that were committed concurrently with the active plan and lost. Their changes may be missing until a
- * later plan supersedes them.
+ * Tracks deployment plans that were committed at the same time as the active plan but rank below it. Their changes may
+ * be missing from the active plan until a later plan includes them.
  */
 import type { Hash } from '../../crdt/ids.ts';
 import type { PlanPointer } from '../../crdt/plan.ts';
@@ -14,7 +14,7 @@ const rivalsMax = 16;
 export class ConcurrentPlans {
   readonly #byEnv = new Map<string, Map<Hash, PointedPlan>>();
 
-  /** Records a lower plan if it is concurrent with `best`, the active plan. */
+  /** Remembers a lower-ranked plan if it was committed concurrently with the active plan, `best`. */
   note({ signed, pointer, hash }: PointedPlan, best: PlanPointer): void {
     if (!isConcurrent({ pointer, hash }, best)) return;
     const { env } = pointer;

@@ -1,6 +1,6 @@
 /**
- * Records each conflict resolution as a separate write, so that it takes effect even if the chosen value is the current
- * one.
+ * Adds a marker write to the edit for each conflict that it resolves, so that the resolution is recorded even if the
+ * chosen value is already the current one.
  */
 import { pickPointer } from '../../crdt/document/conflicts.ts';
 import { hex } from '../../crdt/ids.ts';

@@ -1,6 +1,6 @@
 /**
- * The state of one document in `documents.ts`: its chains of accepted edits, and the parked edits that cannot be
- * applied yet.
+ * The state of one configuration document: the accepted edits of each login session, and the parked edits, which were
+ * received but cannot be applied yet.
  */
 import type { ConflictIndex } from '../../crdt/document/conflicts.ts';
 import { genesisHash } from '../../crdt/document/document.ts';
@@ -12,15 +12,15 @@ import type { ChainHeads, Entry } from './chain-entry.ts';
 import type { EditPosition } from './authorization.ts';
 
 /**
- * Limits the total size of parked edits across all documents, since they are not yet trusted. Above the limit, the
- * oldest are dropped and fetched again later.
+ * The maximum total size of received edits that cannot be applied yet, across all documents. They are unverified, so
+ * above the limit the oldest are dropped and fetched again later.
  */
 const parkedBytesMax = 64 << 20;
 
 /** How many of a session's edits are resent to a peer that has different edits under the same sequence numbers. */
 const branchMax = 16;
 
-/** The total size of the parked edits of all documents. */
+/** The total size of the edits that are waiting to be applied, across all documents. */
 export class ParkedBytes {
   count = 0;
 }
@@ -31,11 +31,11 @@ export interface Parked {
   isVerified: boolean;
   /** Whether the edit has already been reported as invalid, so that it is reported only once. */
   isTold: boolean;
-  /** Whether the edit grants privileges although its author was not an admin when it was checked. */
+  /** Whether the edit was blocked because it grants root-level access to hosts and its author was not an admin. */
   isForbidden?: boolean;
 }
 
-/** An envelope that is ready to be applied. */
+/** A signed configuration change that has been validated and is ready to be applied. */
 export interface Ready extends EditPosition {
   readonly opened: Opened<'envelope'>;
   readonly change: DecodedChange;
@@ -106,7 +106,7 @@ export class DocState {
       this.conflicts.noteCurrent(ref, this.document.concurrentOps(ref));
   }
 
-  /** Returns the envelope that contains an operation, or null if this host does not have it. */
+  /** Returns the edit that contains the given Automerge operation, or null if this host does not have it. */
   entryOfOp(id: string): Entry | null {
     const [counter, actor] = id.split('@') as [string, SessionId];
     const chain = this.chains.get(actor) ?? [];
@@ -119,10 +119,11 @@ export class DocState {
     return chain[from - 1] ?? null;
   }
 
-  /** Returns the envelope, its successors in the chain, and all envelopes that depend on any of them. */
+  /** Returns the given edit, all later edits of the same session, and all edits that depend on any of them. */
   restingOn(entry: Entry): readonly Entry[] {
     const found = new Set<Hash>([entry.changeHash]);
-    // Entries are in acceptance order, so dependencies come before their dependents.
+    // A single pass is enough, because edits are stored in the order in which they were accepted, so dependencies come
+    // first.
     return [...this.byHash.values()].filter((other) => {
       const isNext = other.session === entry.session && other.seq >= entry.seq;
       const isFound = isNext || other.deps.some((dep) => found.has(dep));
@@ -132,8 +133,8 @@ export class DocState {
   }
 
   /**
-   * Returns up to `max` envelopes, in chain order, that a peer with these heads is missing or has different versions
-   * of.
+   * Returns up to `max` edits that a peer is missing or has different versions of, oldest first. `theirs` is the peer's
+   * latest edit for each session.
    */
   missingFrom(theirs: ChainHeads, max: number): readonly Entry[] {
     const out: Entry[] = [];
@@ -141,7 +142,8 @@ export class DocState {
       if (out.length >= max) break;
       const [seq, hash] = theirs[entry.session] ?? [0, ''];
       const known = this.chains.get(entry.session)?.[seq - 1];
-      // The peer's chain has diverged at an unknown point, so resend the last few edits before its head.
+      // If the peer's latest edit of this session differs from the local one with the same number, the histories
+      // diverged at an unknown point, so also resend a few earlier edits.
       const isOther = known !== undefined && known.hash !== hash;
       if (entry.seq > (isOther ? seq - branchMax : seq)) out.push(entry);
     }
@@ -153,8 +155,8 @@ export class DocState {
   }
 
   /**
-   * Whether `change` is an ancestor of `of`. Walking the dependencies is acceptable because it is needed only for
-   * conflicts, which are rare.
+   * Whether the change `of` depends on `change`, directly or indirectly. Walking the dependencies is slow but
+   * acceptable, because this is needed only for conflicts, which are rare.
    */
   isInPast(change: Hash, of: Hash): boolean {
     const seen = new Set<Hash>();
