@@ -1,12 +1,12 @@
 /**
- * Stores this node's configuration documents as chains of signed envelopes.
+ * Stores this host's configuration documents as chains of envelopes, each of which is one signed Automerge change.
  *
- * An envelope contains one Automerge change. It is parked in a bounded buffer until `envelope-validator.ts` validates it,
- * and is rechecked whenever something new arrives. Automerge sees only validated changes, because it does not verify a
- * change's checksum and a corrupt copy would permanently block the genuine one.
+ * A received envelope is parked (held in a bounded buffer) until `envelope-validator.ts` validates it, and is rechecked
+ * whenever something new arrives. Automerge sees only validated changes, because it does not verify a change's checksum
+ * and a corrupt copy would permanently block the genuine one.
  *
- * There is one chain per session and document, so an envelope's sequence number equals Automerge's. The envelopes are
- * the source of truth; a saved document is only a faster way to load the same state.
+ * There is one chain per login session and document, so an envelope's sequence number equals Automerge's. The envelopes
+ * are the source of truth; a saved document is only a faster way to load the same state.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { ConflictIndex } from '../../crdt/document/conflicts.ts';
@@ -36,17 +36,17 @@ export interface DocumentsOptions extends EnvelopeValidatorOptions {
   readonly config: Config;
   readonly log: Log;
   /**
-   * Whether the document belongs to an environment in the roster. Without this check, peers could make this host store
-   * any number of documents.
+   * Whether the document belongs to a known environment. Without this check, peers could make this host store any
+   * number of documents.
    */
   isDocument(doc: DocName): boolean;
-  /** Called after envelopes from other hosts have been applied, so that they can be persisted. */
+  /** Called after edits from other hosts have been applied, so that they can be persisted. */
   onAdded(entries: readonly Entry[], touched: ReadonlyMap<DocName, ReadonlySet<Container>>): void;
   /** Whether the session was created on this host. */
   isOwn(session: SessionId): boolean;
   /**
-   * Called when a second envelope arrives for the same session and sequence number, which proves that two writers share
-   * one key. `mine` is the envelope that this host already has.
+   * Called when a second, different edit arrives with the same session and sequence number, which proves that two
+   * writers share one key. `mine` is the edit that this host already has.
    */
   onEquivocation(mine: Entry, isFirst: boolean): void;
   /**
@@ -67,7 +67,7 @@ export class Documents {
   readonly #revertedTo = new Map<string, number>();
   readonly #parkedBytes = new ParkedBytes();
   readonly #judge: EnvelopeValidator;
-  /** The number of rejected envelopes, for metrics and tests. */
+  /** The number of received configuration changes that were rejected as invalid, for metrics and tests. */
   rejected = 0;
 
   constructor(options: DocumentsOptions) {
@@ -92,7 +92,7 @@ export class Documents {
     return this.#docs.get(doc)?.byChange.get(change) ?? null;
   }
 
-  /** Looks up an envelope by the hash that was returned when the edit was acknowledged. */
+  /** Looks up an edit by the hash that was returned when it was made. */
   entryByHash(hash: Hash): Entry | null {
     for (const state of this.#docs.values()) {
       const entry = state.byHash.get(hash);
@@ -101,7 +101,7 @@ export class Documents {
     return null;
   }
 
-  /** Returns all envelopes of a document in the order in which this host received them. */
+  /** Returns all edits of a document in the order in which this host received them. */
   entries(doc: DocName): readonly Entry[] {
     const state = this.#docs.get(doc);
     return state === undefined ? [] : [...state.byHash.values()];
@@ -118,8 +118,8 @@ export class Documents {
   }
 
   /**
-   * Creates and applies a local envelope, or returns null if the edit changes nothing. The caller must persist it
-   * before exposing it, and call `rollBack` if that fails.
+   * Signs and applies a local edit, or returns null if it changes nothing. The caller must persist the edit before
+   * acknowledging it or sending it to peers, and call `rollBack` if that fails.
    */
   create(options: {
     readonly doc: DocName;
@@ -165,8 +165,8 @@ export class Documents {
   }
 
   /**
-   * Reverts a local envelope that could not be persisted or that no other host accepts, along with its dependents,
-   * which exist only on this host. Returns the removed envelopes; their sessions must not be used again.
+   * Reverts a local edit that could not be persisted or that no other host accepts, along with the edits that depend on
+   * it, which exist only on this host. Returns the removed edits; the sessions that signed them must not be used again.
    */
   rollBack(entry: Entry): readonly Entry[] {
     const taken = this.#state(entry.doc).restingOn(entry);
@@ -179,14 +179,17 @@ export class Documents {
     return taken;
   }
 
-  /** Accepts envelopes from other hosts in any order, and returns the outcome for each. */
+  /** Accepts signed edits from other hosts in any order, and returns the outcome for each. */
   accept(envelopes: readonly SignedBytes[]): readonly EnvelopeOutcome[] {
     const outcomes = envelopes.map((signed) => this.#take(signed));
     this.retry();
     return outcomes;
   }
 
-  /** Rechecks all parked envelopes. Call this after a grant, a session or a dependency arrives. */
+  /**
+   * Rechecks all received edits that could not be applied yet. Call this after a permission, a login session or another
+   * edit arrives.
+   */
   retry(): void {
     const added: Entry[] = [];
     const touched = new Map<DocName, ReadonlySet<Container>>();
@@ -211,7 +214,8 @@ export class Documents {
   review(isRevoked: (session: SessionId) => boolean): readonly DocName[] {
     return this.names().filter((doc) => {
       const state = this.#state(doc);
-      // A revocation keeps a prefix of each chain valid, so checking the last edit shows whether any are affected.
+      // A revocation invalidates only a session's edits after a certain point, so checking its last edit shows whether
+      // any are affected.
       const isDoubtful = [...state.chains].some(([session, chain]) => {
         const last = chain.at(-1);
         return last !== undefined && isRevoked(session) && !this.#judge.counts(last);
@@ -245,14 +249,14 @@ export class Documents {
   }
 
   /**
-   * Returns up to `max` envelopes, in chain order, that a peer with these heads is missing or has different versions
-   * of.
+   * Returns up to `max` edits that a peer is missing or has different versions of, oldest first. `theirs` is the peer's
+   * latest edit for each session.
    */
   missingFrom(doc: DocName, theirs: ChainHeads, max: number): readonly Entry[] {
     return this.#docs.get(doc)?.missingFrom(theirs, max) ?? [];
   }
 
-  /** Returns a reader for the document as it was after the latest edit from this source. */
+  /** Returns a reader for the document as it was just after `source` (such as a file) was last applied. */
   lastApply(doc: DocName, source: string): LeafReader | null {
     const entry = this.entries(doc).findLast((candidate) => candidate.source === source);
     return entry === undefined ? null : this.document(doc).readerAt(entry.changeHash);
@@ -278,7 +282,10 @@ export class Documents {
     return this.#docs.get(doc)?.entryOfOp(id) ?? null;
   }
 
-  /** Returns the envelope and decoded operation for an operation ID, or null if this host does not have it. */
+  /**
+   * Looks up an Automerge operation by ID and returns it with the edit that contains it, or null if this host does not
+   * have it.
+   */
   op(doc: DocName, id: string): { entry: Entry; op: DecodedChange['ops'][number] } | null {
     const entry = this.entryOfOp(doc, id);
     const change = entry === null ? null : this.change(entry);
@@ -291,7 +298,7 @@ export class Documents {
     return opened === null ? null : decodeChange(opened.record.change);
   }
 
-  /** Returns the field that an operation writes, or null if the operation creates an object. */
+  /** Returns the configuration field that an Automerge operation sets, or null if the operation creates an object. */
   leafOf(doc: DocName, op: DecodedChange['ops'][number]): LeafRef | null {
     const container = op.action === 'set' ? this.document(doc).containerOfOp(op.obj) : null;
     return container === null ? null : { container, pointer: op.key };
@@ -340,8 +347,8 @@ export class Documents {
   // ---- Acceptance ---------------------------------------------------------------------------------------------
 
   /**
-   * Checks an envelope's format and cluster ID, and detects duplicates. `EnvelopeValidator` performs the remaining checks
-   * once it has the data for them.
+   * Checks a received edit's format and cluster ID, and detects duplicates. `EnvelopeValidator` performs the remaining
+   * checks once the records that the edit depends on have arrived.
    */
   #take(signed: SignedBytes): EnvelopeOutcome {
     const opened = openAs('envelope', signed);
@@ -364,16 +371,17 @@ export class Documents {
   }
 
   /**
-   * Resolves two different envelopes with the same sequence number. This happens when a host is restored from a virtual
-   * machine snapshot and reuses numbers. Other hosts have long had the original edits, so the new local ones are
-   * reverted. Each revert must go further back than the last, which guarantees termination even if the key was stolen.
+   * Resolves two different edits with the same session and sequence number. This happens when a host is restored from a
+   * virtual machine snapshot and reuses numbers. Other hosts already have the original edits, so the new local ones are
+   * reverted. Each revert must go further back than the last, so that an attacker with a stolen key cannot cause
+   * endless reverts.
    */
   #equivocation(opened: Opened<'envelope'>, mine: Entry): EnvelopeOutcome {
     const { session, doc, seq } = mine;
     if (this.#judge.isSigned(opened) !== true) return this.#reject('signature');
     const chain = `${doc} ${session}`;
     const isEarlier = seq < (this.#revertedTo.get(chain) ?? Infinity);
-    // This host cannot revert an edit on its own once other hosts' edits depend on it.
+    // An edit can be reverted locally only if no edit from another host depends on it.
     const isAlone = (one: Entry): boolean => this.#options.isOwn(one.session);
     if (isEarlier && this.#state(doc).restingOn(mine).every(isAlone)) {
       this.#revertedTo.set(chain, seq);

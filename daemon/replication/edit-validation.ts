@@ -22,7 +22,8 @@ export function validateEdit(
     return new ClusterError('FORBIDDEN', { operator: session.operator, action: `edit ${doc}` });
   if (roster.quietSession(session.id) !== null && roster.isFull()) return rosterFull();
   try {
-    // Test signing first, because a failure after the change is applied would leave it without an envelope.
+    // Check that the session can sign before applying the change, because a later failure would leave the change
+    // applied but unsigned.
     signer.sign(session.id, new Uint8Array());
   } catch (error) {
     return asClusterError(error);
@@ -34,7 +35,7 @@ export function validateEdit(
   );
 }
 
-/** Granting privileges on hosts requires the admin permission, regardless of the command used. */
+/** Checks that only admins make edits that give root-level access to hosts, whichever command the edit comes from. */
 function checkPrivileges(
   { roster, documents }: { readonly roster: Roster; readonly documents: Documents },
   { session, doc, edit }: { session: EditSession; doc: DocName; edit: Edit },

@@ -1,9 +1,10 @@
 /**
- * Decides when a parked envelope may be applied to its document.
+ * Decides when a received envelope (a signed configuration change) may be applied to its document.
  *
- * An envelope is valid only if its session is in the roster, its signature covers the exact bytes, the decoded change
- * has the same actor and sequence number, it continues its chain, all its dependencies are present, and its author has
- * permission. An envelope that merely arrived early stays parked; an invalid one is dropped and counted.
+ * An envelope is valid only if its login session is known, its signature covers the exact bytes, the decoded change has
+ * the same actor and sequence number, it directly follows the session's previous envelope, all its dependencies are
+ * present, and its author has permission. An envelope that merely arrived early keeps waiting; an invalid one is
+ * dropped and counted.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { decodeChange } from '../../crdt/document/document.ts';
@@ -22,7 +23,7 @@ import { partitionValid } from './revoked-edits.ts';
 
 export interface EnvelopeValidatorOptions extends PrivilegeRules {
   readonly crypto: Crypto;
-  /** Returns the public key of a session, or null if the session is not in the roster yet. */
+  /** Returns the public key of a login session, or null if this host has not received the session's record yet. */
   sessionKey(session: SessionId): Uint8Array | null;
   /** Whether the edit is authorized, or null if its author's permissions have not been received yet. */
   counts(edit: EditPosition): boolean | null;
@@ -30,7 +31,7 @@ export interface EnvelopeValidatorOptions extends PrivilegeRules {
   onVoid(edits: readonly EditPosition[]): void;
 }
 
-/** The state outside a document that is needed to validate its envelopes. */
+/** The state outside a document that is needed to validate edits to that document. */
 interface ValidationContext {
   /** Sessions that are suspended because two writers used the same key. */
   readonly suspended: ReadonlySet<SessionId>;
@@ -38,7 +39,7 @@ interface ValidationContext {
   reject(reason: string): void;
 }
 
-/** The envelopes found ready so far in one validation round. Later envelopes in the round may depend on them. */
+/** The edits found ready to apply so far in one validation pass. Later edits in the same pass may depend on them. */
 interface Round {
   readonly changes: Set<Hash>;
   readonly chainEnds: Map<string, { readonly seq: number; readonly hash: string }>;
@@ -53,7 +54,7 @@ export class EnvelopeValidator {
     this.#context = around;
   }
 
-  /** Returns the parked envelopes that can be applied now, in dependency order. */
+  /** Returns the waiting edits that can be applied now, in dependency order. */
   ready(state: DocState, doc: DocName): readonly Ready[] {
     const ready: Ready[] = [];
     const coming = new Set<Hash>();
@@ -86,14 +87,14 @@ export class EnvelopeValidator {
   }
 
   /**
-   * Whether the edit is not known to be unauthorized. An author whose permissions have not been received yet gets the
-   * benefit of the doubt.
+   * Returns false only if the edit is known to be unauthorized, and true if it is authorized or its author's
+   * permissions have not been received yet.
    */
   counts(edit: EditPosition): boolean {
     return this.#options.counts(edit) !== false;
   }
 
-  /** Verifies the envelope's signature. Returns null if the session is not known yet. */
+  /** Verifies an edit's signature. Returns null if the session that signed it is not known yet. */
   isSigned(opened: Opened<'envelope'>): boolean | null {
     const key = this.#options.sessionKey(opened.record.session as SessionId);
     if (key === null) return null;
@@ -101,7 +102,7 @@ export class EnvelopeValidator {
   }
 
   /**
-   * Returns the decoded change if the envelope can be applied now, or null if it must wait. Invalid envelopes are
+   * Returns the decoded change if a received edit can be applied now, or null if it must wait. Invalid edits are
    * dropped.
    */
   #validate(

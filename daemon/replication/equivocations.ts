@@ -15,7 +15,7 @@ const namedMax = 5;
 export class Equivocations {
   readonly #roster: Roster;
   readonly #options: Pick<ReplicaOptions, 'signer' | 'onEvent' | 'onChange'>;
-  /** The local edits for which a conflicting duplicate has arrived since they were last retrieved. */
+  /** The stored edits for which a different edit with the same sequence number has arrived. `of` empties this list. */
   readonly #met: Entry[] = [];
 
   constructor(roster: Roster, options: Pick<ReplicaOptions, 'signer' | 'onEvent' | 'onChange'>) {
@@ -37,8 +37,8 @@ export class Equivocations {
   }
 
   /**
-   * Returns the original edits whose sequence numbers were reused by the given node's sessions, so that they can be
-   * sent to that node.
+   * If a host has reused sequence numbers, for example after being restored from a snapshot, returns the original edits
+   * with those numbers so that they can be sent to it.
    */
   of(node: NodeId): readonly Entry[] {
     return this.#met.splice(0).filter(({ session }) => this.isOf(session, node));

@@ -9,7 +9,7 @@ const flushMs = 500;
 
 export interface EventLogOptions {
   readonly keptMax: number;
-  /** The incarnation number of this daemon run, higher than that of any earlier run. */
+  /** A number that increases each time the daemon starts. */
   readonly incarnation: number;
   readonly self: { readonly node: NodeId; readonly host: HostId };
   readonly clock: Clock;
@@ -40,8 +40,8 @@ export class EventLog {
   }
 
   /**
-   * Reports damaged state files. A partially written final record is only informational: any power failure can cause
-   * one, and it was never acknowledged.
+   * Reports damaged state files. A partially written final record is reported as information, not as an alarm: any
+   * power failure can cause one, and the write was never acknowledged.
    */
   emitDamage({ name, kind, detail }: Damage): void {
     this.emit({

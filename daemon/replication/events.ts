@@ -1,6 +1,6 @@
 /**
- * Events shown to users. Each host keeps its own in a small ring buffer and publishes them as a status fact, so that
- * any host can show the events of the whole cluster.
+ * Events shown to users. Each host keeps its own in a small ring buffer and publishes them with its status, so that any
+ * host can show the events of the whole cluster.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -14,8 +14,8 @@ export class Events {
   #seq: number;
 
   /**
-   * `firstSeq` must be higher than all sequence numbers of earlier runs, so that readers never mistake a new event for
-   * an old one.
+   * `firstSeq` must be higher than all sequence numbers used before the daemon restarted, so that readers never mistake
+   * a new event for an old one.
    */
   constructor(max: number, firstSeq: number) {
     this.#max = max;
@@ -27,14 +27,14 @@ export class Events {
     this.#own = [...this.#own, entry].slice(-this.#max);
   }
 
-  /** Returns this host's events, which are the value of its status fact. */
+  /** Returns this host's own events, in the form in which it publishes them. */
   own(): readonly EventEntry[] {
     return this.#own;
   }
 
   /**
-   * Returns the events of all hosts, oldest first by each writer's clock. An event is attributed to the signer of the
-   * fact, not to the host that it names. `hostOf` returns null for unknown signers.
+   * Returns the events of all hosts, oldest first by each host's own clock. An event is attributed to the host that
+   * signed it, regardless of which host it claims to be from. `hostOf` returns null for unknown signers.
    */
   all(
     facts: readonly FactEntry[],

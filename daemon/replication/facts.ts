@@ -1,13 +1,14 @@
 /**
- * Stores status facts: one signed record per host and topic, with no history. The owner's latest version wins.
+ * Stores facts, the signed status records that hosts publish about themselves. There is one per host and topic, with no
+ * history, and the latest version wins.
  *
  * Only a host can write its own facts. A fact's age is sent with it and accumulates at each hop using local monotonic
  * clocks, so a dead host's facts expire everywhere without comparing wall clocks.
  *
- * Peers may send back facts from this host's earlier runs. These echoes are hidden but included in digests, so that
- * otherwise identical hosts still agree. If an echo is newer than the current run's facts (for example, after a disk
- * restore reset the run counter), this run raises its incarnation above it, since peers would otherwise ignore its
- * updates.
+ * Peers may send back facts from earlier runs of this daemon. These "echoes" are hidden but included in the hash that
+ * hosts compare, so that otherwise identical hosts still agree. If an echo is newer than the current run's facts (for
+ * example, after a disk restore reset the run counter), this run raises its counter (the incarnation) above the echo's,
+ * since peers would otherwise ignore its updates.
  */
 import { compareText, encode, equalBytes } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -20,16 +21,16 @@ import { invariant } from '../errors.ts';
 import type { FactEntry } from '../node-api.ts';
 import type { Crypto, KeyPair } from '../ports.ts';
 
-/** The maximum number of topics per host. Further topics are rejected. */
+/** The maximum number of topics under which one host may publish status records. Further topics are rejected. */
 const topicsPerOwnerMax = 32;
 /**
- * Valid topic names, which are names of plugins and components. They are also used as object keys in digests, where
- * other names would be unsafe.
+ * Matches valid topic names for status records. The pattern is strict because topics are also used as object keys,
+ * where arbitrary strings would be unsafe.
  */
 const topicPattern = /^[a-z0-9][a-z0-9/-]{0,63}$/;
 /**
- * Higher incarnations are rejected. No run counter or timestamp reaches this value, and a host must always be able to
- * exceed its old one.
+ * The highest daemon run counter (incarnation) accepted in a status record. Real values never reach it, and the limit
+ * ensures that a host can always publish a higher one than before.
  */
 const incarnationMax = 2 ** 48;
 
@@ -37,27 +38,33 @@ export interface StoredFact {
   readonly signed: SignedBytes;
   readonly record: FactRecord;
   readonly owner: NodeId;
-  /** The decoded value; see `readFact`. */
+  /** The decoded content of the status record; see `readFact`. */
   readonly value: unknown;
-  /** The local monotonic time at which the fact's age was zero. */
+  /** When the status record was published, estimated on this host's monotonic clock. */
   readonly bornMs: number;
 }
 
-/** The stored fact if it was new, or otherwise the reason why it was not stored. */
+/**
+ * The result of receiving a status record: the stored record if it was new, or otherwise the reason why it was not
+ * stored.
+ */
 export type FactOutcome = StoredFact | 'known' | 'stranger' | 'rejected';
 
-/** A fact's incarnation and sequence number, as compared in digests. */
+/** The version of a status record: the run counter of the daemon that published it, and a sequence number. */
 export type FactVersion = readonly [number, number];
 
 export class Facts {
   readonly #options: FactsOptions;
   readonly #byOwner = new Map<NodeId, Map<string, StoredFact>>();
-  /** The versions of this host's facts from earlier runs, for topics that the current run has not published. */
+  /**
+   * The versions of the status records that this host published before the daemon restarted, for topics that it has not
+   * published since.
+   */
   readonly #echoes = new Map<string, FactVersion>();
   #digest: Hash | null = null;
   #incarnation: number;
   #seq = 0;
-  /** The number of rejected facts, for metrics and tests. */
+  /** The number of status records from peers that were rejected as invalid, for metrics and tests. */
   rejected = 0;
 
   constructor(options: FactsOptions) {
@@ -69,7 +76,10 @@ export class Facts {
     return this.#options.self;
   }
 
-  /** Publishes a local fact. Returns null if the value is unchanged, or 'too-large' if it exceeds `factBytesMax`. */
+  /**
+   * Publishes a status record about this host. Returns null if the value is unchanged, or 'too-large' if it exceeds
+   * `factBytesMax`.
+   */
   publish(
     topic: string,
     value: unknown,
@@ -106,7 +116,8 @@ export class Facts {
   }
 
   /**
-   * Accepts a fact from a peer. `ageMs` is the age that the sender reported; negative or non-finite ages count as zero.
+   * Accepts a status record from a peer. `ageMs` is the age that the sender reported; negative or non-finite ages count
+   * as zero.
    */
   accept(
     signed: SignedBytes,
@@ -127,8 +138,8 @@ export class Facts {
     const known = topics?.get(record.topic);
     if (known !== undefined && !isNewer(record, known.record)) return 'known';
     const age = Number.isFinite(ageMs) && ageMs > 0 ? ageMs : 0;
-    // Ignore expired facts. Hosts drop them at slightly different times and must not keep sending them back to each
-    // other.
+    // Ignore expired status records. Hosts drop them at slightly different times and must not keep sending them back to
+    // each other.
     if (age >= config.deadFactRetentionMs) return 'known';
     if (known === undefined && (topics?.size ?? 0) >= topicsPerOwnerMax) return this.#reject();
     if (!this.#options.crypto.verify(record.owner, signedBytes(opened.payload), opened.signature))
@@ -140,7 +151,7 @@ export class Facts {
     return stored;
   }
 
-  /** Handles a fact that was published by an earlier run of this host. */
+  /** Handles a status record that this host published before the daemon restarted and that a peer has sent back. */
   #acceptOwn(record: FactRecord): FactOutcome {
     const mine = this.#byOwner.get(this.#options.self) ?? new Map<string, StoredFact>();
     const echo = this.#echoes.get(record.topic);
@@ -173,7 +184,7 @@ export class Facts {
     return this.#byOwner.get(owner)?.get(topic) ?? null;
   }
 
-  /** Drops the facts of hosts that are no longer members, and facts older than the retention period. */
+  /** Drops the status records of hosts that are no longer members, and records older than the retention period. */
   forget(nowMs: number, isMember: (node: NodeId) => boolean): void {
     const { self, config } = this.#options;
     for (const [owner, topics] of this.#byOwner) {
@@ -204,8 +215,9 @@ export class Facts {
   }
 
   /**
-   * Drops echoes (facts from this host's earlier runs) that a peer does not have. They cannot be sent and would keep
-   * the digests different. Any host that still has such a fact will send it again.
+   * Forgets status records from earlier runs of this daemon if a peer does not have them. Only their versions are
+   * stored here, so they cannot be sent, and the two hosts would never appear to be in sync. Any host that still has
+   * such a record will send it again.
    */
   forgetEchoes(theirs: Record<string, Record<string, FactVersion>>): void {
     const { self } = this.#options;
@@ -218,7 +230,9 @@ export class Facts {
     }
   }
 
-  /** Returns the facts that a peer with these versions is missing or has older versions of. */
+  /**
+   * Returns the status records that a peer is missing or has older versions of, given the versions that it reported.
+   */
   missingFrom(theirs: Record<string, Record<string, FactVersion>>): readonly StoredFact[] {
     const out: StoredFact[] = [];
     for (const [owner, topics] of this.#byOwner) {
@@ -253,7 +267,7 @@ export interface FactsOptions {
   readonly clusterId: ClusterId;
   readonly self: NodeId;
   readonly keys: KeyPair;
-  /** The incarnation number of this daemon run, higher than that of any earlier run. */
+  /** A number that increases each time the daemon starts. */
   readonly incarnation: number;
   readonly crypto: Crypto;
   readonly config: Config;

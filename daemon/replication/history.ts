@@ -62,7 +62,7 @@ function toConflict(
   };
 }
 
-/** Returns the objects created by each edit from this source. */
+/** Returns the objects that were created each time `source` (such as a file) was applied. */
 export function createdTogether(
   { documents }: Replica,
   doc: DocName,

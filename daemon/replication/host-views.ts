@@ -1,6 +1,6 @@
 /**
- * Builds the combined view of each host from its member record, operator settings, status facts and liveness. The
- * planner, name resolution, CLI and API all use only this view. Pure.
+ * Pure functions that combine everything known about each host: its membership record, operator settings, published
+ * status and liveness. The planner, name resolution, CLI and API all use only this combined view.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -66,7 +66,8 @@ function buildOne(member: MemberEntry, sources: HostViewSources): HostView {
     capacity: capacityOf(inventory),
     address: addressOf(host?.advertise),
     ...(host === null ? {} : { level: host.level }),
-    // Omit the architectures if emulator support is unknown, so that the host is not ruled out by its CPU.
+    // If it is unknown which CPU architectures the host can emulate, omit the list, so that the planner does not rule
+    // out the host for any image.
     ...(architecture === null || emulated === null
       ? {}
       : { processors: architecturesOf(architecture, emulated) }),

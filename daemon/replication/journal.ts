@@ -1,12 +1,12 @@
 /**
- * Persists this node's replicated state and reads it back after a restart.
+ * Persists this host's replicated state and reads it back after a restart.
  *
- * Two logs contain accepted records in acceptance order: `roster` for roster records, and `envelopes` for the edits of
- * all documents (each stored with its index fields, so that no change needs decoding at startup). Both logs are stored
- * twice (`log-copy.ts`). There are also three kinds of files: `document-<name>` is a document snapshot that speeds up
- * loading, `plan-<env>` is the complete committed plan, and `addresses` has the host facts of all members, so that a
- * host that reboots alone still knows their addresses. An unusable record is skipped, reported as damage and fetched
- * again from a peer.
+ * Two logs contain records in the order in which they were accepted: `roster` for membership and login records, and
+ * `envelopes` for the edits of all documents (each stored with its index fields, so that no change needs decoding at
+ * startup). Both logs are stored twice (`log-copy.ts`). There are also three kinds of files: `document-<name>` is a
+ * document snapshot that speeds up loading, `plan-<env>` is the complete committed plan, and `addresses` has the last
+ * published status of all members, so that a host that reboots alone still knows their addresses. An unusable record is
+ * skipped, reported as damage and fetched again from a peer.
  */
 import { decode, encode } from '../../crdt/codec.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
@@ -63,7 +63,10 @@ export class Journal {
   readonly #storage: Storage;
   readonly #damages: Damage[] = [];
   readonly #progress = new Map<string, LogProgress>();
-  /** Local edits and plans that are on disk but are not acknowledged until everything they may depend on is too. */
+  /**
+   * Local edits and plans that are on disk, but are not acknowledged until all records that they may depend on are on
+   * disk too.
+   */
   #waiting: { readonly needs: ReadonlyMap<string, number>; readonly synced: () => void }[] = [];
   #retriedMs = Number.NEGATIVE_INFINITY;
 
@@ -81,9 +84,10 @@ export class Journal {
   }
 
   /**
-   * Reads the stored envelopes, grouped by document in dependency order. Edits that follow a gap in their chain or
-   * dependencies are returned separately, because they become usable once a peer fills the gap and may exist nowhere
-   * else. Edits from unknown sessions are also returned separately, since they cannot be verified.
+   * Reads the stored edits, grouped by document in dependency order. Edits whose predecessor or dependencies are
+   * missing are returned separately instead of being discarded: they may exist nowhere else, and become usable once a
+   * peer supplies the missing ones. Edits from unknown sessions are also returned separately, since they cannot be
+   * verified.
    */
   envelopes(
     hashOf: (payload: Uint8Array) => Hash,
@@ -134,25 +138,26 @@ export class Journal {
     return value !== null && value.signed instanceof Uint8Array ? value : null;
   }
 
-  /** Returns the stored, signed 'host' facts. Their age is unknown. */
+  /** Returns the stored, signed status records that contain the members' addresses. Their age is unknown. */
   addresses(): readonly SignedBytes[] {
     const value = this.#readFile(addressesFile);
     return Array.isArray(value) ? value.filter((item) => item instanceof Uint8Array) : [];
   }
 
-  /** Appends a roster record. If the write fails, the record is kept for a retry. */
+  /** Appends a membership or login record to its log. If the write fails, the record is kept for a retry. */
   appendRoster(signed: SignedBytes, synced: (error?: Error) => void): void {
     this.#append(rosterLog, signed, { isKept: true }, synced);
   }
 
-  /** Appends an envelope from another host. If the write fails, the envelope is kept for a retry. */
+  /** Appends an edit from another host to the log. If the write fails, the edit is kept for a retry. */
   appendEnvelope(entry: Entry, synced: (error?: Error) => void): void {
     this.#append(envelopeLog, encodeEntry(entry), { isKept: true }, synced);
   }
 
   /**
-   * Appends a local envelope. The callback runs only once all previously accepted records are durable too, because the
-   * envelope is unusable after a restart without its session and dependencies. If the write fails, it is not retried.
+   * Appends a local edit to the log. The callback runs only once all previously accepted records are on disk too,
+   * because the edit is unusable after a restart without its session and dependencies. If the write fails, it is not
+   * retried.
    */
   appendOwnEnvelope(entry: Entry, synced: (error?: Error) => void): void {
     const needs = new Map(

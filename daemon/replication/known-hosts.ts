@@ -36,7 +36,7 @@ export class KnownHosts {
 
   // ---- Cache invalidation -------------------------------------------------------------------------------------
 
-  /** Call this when a host's liveness or status facts change. */
+  /** Call this when a host's liveness or published status changes. */
   changed(): void {
     this.#views = null;
   }
@@ -105,8 +105,8 @@ export class KnownHosts {
   }
 
   /**
-   * Whether a live peer was heard from within `freshMs`. Liveness alone is not enough, because an isolated host marks
-   * its peers dead one at a time and must not assume that it can still reach the remaining ones.
+   * Whether a peer that is considered alive was heard from within `freshMs`. Being considered alive is not enough: an
+   * isolated host marks its peers dead one at a time, and must not assume that it can still reach the remaining ones.
    */
   hasLivePeer(freshMs: number): boolean {
     return this.members().some(

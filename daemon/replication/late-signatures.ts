@@ -18,7 +18,10 @@ export class LateSignatures {
   readonly #report: (late: LateSignature) => void;
   /** The combinations of session and record kind that have already been reported. */
   readonly #reported = new Set<string>();
-  /** Set while loading records from disk, because they were already reported when they first arrived. */
+  /**
+   * Whether alerts are suppressed. Set while loading records from disk, because those were already reported when they
+   * first arrived.
+   */
   isSilent = false;
 
   constructor(roster: Roster, tell: (late: LateSignature) => void) {
@@ -30,7 +33,10 @@ export class LateSignatures {
     this.#reportAll(lateEdits(this.#roster, edits));
   }
 
-  /** Checks roster records that have just arrived. */
+  /**
+   * Raises an alert for each newly received invitation, removal or permission grant that was signed with a revoked
+   * login.
+   */
   ofRecords(records: readonly SignedBytes[]): void {
     this.#reportAll(lateRecords(this.#roster, records));
   }

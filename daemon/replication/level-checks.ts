@@ -1,6 +1,7 @@
 /**
- * Checks feature levels before a write to an environment's document. A write is rejected if the environment requires a
- * newer release than this host runs, or if the edit requires a higher level than the environment has.
+ * Checks feature levels (versions of the configuration features) before a configuration change. The change is rejected
+ * if the environment requires a newer release than this host runs, or if the change uses a feature that the environment
+ * has not enabled yet.
  */
 import { firstLevel, levelOf, levelOfPuts, levelPointer } from '../../crdt/levels.ts';
 import type { LeafPut, LeafReader } from '../../crdt/document/leaves.ts';
@@ -13,7 +14,7 @@ export interface LevelContext {
   readonly env: string;
   /** The feature level that the environment requires. */
   readonly needs: number;
-  /** This host's feature level. */
+  /** The highest feature level that this host's release supports. */
   readonly knows: number;
 }
 
@@ -30,8 +31,8 @@ export function levelOfEnv(documents: Documents, env: string): number {
 }
 
 /**
- * Returns the feature level error for an edit, or null if it is allowed. Documents that are not environments are always
- * allowed.
+ * Returns an error if an edit needs a higher feature level than this host or the environment supports, or null if it is
+ * allowed. Edits to the cluster-wide document are always allowed.
  */
 export function checkEditLevel(
   documents: Documents,
@@ -48,7 +49,10 @@ export function checkEditLevel(
   });
 }
 
-/** Checks a list of writes against the feature level, which the writes themselves may raise. */
+/**
+ * Checks that the environment's feature level is high enough for a list of writes. If one of the writes raises the
+ * level, the raised level is used.
+ */
 export function checkPutsLevel(
   puts: readonly LeafPut[],
   reader: LeafReader,

@@ -1,8 +1,8 @@
 /**
  * Applies the edits that operators make on this host.
  *
- * An edit is made durable before it is acknowledged or sent to peers. If that fails, the edit is reverted and its
- * session is retired, because a peer must never see two envelopes with the same sequence number.
+ * An edit is written to disk before it is acknowledged or sent to peers. If that fails, the edit is reverted and its
+ * session may not sign again, because a peer must never see two different edits with the same sequence number.
  */
 import type { SessionId } from '../../crdt/ids.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
@@ -30,7 +30,8 @@ export interface LocalEditsParts {
   readonly snapshots: Snapshots;
   readonly sync: Sync;
   /**
-   * Adds a session to the roster and returns the records that peers may not have yet, or null if the roster is full.
+   * Starts replicating a login session's record, and returns the records that peers may not have yet. Returns null if
+   * the limit on membership and login records has been reached.
    */
   publishSession(session: SessionId): readonly SignedBytes[] | null;
 }
@@ -71,7 +72,7 @@ export class LocalEdits {
     options.onChange(changeOf(doc), touched, doc);
     journal.appendOwnEnvelope(entry, (error) => {
       if (error !== undefined) this.#revert(entry);
-      // An edit is unusable, even on disk, if the edit before it failed and both were reverted.
+      // Even if this edit was written successfully, it has been reverted if writing the edit before it failed.
       const isLost = documents.entryByHash(entry.hash) === null;
       if (error !== undefined || isLost) {
         done(diskFull(error ?? new Error('the preceding change could not be written')));
@@ -93,7 +94,7 @@ export class LocalEdits {
 
   #revert(entry: Entry): void {
     const { options, documents } = this.#parts;
-    // The edit may already have been reverted together with another edit in the same chain.
+    // The edit may already have been reverted together with an earlier edit of the same session.
     if (documents.entryByHash(entry.hash) === null) return;
     const gone = documents.rollBack(entry);
     for (const { session } of gone) options.signer.retire(session);

@@ -1,8 +1,8 @@
 /**
- * Merges a journal log with its backup copy. Each log is stored twice because a single-host cluster has no peer to
- * restore a damaged record from, and losing an envelope also loses everything that depends on it. A record is copied
- * only once it is durable in the main log, so the copy never contains a record whose write failed. On reading, records
- * missing from either file are restored from the other.
+ * Merges a log of replicated records with its backup copy. Each log is stored twice because a single-host cluster has
+ * no peer to restore a damaged record from, and losing an edit also loses everything that depends on it. A record is
+ * copied only once it is durable in the main log, so the copy never contains a record whose write failed. On reading,
+ * records missing from either file are restored from the other.
  */
 import { equalBytes } from '../../crdt/codec.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Finds privileges in the configuration that were not granted by an admin. Older releases let operators grant many of
- * them, and those remain in effect.
+ * Finds settings that give root-level access to hosts and were not made by an admin. Older releases allowed other
+ * operators to make many such settings, and those remain in effect.
  */
 import type { Container } from '../../crdt/document/document.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
@@ -21,8 +21,8 @@ interface Parts {
 }
 
 /**
- * Caches the result, which depends only on the environment view and permissions, because findings are recomputed on
- * every change.
+ * A cache of the privileged settings found in each version of the configuration, because they are queried on every
+ * state change. An entry is valid as long as the operators' permissions are unchanged.
  */
 const known = new WeakMap<EnvView, { rights: object; found: readonly OperatorPrivilege[] }>();
 
@@ -41,8 +41,8 @@ export function operatorPrivileges(parts: Parts, view: EnvView): readonly Operat
 }
 
 /**
- * Finds the privileges in one object by treating the fields that non-admins wrote as a single edit on top of those that
- * admins wrote.
+ * Finds the privileged settings that non-admins added to one object. The fields written by non-admins are checked as if
+ * they were a single edit on top of the fields written by admins.
  */
 function inObject(
   { roster, documents }: Parts,

@@ -1,4 +1,7 @@
-/** Buffers roster records whose issuer has not arrived yet, indexed by the record that each is waiting for. */
+/**
+ * Buffers membership and login records that cannot be verified until the record of their signer arrives. They are
+ * indexed by the record that each is waiting for.
+ */
 import type { Hash } from '../../crdt/ids.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
 
@@ -8,7 +11,7 @@ interface Parked {
 }
 
 /**
- * Limits the number of parked records, since they are unverified. Above the limit, the oldest is dropped and fetched
+ * The maximum number of records that may wait for verification. Above the limit, the oldest is dropped and fetched
  * again later.
  */
 const parkedMax = 2_000;
@@ -22,8 +25,8 @@ export class ParkedRecords {
   }
 
   /**
-   * Parks a record. A copy of the same payload with a different signature replaces the older one, since either may be
-   * the genuine one.
+   * Buffers a record until it can be verified. If the same content is already buffered with a different signature, the
+   * new copy replaces it, so that a forged copy cannot block the genuine one.
    */
   add(hash: Hash, parked: Parked): void {
     this.drop(hash);
