@@ -1,9 +1,8 @@
 /**
  * The edit history shown to users, in the same order on every host, with the value before and after each change.
  *
- * Each write names the writes that it replaced, so the previous value comes from the signed changes and is the one that
- * the author saw, regardless of concurrent edits. Each query covers one edit and is fast; callers with many queries
- * should yield between them.
+ * Each write names the writes that it replaced, so the "before" value is the one that the author saw, regardless of
+ * concurrent edits. Each query covers one edit and is fast; callers with many queries should yield between them.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { winningOp } from '../../crdt/document/document.ts';
@@ -22,7 +21,7 @@ type Known = Pick<Replica, 'documents' | 'roster'>;
 
 interface Written {
   readonly ref: LeafRef;
-  /** The IDs of the writes from other edits that this write replaced. */
+  /** The IDs of the earlier writes to this field that the edit overwrote. */
   readonly over: string[];
   to: LeafValue;
 }
@@ -95,7 +94,7 @@ export class PastEdits implements EditHistoryReader {
 /** Sorts edits newest first. An edit always counts as newer than its dependencies, even if the timestamps disagree. */
 function newestFirst(entries: readonly Entry[]): readonly Entry[] {
   const times = new Map<Hash, number>();
-  // Entries are in acceptance order, so the times of their dependencies are already computed.
+  // Edits are listed in the order in which they were accepted, so each edit's dependencies have already been processed.
   for (const { changeHash, deps, atWallMs } of entries)
     times.set(changeHash, Math.max(atWallMs, ...deps.map((dep) => times.get(dep) ?? 0)));
   const timed = entries.map((entry) => ({ entry, atMs: times.get(entry.changeHash) ?? 0 }));
@@ -110,8 +109,8 @@ function newestFirst(entries: readonly Entry[]): readonly Entry[] {
 }
 
 /**
- * Returns a lookup of operation values, which yields undefined for unknown operations. Decoded edits are cached,
- * because one edit often replaces many writes from a single other edit.
+ * Returns a function that looks up the value written by an Automerge operation, or undefined if the operation is
+ * unknown. Decoded edits are cached, because consecutive lookups often hit the same edit.
  */
 function valuesIn(documents: Documents, doc: DocName): (id: string) => LeafValue | undefined {
   const read = new Map<Entry, ReadonlyMap<string, Op>>();

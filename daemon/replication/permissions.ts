@@ -21,7 +21,7 @@ export function isAdminSession(roster: Roster, session: SessionId, env: string):
   );
 }
 
-/** Whether an edit is authorized, or null if its author's permission may still arrive. */
+/** Whether an edit is authorized, or null if this host has not received a sufficient permission for its author yet. */
 export function isEditAuthorized(roster: Roster, edit: EditPosition): boolean | null {
   const signer = roster.signer(edit.session);
   const authorization = roster.authorization();
@@ -30,7 +30,7 @@ export function isEditAuthorized(roster: Roster, edit: EditPosition): boolean | 
   return authorization.countsEdit(signer, edit);
 }
 
-/** Whether a plan is authorized, or null if its author's permission may still arrive. */
+/** Whether a plan is authorized, or null if this host has not received a sufficient permission for its author yet. */
 export function isPlanAuthorized(
   roster: Roster,
   session: SessionId,
@@ -45,8 +45,8 @@ export function isPlanAuthorized(
 }
 
 /**
- * Returns a test for the sessions that these records revoke, directly or through their login or operator. Returns null
- * if the records contain no such revocation.
+ * Returns a predicate that matches the sessions that these records revoke, directly or through their login or operator.
+ * Returns null if the records contain no such revocation.
  */
 export function revokedBy(
   roster: Roster,

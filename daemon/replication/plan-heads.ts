@@ -1,15 +1,22 @@
 /**
- * Handles the document versions (heads) that a plan was computed from. The author records them in the plan, and other
- * hosts compare them with their own.
+ * Tracks which version of the configuration a deployment plan was computed from. The version is given as Automerge
+ * heads (the hashes of the latest changes). The author records them in the plan, and other hosts check whether they
+ * have those changes.
  */
 import type { Hash } from '../../crdt/ids.ts';
 import type { DocName } from '../node-api.ts';
 import type { Documents } from './documents.ts';
 
-/** The maximum number of heads recorded per document. A document has more than a few only briefly. */
+/**
+ * The maximum number of Automerge heads (hashes of the latest concurrent changes) that a plan records per document. A
+ * document has more than a few only briefly.
+ */
 const headsMax = 64;
 
-/** Returns the current heads of the documents that an environment's plans are computed from. */
+/**
+ * Returns the current versions (Automerge heads) of the configuration documents that an environment's plans are
+ * computed from.
+ */
 export function headsForPlan(documents: Documents, env: string): Record<string, Hash[]> {
   const docs = ['cluster', `env/${env}`] as const;
   return Object.fromEntries(
@@ -18,8 +25,8 @@ export function headsForPlan(documents: Documents, env: string): Record<string, 
 }
 
 /**
- * Whether this host has all the edits that these heads refer to. The heads come from another host's plan, so unknown
- * documents must not be created.
+ * Whether this host has all the configuration changes that a plan was computed from. `heads` comes from another host,
+ * so looking up an unknown document name must not create that document.
  */
 export function hasHeads(
   documents: Documents,

@@ -1,4 +1,7 @@
-/** Orders plans using only their signed pointers, so that every host agrees on the order. */
+/**
+ * Ranks deployment plans using only their pointers (small signed records that refer to the plan's contents), so that
+ * every host agrees on the order.
+ */
 import { compareText, encode } from '../../crdt/codec.ts';
 import { lastingChanges } from '../../crdt/decided.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
@@ -15,11 +18,14 @@ export interface PointedPlan {
   readonly pointer: PlanPointer;
 }
 
-/** The maximum number of predecessors that a plan lists. The list distinguishes old plans from concurrent ones. */
+/**
+ * The maximum number of earlier plans that a plan lists as superseded. The list lets hosts tell an outdated plan from
+ * one that was committed concurrently.
+ */
 export const pastMax = 32;
 /**
- * Limits how far a host may advance a plan's epoch or sequence number. No plan could be committed once they passed the
- * largest safe integer.
+ * The most by which a host may increase the counters that rank plans (epoch and sequence number) in one step. If they
+ * passed the largest safe integer, no further plan could be committed.
  */
 const jumpMax = 1_000_000;
 
@@ -58,8 +64,8 @@ export function isHigher(
 }
 
 /**
- * Whether two plans are concurrent: the higher plan's author did not know the lower one, and they contain different
- * decisions.
+ * Whether two plans were committed concurrently: the author of the higher-ranked plan did not know the other one, and
+ * they are based on different operator changes.
  */
 export function isConcurrent(
   lower: Pick<PointedPlan, 'pointer' | 'hash'>,
@@ -67,14 +73,15 @@ export function isConcurrent(
 ): boolean {
   if (higher.after === lower.hash || higher.past.includes(lower.hash)) return false;
   if (lower.pointer.decided !== null && lower.pointer.decided === higher.decided) return false;
-  // The lower plan may simply be too old to appear in the higher plan's list of predecessors.
+  // Each plan lists only a limited number of predecessors, so a much older plan may be absent from the list without
+  // being concurrent.
   return !(higher.past.length >= pastMax && lower.pointer.seq + pastMax <= higher.seq);
 }
 
 /**
- * Rejects host-signed plans whose epoch or sequence number jumps too far ahead. Other hosts cannot verify these values,
- * and a huge one would outrank all future plans. Operator plans are exempt because they are trusted regardless of
- * content.
+ * Rejects automatically created plans whose ranking counters (epoch and sequence number) jump too far ahead. Other
+ * hosts cannot verify these values, and a huge one would outrank all future plans. Plans signed by an operator are
+ * exempt because operators are trusted.
  */
 export function isPlausible(
   pointer: PlanPointer,
@@ -89,10 +96,11 @@ export function isPlausible(
 
 const laterLists = ['sites', 'values', 'configFiles', 'lacking'] as const;
 
-/** Hashes the operator-controlled part of a plan's inputs. */
+/** Hashes the part of a plan's inputs that operators control, such as services, roles and images. */
 export function decidedHash(inputs: DecidedInputs, crypto: Crypto): Hash {
   const { services, roles, numbers, images, storage = [] } = inputs;
-  // Add newer lists only if they are not empty, so that plans without them keep their original hash.
+  // Hash the lists that later releases introduced only if they are not empty, so that plans that do not use them keep
+  // their original hash.
   const more: unknown[] = storage.length === 0 ? [] : [storage];
   const changes = lastingChanges(inputs);
   if (changes.length > 0) more.push({ changes });

@@ -1,4 +1,4 @@
-/** Builds and signs the pointer record for a new plan. */
+/** Builds and signs the small record that announces a new deployment plan and refers to its contents by hash. */
 import type { ClusterId, Hash } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import type { PlanPointer } from '../../crdt/plan.ts';
@@ -14,8 +14,8 @@ export interface NewPlan extends Pick<PlanPointer, 'planEpoch' | 'seq' | 'after'
   readonly decided: Hash;
   readonly heads: Record<string, Hash[]>;
   /**
-   * The operator's plan whose decisions this host-signed plan keeps. Null if an operator signs this plan or the
-   * original is unknown.
+   * For an automatically created plan, the operator-signed plan whose configuration it is based on. Null if an operator
+   * signs this plan or the original is unknown.
    */
   readonly decidedBy: SignedBytes | null;
   /** The environment's feature level. */

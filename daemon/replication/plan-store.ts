@@ -28,7 +28,8 @@ export interface PlanStoreParts {
   readonly journal: Journal;
   readonly sync: Sync;
   /**
-   * Adds a session to the roster and returns the records that peers may not have yet, or null if the roster is full.
+   * Starts replicating a login session's record, and returns the records that peers may not have yet. Returns null if
+   * the limit on membership and login records has been reached.
    */
   publishSession(session: SessionId): readonly SignedBytes[] | null;
 }
@@ -64,7 +65,10 @@ export class PlanStore {
     proposal: {
       readonly inputs: PlanInputs;
       readonly plan: Plan;
-      /** The epoch of the planner lease. Defaults to the highest known epoch. */
+      /**
+       * The sequence number (epoch) of the lease that entitles a host to plan automatically. Defaults to the highest
+       * one in any known plan.
+       */
       readonly planEpoch?: number;
     },
     done: (result: { readonly pointerHash: Hash } | ClusterError) => void,
@@ -133,7 +137,7 @@ export class PlanStore {
     const stored = plans.current(env);
     if (stored === null || this.#saved.get(env) === stored.hash) return;
     this.#saved.set(env, stored.hash);
-    // Peers may have adopted this plan without ever receiving the plans that were committed concurrently with it.
+    // Also forward any plans that were committed concurrently with this one, because peers may not have received them.
     sync.spread({ p: plans.rivals() }, options.ports.clock.monotonicMs(), null);
     journal.writePlan(stored, (error) => {
       if (error !== undefined)

@@ -1,8 +1,8 @@
 /**
- * Decides whether a plan may be adopted. A plan signed by an admin is always accepted, and one signed by an operator
- * unless it grants privileges. A plan signed by a host is accepted only if the operator-controlled inputs (services,
- * roles, port numbers) match the previous plan or the document, its host list matches the local one, and this host
- * computes the same placements.
+ * Decides whether a deployment plan may be adopted. A plan signed by an admin is always accepted, and one signed by
+ * another operator is accepted unless it grants root-level access to hosts. A plan that a host created automatically is
+ * accepted only if its operator-controlled inputs (services, roles, port numbers) match the previous plan or the
+ * current configuration, its host list matches the local one, and this host computes the same placements.
  */
 import { encode, equalBytes } from '../../crdt/codec.ts';
 import { isSameDecision, isSamePlacements, decidedOf } from '../../crdt/decided.ts';
@@ -31,9 +31,14 @@ export interface PlanValidatorOptions {
   isMemberOf(node: NodeId, env: string): boolean;
   /** Runs the planner locally on the given inputs. */
   compute(inputs: PlanInputs): Plan;
-  /** Returns this host's merged desired state as plan inputs, or null for an environment that it does not have. */
+  /**
+   * Returns the current configuration in the form of planner inputs, or null if this host is not in that environment.
+   */
   desired(env: string): DecidedInputs | null;
-  /** Whether these hosts, with their roles, drains and metadata, match the environment as known locally. */
+  /**
+   * Whether a plan's host list, including roles, drain states and metadata, matches what this host knows about the
+   * environment.
+   */
   areHosts(env: string, hosts: readonly PlanHost[]): boolean;
 }
 
@@ -71,8 +76,8 @@ export class PlanValidator {
   }
 
   /**
-   * Whether the session may commit these inputs, given the privileges that they grant. A host without a plan accepts
-   * them, because it cannot know which privileges earlier plans had.
+   * Whether the session may commit a plan with these inputs, which requires an admin if they add root-level access to
+   * hosts. Returns true if this host has no previous plan, because it then cannot tell which privileges are new.
    */
   mayDecide(session: SessionId, inputs: PlanInputs, before: PlanInputs | undefined): boolean {
     const options = this.#options;
@@ -105,9 +110,9 @@ export class PlanValidator {
   }
 
   /**
-   * Whether a host's plan includes the signed operator plan whose decisions it keeps. New or long-offline hosts need
-   * this proof because they lack the previous plan. An operator plan older than the active one is not accepted as
-   * proof.
+   * Whether an automatically created plan embeds the operator-signed plan that it is based on, as proof that an
+   * operator approved its configuration. New or long-offline hosts need this proof because they lack the previous plan.
+   * An operator's plan that is older than the active one is not accepted as proof.
    */
   #isProven(
     { signed, pointer }: PointedPlan,
@@ -131,7 +136,10 @@ export class PlanValidator {
   }
 }
 
-/** Whether every previous service version listed in a host's plan is one that actually existed. */
+/**
+ * Whether every previous service version that an automatically created plan lists (for rollouts and rollbacks) is one
+ * that actually existed.
+ */
 function arePreviousVersionsKnown(
   { services, changes = [] }: DecidedInputs,
   before: PlanInputs | undefined,
@@ -148,7 +156,10 @@ function arePreviousVersionsKnown(
   });
 }
 
-/** Adds the previous versions of services, which also run during a rollout or after a rollback. */
+/**
+ * Returns the plan inputs with the previous versions of services added, because those also run during a rollout or
+ * after a rollback.
+ */
 function withPreviousVersions(inputs: PlanInputs): PlanInputs {
   return {
     ...inputs,

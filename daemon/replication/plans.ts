@@ -1,13 +1,13 @@
 /**
- * Tracks each environment's committed plan, which consists of a signed pointer and two immutable blobs: the plan and
- * its inputs.
+ * Tracks each environment's committed deployment plan. It consists of a small signed record (the pointer) that refers
+ * by hash to two pieces of data (blobs): the plan and its inputs.
  *
  * Pointers are totally ordered by (planEpoch, seq, record hash). The highest valid one (`plan-validator.ts`) wins
- * completely; plans are never merged. The previous plan stays active until the blobs of a higher pointer have arrived.
+ * completely; plans are never merged. The previous plan stays active until the data of a higher pointer has arrived.
  *
  * Each plan lists the plans that it supersedes. If two operators commit concurrently, the winner does not list the
  * loser and may be missing its changes. `isMergePending` detects this from the set of known plans, regardless of
- * arrival order, and the automatic planner then plans the merged document.
+ * arrival order, and the automatic planner then creates a new plan from the merged configuration.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -53,12 +53,15 @@ export type PlanOutcome =
   | 'beyond'
   | 'rejected';
 
-/** The maximum number of plans whose blobs are awaited at once, across all environments. */
+/** The maximum number of announced plans whose contents are being downloaded at once, across all environments. */
 const candidatesMax = 16;
 export class Plans {
   readonly #options: PlansOptions;
   readonly #current = new Map<string, StoredPlan>();
-  /** Verified pointers that outrank the active plan and whose blobs are still being fetched. The highest are kept. */
+  /**
+   * Announced plans that have a valid signature and outrank the active plan, but whose contents are still being
+   * downloaded.
+   */
   readonly #candidates = new Map<Hash, Candidate>();
   readonly #parts = new BlobParts();
   readonly #parked = new Map<Hash, SignedBytes>();
@@ -77,9 +80,9 @@ export class Plans {
   }
 
   /**
-   * Whether a new plan of the merged document is needed, because the active plan contains only one of two concurrent
-   * commits, or because this host rejected a higher plan that others may follow. Without one, the two sides would never
-   * converge.
+   * Whether a new plan must be created from the current configuration so that all hosts converge. That is the case if
+   * the active plan contains only one of two concurrent commits, or if this host rejected a higher-ranked plan that
+   * other hosts may follow.
    */
   isMergePending(env: string): boolean {
     return (
@@ -89,8 +92,8 @@ export class Plans {
   }
 
   /**
-   * Returns the concurrent plans whose edits this host has. A plan can arrive before its edits, and superseding it at
-   * that point would leave its changes out of every plan.
+   * Returns the plans committed concurrently with the active one whose configuration changes this host has received.
+   * The others must not be superseded yet, because the new plan would be missing their changes.
    */
   #mergeable(env: string): readonly Hash[] {
     return this.#rivals
@@ -100,8 +103,9 @@ export class Plans {
   }
 
   /**
-   * Returns the concurrent plans that no plan has superseded yet. They must be sent separately, because the active plan
-   * does not mention them and the receiver may be the host that has to merge them.
+   * Returns the plans that lost to a concurrently committed plan and have not been superseded yet. They are sent to
+   * peers in addition to the active plan, because the receiver may be the host that has to create a plan that includes
+   * their changes.
    */
   rivals(): readonly SignedBytes[] {
     return this.#rivals.signed();
@@ -114,8 +118,8 @@ export class Plans {
   }
 
   /**
-   * Whether this host rejected a plan that outranks the active one and that other hosts may follow. False while that
-   * plan's edits may still arrive.
+   * Whether this host rejected a plan that outranks the active one and that other hosts may follow. A plan does not
+   * count while this host is still waiting for the configuration changes that it is based on.
    */
   isRefusing(env: string): boolean {
     return this.#above(env).some(
@@ -139,7 +143,8 @@ export class Plans {
   }
 
   /**
-   * Returns the feature level that a host needs to commit a successor to the known plans. Only operators can raise it.
+   * Returns the feature level that a host's release must support in order to commit the next plan. Only the
+   * configuration and operator-signed plans can raise this level.
    */
   needs(env: string): number {
     const best = this.#current.get(env);
@@ -154,8 +159,8 @@ export class Plans {
   }
 
   /**
-   * Returns the plans that were rejected because they differ from this host's computation or from what operators
-   * decided.
+   * Returns the plans that this host rejected, for example because it computes different placements or because no
+   * operator approved their inputs.
    */
   refused(): readonly PlanPointer[] {
     return this.#refused.pointers();
@@ -166,9 +171,11 @@ export class Plans {
   }
 
   /**
-   * Returns the ordering fields for a new plan. `planEpoch` is the planner lease's epoch when its holder plans; a
-   * higher known epoch is kept so that the new plan outranks the active one. Plans whose edits are missing are not
-   * listed as predecessors: omitting one costs only an extra merge, while listing one wrongly loses its changes.
+   * Returns the fields that rank a new plan above all known ones. `planEpoch` is the sequence number of the planner
+   * lease if its holder is planning; a higher number from a known plan takes precedence.
+   *
+   * Plans whose configuration changes this host lacks are not listed as superseded: omitting a plan costs only one
+   * extra planning round, while listing it wrongly loses its changes.
    */
   next(env: string, planEpoch = 0): Pick<PlanPointer, 'planEpoch' | 'seq' | 'after' | 'past'> {
     const best = this.#current.get(env);
@@ -185,7 +192,10 @@ export class Plans {
     };
   }
 
-  /** Returns the signed operator plan with these decisions, if the active plan is that plan or includes it. */
+  /**
+   * Returns the operator-signed plan whose operator-controlled inputs have the hash `decided`, if it is the active plan
+   * or is embedded in the active plan. Otherwise returns null.
+   */
   decisionOf(env: string, decided: Hash): SignedBytes | null {
     const best = this.#current.get(env);
     if (best === undefined || best.pointer.decided !== decided) return null;
@@ -194,8 +204,9 @@ export class Plans {
   }
 
   /**
-   * Returns the hashes of the plans signed by the given sessions that are active or whose decisions an active plan
-   * keeps. Hosts that join later must still accept them.
+   * Returns the hashes of the plans that the given sessions signed and that are still in use, either as an active plan
+   * or as the basis of one. They must stay valid after those sessions are revoked, so that hosts that join later accept
+   * them.
    */
   signedBy(isBySession: (session: string) => boolean): readonly Hash[] {
     return [...this.#current.values()].flatMap(({ signed }) => {
@@ -216,8 +227,8 @@ export class Plans {
   }
 
   /**
-   * Accepts a plan pointer, along with its blobs if they are already available, as for local commits and after a
-   * restart.
+   * Accepts the signed record that announces a plan. Pass the plan's contents in `blobs` if they are already available,
+   * as for local commits and after a restart.
    */
   accept(
     signed: SignedBytes,
@@ -254,11 +265,14 @@ export class Plans {
     this.#boundCandidates(candidate);
     for (const [name, bytes] of blobs) candidate.blobs.set(name, bytes);
     const outcome = this.#tryAdopt(candidate);
-    // Report a repeated pointer as known, or it would be gossiped around the cluster forever.
+    // Report a repeated announcement of the same plan as known, or it would be gossiped around the cluster forever.
     return outcome === 'waiting-for-blobs' && !isNews ? 'known' : outcome;
   }
 
-  /** Rechecks parked and rejected plans. Call this after the roster, permissions or a document change. */
+  /**
+   * Rechecks plans that were rejected or could not be verified yet. Call this after the members, permissions or
+   * configuration change.
+   */
   retry(): readonly PlanOutcome[] {
     for (const env of new Set(this.refused().map((pointer) => pointer.env))) this.#reconsider(env);
     const parked = [...this.#parked.values()];
@@ -266,7 +280,7 @@ export class Plans {
     return parked.map((signed) => this.accept(signed));
   }
 
-  /** Returns the missing plan blobs, each with the offset to request next. */
+  /** Returns the hashes of the plan data that still has to be downloaded, each with the offset to request next. */
   wanted(): readonly { readonly hash: Hash; readonly offset: number }[] {
     const out: { hash: Hash; offset: number }[] = [];
     for (const candidate of this.#candidates.values()) {
@@ -292,7 +306,7 @@ export class Plans {
     return null;
   }
 
-  /** Accepts a chunk of a plan blob. An out-of-order chunk is dropped and requested again. */
+  /** Accepts a downloaded chunk of a plan. An out-of-order chunk is dropped and requested again. */
   takePart(hash: Hash, offset: number, total: number, bytes: Uint8Array): PlanOutcome {
     const wanted = this.wanted();
     this.#parts.keepOnly(new Set(wanted.map((want) => want.hash)));
@@ -313,9 +327,9 @@ export class Plans {
   }
 
   /**
-   * Limits pending pointers, so that those whose blobs were lost with their host neither pile up nor block other plans.
-   * Only each host's latest pointer is kept, and operator pointers are evicted last, so a host cannot displace them by
-   * announcing blobs that do not exist.
+   * Limits the number of plans awaiting download, so that plans whose data was lost with their host neither pile up nor
+   * block others. Only each host's latest plan is kept, and operator-signed plans are evicted last, so a host cannot
+   * displace them by announcing plans that do not exist.
    */
   #boundCandidates({ hash, pointer }: Candidate): void {
     const isOfHost = ({ author }: PlanPointer): boolean => 'host' in author;

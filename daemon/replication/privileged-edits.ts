@@ -1,6 +1,6 @@
 /**
- * Blocks received edits in which a non-admin operator grants privileges on hosts. An unmodified daemon would not sign
- * such edits. Each edit is checked against the document version that its author saw, so all hosts agree.
+ * Blocks received edits in which a non-admin operator gives root-level access to hosts. An unmodified daemon would not
+ * sign such edits. Each edit is checked against the configuration that its author saw, so all hosts agree.
  */
 import type { DecodedChange } from '../../crdt/document/document.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
@@ -16,9 +16,10 @@ export interface PrivilegeRules {
 }
 
 /**
- * Filters out forbidden edits and their dependents. `ready` must be in dependency order. An edit whose dependencies are
- * not applied yet waits for the next round. An admin's edit approves everything that it depends on, because its host
- * may have accepted such an edit before the feature level was raised.
+ * Filters out edits in which a non-admin gives root-level access to hosts, and the edits that depend on them. `ready`
+ * must be in dependency order. An edit whose dependencies are not applied yet waits for the next round. An edit is
+ * allowed if an admin's edit depends on it, because the admin's host may have accepted it before this check was
+ * enabled.
  */
 export function withoutForbidden(
   state: DocState,

@@ -5,7 +5,10 @@
 import type { SessionId } from '../../crdt/ids.ts';
 import type { SessionEntry } from './session-entry.ts';
 
-/** The maximum number of sessions from other hosts. The oldest is evicted, and is added again with its next request. */
+/**
+ * The maximum number of read-only sessions from other hosts that are kept in memory. The oldest is evicted, and is
+ * added again with its next request.
+ */
 const guestsMax = 1_000;
 
 export class QuietSessions {

@@ -1,6 +1,6 @@
 /**
- * Verifies that a roster record is authentic, using its issuer's key and the invitation that it names. Whether the
- * signer was authorized is decided separately in `authorization.ts`.
+ * Verifies that a membership or login record is authentic, using its signer's key and any invitation that it refers to.
+ * Whether the signer was authorized is decided separately in `authorization.ts`.
  */
 import { hex } from '../../crdt/ids.ts';
 import type { ClusterId, NodeId, SessionId } from '../../crdt/ids.ts';
@@ -12,7 +12,9 @@ import type { SessionEntry } from './session-entry.ts';
 /** The result of verifying a record. `wait` names the record that must arrive before this one can be verified. */
 export type Verdict = 'ok' | { readonly reason: string; readonly wait?: string };
 
-/** Looks up the record issuers that this host already knows. */
+/**
+ * Looks up the already accepted operators, sessions, invitations and members that are needed to verify a new record.
+ */
 export interface KnownIssuers {
   authority(): AuthorityRecord | null;
   hasOperator(key: string): boolean;
@@ -112,7 +114,10 @@ export class RecordVerifier {
     return this.#signedBy(opened, record.admittedBy);
   }
 
-  /** Also accepts consent that names no invitation, which is what hosts on the first release sign. */
+  /**
+   * Verifies the signature with which a host agreed to join. A signature that does not cover the invitation ID is also
+   * accepted, because the first release signed without it.
+   */
   #hasConsent({ hostId, hostKey, invite, consent }: MemberRecord): boolean {
     const { clusterId } = this.#cluster;
     return [invite, undefined].some((named) =>

@@ -1,7 +1,7 @@
 /**
- * Tracks the plans that this host does not follow: invalid ones, and those *beyond* it, which require a newer release.
- * A plan from a newer release is neither followed nor overridden, because an outdated host must not plan against the
- * others.
+ * Tracks the deployment plans that this host does not follow, because they are invalid or require a newer release. This
+ * host does not replace a plan from a newer release with its own, because an outdated host must not undo the decisions
+ * of upgraded ones.
  */
 import type { Hash, NodeId } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
@@ -9,10 +9,13 @@ import type { PlanPointer } from '../../crdt/plan.ts';
 import type { PointedPlan } from './plan-pointer.ts';
 
 export interface RefusedPlansOptions {
-  /** This host's feature level (see `crdt/levels.ts`), and the level that an environment's document requires. */
+  /**
+   * The highest feature level that this host's release supports (see `crdt/levels.ts`). `levelOf` returns the level
+   * that an environment requires.
+   */
   readonly level: number;
   levelOf(env: string): number;
-  /** Whether this host has the edits that these heads refer to. */
+  /** Whether this host has all the configuration changes that a plan was computed from. */
   hasHeads(heads: PlanPointer['heads']): boolean;
   /** Returns the monotonic time. */
   nowMs(): number;
@@ -26,8 +29,9 @@ export interface Refused<Plan extends PointedPlan> {
 /** The maximum number of rejected plans to remember. The oldest are dropped. */
 const refusedMax = 16;
 /**
- * How long to wait for the edits behind a plan, since the edit that raises the feature level may arrive after it. A
- * host whose edits never arrive is then distrusted for an hour, so that it cannot block all planning.
+ * How long to wait for the configuration changes that a plan is based on, which may arrive after the plan. If they
+ * never arrive, this host does not wait for that plan's author again for an hour, so that one host cannot block all
+ * planning.
  */
 const editsLateMsMax = 60_000;
 const doubtMs = 3_600_000;
@@ -35,9 +39,15 @@ const doubtMs = 3_600_000;
 export class RefusedPlans<Plan extends PointedPlan> {
   readonly #options: RefusedPlansOptions;
   readonly #refused = new Map<Hash, Refused<Plan>>();
-  /** The hosts whose plans depend on missing edits, and when that was first seen. */
+  /**
+   * For each host that sent a plan based on configuration changes that have not arrived here, when that was first
+   * noticed.
+   */
   readonly #lateSinceMs = new Map<NodeId, number>();
-  /** When each plan was first rejected. This survives `forget`, which is followed by revalidation. */
+  /**
+   * When each plan was first rejected. `forget` does not clear this, so that rechecking a plan does not restart its
+   * waiting time.
+   */
   readonly #firstMs = new Map<Hash, number>();
 
   constructor(options: RefusedPlansOptions) {
@@ -82,8 +92,9 @@ export class RefusedPlans<Plan extends PointedPlan> {
   }
 
   /**
-   * Whether a rejected plan requires a newer release. A host's claim to that effect is trusted only if operators raised
-   * the feature level, or if the edit that does so may still arrive.
+   * Whether a rejected plan requires a newer release than this host runs. If the plan was created automatically, its
+   * claim to need one is believed only if operators raised the environment's feature level, or if the change that does
+   * so may still arrive.
    */
   isBeyond({ plan, isUnreadable }: Refused<Plan>): boolean {
     const { env, author, heads, needs = firstLevel } = plan.pointer;

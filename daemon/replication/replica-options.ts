@@ -1,4 +1,4 @@
-/** The interface through which a node's replicated state uses the rest of the daemon. */
+/** The dependencies and callbacks that the replication layer needs from the rest of the daemon. */
 import type { Container } from '../../crdt/document/document.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
 import type { ClusterId, NodeId, SessionId } from '../../crdt/ids.ts';
@@ -22,7 +22,10 @@ export interface Ports {
 /** Signs on behalf of the operator sessions in this process. Throws LOGIN_REQUIRED for an unknown session. */
 export interface SessionSigner {
   sign(session: SessionId, bytes: Uint8Array): Uint8Array;
-  /** Prevents a session from signing again after one of its envelopes was lost. */
+  /**
+   * Prevents a session from signing again after one of its edits was reverted, because the next edit would reuse its
+   * sequence number.
+   */
   retire(session: SessionId): void;
 }
 
@@ -34,7 +37,7 @@ export interface ReplicaOptions {
   readonly ports: Ports;
   readonly config: Config;
   readonly signer: SessionSigner;
-  /** This host's feature level; see `crdt/levels.ts`. */
+  /** The highest feature level that this host's release supports; see `crdt/levels.ts`. */
   readonly level: number;
   computePlan(inputs: PlanInputs): Plan;
   desired(env: string): DecidedInputs | null;

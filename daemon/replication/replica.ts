@@ -56,7 +56,7 @@ export class Replica {
   #fresh: Entry[] = [];
   readonly #equivocations: Equivocations;
   readonly #snapshots: Snapshots;
-  /** The quarantined hosts for which an alarm has already been raised. */
+  /** The hosts excluded from the cluster for which an alarm has already been raised. */
   #quarantined: ReadonlySet<NodeId> = new Set();
 
   constructor(options: ReplicaOptions) {
@@ -131,7 +131,8 @@ export class Replica {
       {
         crypto: ports.crypto,
         nowMs: this.#nowMs(),
-        // An age at which stored addresses lose to any fresh fact but can still be used to connect.
+        // Treat stored addresses as old enough that any newly published status replaces them, but not so old that they
+        // have expired.
         addressAgeMs: config.deadFactRetentionMs / 2,
       },
     );
@@ -151,7 +152,10 @@ export class Replica {
     return mayWrite(this.roster, session, doc);
   }
 
-  /** Returns the records that a revocation of this session, login or operator must list. */
+  /**
+   * Returns the records signed so far by a session, login or operator. Its revocation must list them, so that they stay
+   * valid.
+   */
   knownOf(ended: RevocationSubject): NonNullable<RemovalRecord['knew']> {
     return knownOf(this, ended);
   }
@@ -159,7 +163,8 @@ export class Replica {
   // ---- Local records ------------------------------------------------------------------------------------------
 
   /**
-   * Adds a local roster record. `synced` is called once the records are on disk, or immediately if nothing was added.
+   * Adds a membership or login record that was created on this host. `synced` is called once the record is on disk, or
+   * immediately if nothing was added.
    */
   addRoster(signed: SignedBytes, synced: (error?: Error) => void = () => {}): RosterOutcome {
     const outcome = this.roster.accept(signed);
@@ -184,7 +189,8 @@ export class Replica {
     });
     if (fact === null) return;
     if (fact === 'too-large') {
-      // Keep the last valid value. Either the plugin has a bug, or the host exceeds a limit of this release.
+      // The status is too large to publish, so the previously published value stays in place. Either a plugin has a
+      // bug, or the host exceeds a limit of this release.
       this.#options.ports.log.error('fact.too-large', { topic });
       return;
     }
@@ -250,7 +256,8 @@ export class Replica {
   }
 
   /**
-   * Accepts plan pointers and returns the new ones. Also saves any plans that were adopted because their blobs arrived.
+   * Accepts the signed records that announce plans, and returns the new ones. Also saves any plans that became active
+   * because their download finished.
    */
   #takePlans(pointers: readonly SignedBytes[], isRetryDue: boolean): readonly SignedBytes[] {
     const isNews = (outcome: string): boolean =>
@@ -295,7 +302,7 @@ export class Replica {
     this.#options.onEvent('member.quarantined', 'alarm', text, details);
   }
 
-  /** Reverts edits that were signed after a revocation that this host has only now received. */
+  /** Handles newly received revocations by reverting any edits that were signed after them. */
   #reviewEdits(added: readonly SignedBytes[]): void {
     this.late.ofRecords(added);
     const isEnded = revokedBy(this.roster, added);
@@ -328,7 +335,10 @@ export class Replica {
     return fresh;
   }
 
-  /** Persists roster records. Logs sync in order, so the callback for the last record covers all of them. */
+  /**
+   * Persists membership and login records. Writes complete in order, so the callback for the last record covers all of
+   * them.
+   */
   #saveRoster(
     hashes: readonly Hash[],
     synced: (error?: Error) => void = () => {},
@@ -359,8 +369,8 @@ export class Replica {
   }
 
   /**
-   * Adds a session that has not signed anything yet to the roster. Returns the records to send along with the first
-   * thing that it signs, or null if the roster is full.
+   * Starts replicating a login session when it first signs something; until then it exists only in memory. Returns the
+   * records to send along, or null if the limit on membership and login records has been reached.
    */
   #publishSession(session: SessionId): readonly SignedBytes[] | null {
     const quiet = this.roster.quietSession(session);

@@ -14,7 +14,8 @@ export function spreadOf(
   const missing: HostId[] = [];
   const asked: NodeId[] = [];
   for (const member of members) {
-    // Suspect members are waited for until they respond or are declared dead.
+    // Members that are suspected of having failed still count as missing the edit, until they confirm it or are
+    // declared dead.
     if (member.isSelf || !['alive', 'suspect'].includes(member.liveness)) continue;
     const has = entry !== null && replica.sync.hasDocument(member.node, entry.doc, nowMs) === true;
     (has ? have : missing).push(member.host);

@@ -1,6 +1,6 @@
 /**
- * Restores a node's replicated state from disk. Only the roster is verified again, because building its indexes
- * requires that; all other records were validated before they were written.
+ * Restores a host's replicated state from disk. Only the membership and login records are verified again, because
+ * building their indexes requires that; all other records were validated before they were written.
  */
 import { hex } from '../../crdt/ids.ts';
 import type { Hash } from '../../crdt/ids.ts';
@@ -68,7 +68,8 @@ function readDocuments(planes: Planes, crypto: Crypto): void {
     restoreDocument(planes, { doc, entries, saved: covers ? saved : null });
     snapshots.set(doc, covers ? entries.length - countOf(saved.heads) : entries.length);
   }
-  // These edits stay parked until peers supply the missing edits before them, or a valid edit depends on them.
+  // Keep the edits that cannot be applied in the waiting buffer. They become usable if peers supply the missing earlier
+  // edits, or if a valid edit depends on them.
   documents.accept([...late, ...afterGap]);
 }
 

@@ -1,6 +1,6 @@
 /**
- * Builds the `knew` field of a revocation, which lists the records that this host has from the session, login or
- * operator being revoked.
+ * Builds the list of records that stay valid when a session, login or operator is revoked (the revocation's `knew`
+ * field). It contains everything that this host has received from that signer.
  */
 import type { SessionId } from '../../crdt/ids.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -17,7 +17,7 @@ export interface Planes {
   readonly plans: Pick<Plans, 'signedBy'>;
 }
 
-/** The subject of a revocation. Exactly one of the fields is set. */
+/** Identifies what is being revoked. Exactly one of the fields is set. */
 export interface RevocationSubject {
   readonly session?: string;
   readonly login?: string;
@@ -41,8 +41,8 @@ export function knownOf(
       invite !== undefined &&
       (invite === ended.invite || hex(admittedBy ?? new Uint8Array()) === ended.member),
   );
-  // Omit disputed revocations. The new revocation then invalidates those that its subject signed, which resolves the
-  // dispute.
+  // If two operators removed each other, leave those removals out of the list of records that stay valid. The new
+  // revocation then invalidates the removal that its subject signed, which resolves the dispute.
   const disputed = roster.authorization().disputed();
   const records = signed.filter((hash) => !disputed.has(hash));
   const edits: NonNullable<RemovalRecord['knew']>['edits'] = {};
@@ -64,8 +64,8 @@ function isOf(signer: Signer, ended: RevocationSubject): boolean {
 }
 
 /**
- * Whether the revocation of this session's login already lists its edits, so that the revocation of its operator does
- * not need to.
+ * Whether a session's edits can be left out when its operator is revoked, because an earlier revocation of the
+ * session's login already lists them.
  */
 function isAlreadyListed(roster: Roster, session: string, ended: RevocationSubject): boolean {
   const signer = roster.signer(session as SessionId);

@@ -1,5 +1,5 @@
 /**
- * Filters out edits whose author's login was revoked or who was removed, unless the revocation lists them.
+ * Filters out edits that were signed after their author's login was revoked or their author was removed.
  *
  * Such an edit is still applied if a valid edit depends on it, because Automerge cannot apply a change without its
  * dependencies. A new revocation or a new dependent edit can therefore change whether an edit is included.
