@@ -101,8 +101,9 @@ export function missingDevice(
 }
 
 /**
- * Checks mounts for links into system paths, and returns the problem or null. A container could leave such a link in
- * its storage to give the next container access that requires admin permissions.
+ * Checks whether a mount's source resolves to a system path through a symbolic link, and returns the problem or null. A
+ * container could plant such a link in its storage, so that the next container gets host access that only an admin may
+ * grant.
  */
 export async function findUnsafeLink(mounts: readonly DesiredMount[]): Promise<string | null> {
   for (const { source } of mounts) {

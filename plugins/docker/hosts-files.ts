@@ -33,8 +33,8 @@ export class HostsFiles {
   }
 
   /**
-   * Updates an instance's hosts file. `of` is undefined for an instance that is only kept running. `gateway` is this
-   * host's address on the container bridge.
+   * Updates an instance's hosts file. `of` is the instance's configuration, or undefined if it is no longer assigned to
+   * this host but still runs here. `gateway` is this host's address on the container bridge.
    */
   async keep(
     view: DesiredView,
@@ -46,7 +46,8 @@ export class HostsFiles {
     },
   ): Promise<void> {
     const { of, ...place } = known;
-    // A container that is only kept running keeps its existing file, because the spec that defined its names is gone.
+    // If the instance is no longer assigned to this host, leave its hosts file as it is, because the configuration
+    // needed to rebuild the file is gone.
     if (of === undefined && existsSync(this.pathOf(instance))) return;
     const hostname = hostnameOf(instance, of?.settings);
     const { virtualAddress } = view;
@@ -109,8 +110,8 @@ export class HostsFiles {
 }
 
 /**
- * Renders a hosts file. Short service names are only included if `networkNames` is given, because their meaning for the
- * container is otherwise unknown.
+ * Renders a container's /etc/hosts file. Short service names are only included if `networkNames` is given, because it
+ * determines which service each short name refers to for this container.
  */
 export function hostsText(
   view: Pick<DesiredView, 'routes' | 'virtualAddress' | 'siteNames'>,

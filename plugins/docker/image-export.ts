@@ -1,6 +1,6 @@
 /**
- * Exports an image from the engine into the blob store in a single pass. Each layer is stored under the hash of its
- * uncompressed bytes, which is its diff ID.
+ * Exports an image from Docker into the cluster's content-addressed file store in a single pass. Each layer is stored
+ * under the hash of its uncompressed bytes, which is its diff ID.
  *
  * Supports the export layout of both old engines (ID/layer.tar, CONFIG.json) and newer ones (blobs/sha256/...), and
  * never trusts file names. `manifest.json` identifies the configuration, its diff IDs list the required layers, and the
@@ -32,8 +32,8 @@ export interface ExportOptions {
 }
 
 /**
- * Stores an exported image as blobs and returns its manifest. Rejects with IMAGE_UNAVAILABLE if layers are missing from
- * the export (moby issue 49473), or with DISK_FULL from the blob store.
+ * Saves an exported image's layers and configuration in the cluster's file store, and returns its manifest. Rejects
+ * with IMAGE_UNAVAILABLE if layers are missing from the export (moby issue 49473), or with DISK_FULL.
  */
 export async function exportImage(
   source: NodeJS.ReadableStream,
@@ -58,8 +58,8 @@ export async function exportImage(
 }
 
 /**
- * Returns the manifest of an image that is already complete in the blob store and needs no export, or null if any blob
- * is missing.
+ * Returns an image's manifest if its configuration and all its layers are already in the cluster's file store, so that
+ * it needs no export. Otherwise returns null.
  */
 export async function alreadyStored(
   blobs: Blobs,

@@ -69,8 +69,8 @@ export class ImageNames {
   }
 
   /**
-   * Updates the record of an added tag after a pull may have moved it to another image, so that it is still removed
-   * later.
+   * Call this after a pull, which may have moved a tag that Trellis added to another image. Records the tag's new
+   * image, so that Trellis still removes the tag later.
    */
   async follow(image: string): Promise<void> {
     const [name, id] = [plainName(image), await this.#idOf(image)];

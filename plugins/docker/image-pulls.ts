@@ -57,7 +57,10 @@ export class ImagePulls {
     this.#stopping = parts.stopping;
   }
 
-  /** Whether a pull is in progress. Such an image has no container yet, but must not be treated as unused. */
+  /**
+   * Whether an image pull is in progress. An image that is being pulled has no container yet, but must not be removed
+   * as unused.
+   */
   get isBusy(): boolean {
     return this.#pending.size > 0;
   }
@@ -194,8 +197,8 @@ export class ImagePulls {
   }
 
   /**
-   * Pulls an image. Aborts if neither the engine nor a blob transfer (`onTouch`) makes progress within the idle
-   * timeout.
+   * Pulls an image. Aborts if neither Docker nor the download of a layer from another host (reported through `onTouch`)
+   * makes progress within the idle timeout.
    */
   async #pull(
     reference: string,
@@ -226,8 +229,8 @@ export class ImagePulls {
         `pull ${withoutSecret(reference)}`,
         () =>
           this.#engine.docker.pull(reference, {
-            // Do not use the call's own signal, which would abort the stream after the timeout even if it is making
-            // progress.
+            // Use the idle-timeout signal. The signal that `Engine.call` provides would abort the pull after a fixed
+            // time, even if it is making progress.
             abortSignal: signal,
             ...(login === null ? {} : { authconfig: login }),
             ...(platform === undefined ? {} : { platform }),
@@ -292,8 +295,8 @@ function throwIfError(line: string): void {
 }
 
 /**
- * Returns the image reference with the digest that was pinned at apply time, if that digest belongs to the same image
- * name.
+ * Returns the image reference pinned to the digest that was recorded when the service was applied. Returns the plain
+ * reference if that digest was recorded for a different image name.
  */
 function versionOf({ image, settings }: Pick<DesiredInstance, 'image' | 'settings'>): string {
   const { imageVersion = '' } = settings ?? {};

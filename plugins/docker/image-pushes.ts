@@ -1,6 +1,6 @@
 /**
- * Copies images from this host's engine into the blob store: complete images for the cluster, and individual layers
- * that a pull needs.
+ * Copies images from this host's Docker into the cluster's file store: complete images to share with other hosts, and
+ * individual layers that a pull needs.
  */
 import type { ImageInspectInfo } from 'dockerode';
 import type { Hash } from '../../crdt/ids.ts';
@@ -17,8 +17,8 @@ import { isReference, type LocalImages } from './local-images.ts';
 import { type ImageManifest, encodeManifest, hashOf } from './manifest.ts';
 
 /**
- * Limits the search for a layer in local images. With many images, the search costs more than the transfer that it
- * saves.
+ * The maximum number of local images to search for a layer. With more, the search would take longer than downloading
+ * the layer.
  */
 const localImagesSearchedMax = 200;
 

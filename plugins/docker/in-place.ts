@@ -1,6 +1,6 @@
 /**
  * Replaces a container when the old and new one cannot run side by side. If other instances can take the traffic, the
- * old container is drained first. The new one then takes its place and runs on trial until it is ready.
+ * old container is drained first. The new one then takes its place, and is monitored until it is ready or has failed.
  */
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
 import { PluginError } from '../api.ts';
@@ -60,7 +60,7 @@ export class InPlaceReplacement {
     return this.#starting.has(instance);
   }
 
-  /** Whether a new container counts as starting but its readiness is not being monitored yet. See `watch`. */
+  /** Whether a new container has replaced the old one, but `watch` has not started monitoring its readiness yet. */
   isUnwatched(instance: string): boolean {
     return this.#starting.has(instance) && !this.#watched.has(instance);
   }
@@ -84,21 +84,25 @@ export class InPlaceReplacement {
       await lifecycle.replace(instance, old);
       return true;
     } finally {
-      // Clear the draining flag only now, so that no traffic returns before the container is removed or known to stay.
+      // Stop reporting the instance as draining only now, so that it receives no traffic until its container has been
+      // removed or is known to stay.
       if (this.#leaving.delete(name)) onChange();
     }
   }
 
   /**
-   * Call this before creating a container for an instance that has none. A version that is not ready anywhere yet must
-   * run on trial there too.
+   * Call this before creating a container for an instance that has none. If its version has not become ready on any
+   * host yet, the container is monitored for readiness like a replacement.
    */
   async fillGap(instance: DesiredInstance): Promise<void> {
     if (instance.replacement?.isUnproven !== true || this.#parts.tries.isRefused(instance)) return;
     await this.#startTrial(instance);
   }
 
-  /** Starts a trial, unless the container is behind a closed cgroup gate, where it does not run. */
+  /**
+   * Records that the instance's new container must be monitored for readiness. Does nothing if the container cannot run
+   * here because this host does not hold its lease.
+   */
   async #startTrial(instance: DesiredInstance): Promise<void> {
     if (!this.#mayRun(instance)) return;
     await this.#parts.tries.begin(instance);
@@ -106,8 +110,8 @@ export class InPlaceReplacement {
   }
 
   /**
-   * Call this when an action on an instance fails. If the image's executable is missing, the trial fails immediately,
-   * because a retry would not help.
+   * Call this when an action on an instance fails. If the image's executable is missing, the new version is marked as
+   * failed immediately, because a retry would not help.
    */
   async failed(instance: DesiredInstance, error: unknown): Promise<void> {
     const { tries } = this.#parts;
@@ -131,7 +135,10 @@ export class InPlaceReplacement {
     await traffic.isGone(old, limits, this.#stopping.signal);
   }
 
-  /** Starts monitoring the readiness of new containers that are on trial and not monitored yet. */
+  /**
+   * Starts monitoring the new containers that still have to prove that they become ready, unless they are already
+   * monitored.
+   */
   watch(instances: readonly DesiredInstance[], containers: readonly Observed[]): void {
     for (const instance of this.#starting)
       if (!instances.some((one) => one.instance === instance && this.#parts.tries.isOn(one)))
@@ -146,7 +153,10 @@ export class InPlaceReplacement {
     }
   }
 
-  /** Runs a container's trial. Never rejects; an interrupted trial resumes at the next reconcile. */
+  /**
+   * Monitors a new container until it is ready or has failed, and records the result. Never rejects; if it is
+   * interrupted, the next reconcile resumes it.
+   */
   async #runTrial(instance: DesiredInstance, own: Observed): Promise<void> {
     const { tries, situations, lastEnds, context } = this.#parts;
     const address = own.labels[label.bind]?.split(' ')[0] ?? '';
@@ -154,18 +164,19 @@ export class InPlaceReplacement {
       instance,
       container: own.id,
       expected: { address, ports: [] },
-      // A container behind a closed cgroup gate cannot be probed, and a stop by Trellis says nothing about its version.
+      // Stop monitoring if the lease is lost, because the container may be frozen, or if Trellis stopped the container,
+      // because that does not mean that the new version is broken.
       isWanted: () =>
         situations.isWanted(instance) && this.#mayRun(instance) && !lastEnds.isEndedByUs(own.id),
       isReady: () => true,
-      // The new container receives traffic without waiting for the result of the trial.
+      // The new container receives traffic without waiting for the monitoring period to end.
       isAlone: () => false,
       onState: (state: 'starting' | 'watched') => {
         if (state === 'starting') this.#starting.add(instance.instance);
         else this.#starting.delete(instance.instance);
         this.#parts.onChange();
       },
-      // The next reconcile restarts it like any other exited container.
+      // If the new container exits, the next reconcile restarts it like any other.
       onOver: () => Promise.resolve(),
     };
     try {
@@ -182,7 +193,7 @@ export class InPlaceReplacement {
   }
 }
 
-/** Whether another instance of the service can take the traffic in the meantime. */
+/** Whether another instance of the service can take the traffic while this container is replaced. */
 function hasOthers({ service }: DesiredInstance, old: Observed, { routes }: DesiredView): boolean {
   const address = old.labels[label.bind]?.split(' ')[0];
   const ports = routes.find((route) => route.service === service)?.ports ?? [];

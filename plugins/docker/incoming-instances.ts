@@ -31,7 +31,10 @@ export class IncomingInstances {
     return this.#starting.has(instance);
   }
 
-  /** Starts watching an incoming instance. Call this before its container is created. */
+  /**
+   * Starts monitoring the readiness of an instance that is moving to this host. Call this before its container is
+   * created.
+   */
   expect(instance: DesiredInstance, address: string | null): void {
     if (instance.isComing !== true || this.#starting.has(instance.instance)) return;
     const arrival = new AbortController();
@@ -43,7 +46,9 @@ export class IncomingInstances {
     });
   }
 
-  /** Stops watching instances that are no longer desired or no longer covered by another host. */
+  /**
+   * Stops monitoring instances that are no longer desired here, or whose traffic no longer goes to their previous host.
+   */
   follow(instances: readonly DesiredInstance[]): void {
     const coming = new Set(
       instances.flatMap(({ instance, isComing }) => (isComing === true ? [instance] : [])),

@@ -1,6 +1,6 @@
 /**
- * Builds the status facts of this host's instances from their desired state, observed state and recent results. No side
- * effects.
+ * Builds the status that this host publishes for each of its instances, from the desired state, the observed state and
+ * recent results. No side effects.
  */
 import type { InstanceExit, InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../api.ts';
@@ -13,9 +13,12 @@ import { portsToServe } from './listeners.ts';
 import { deadReason, summarizeOutput } from './container-state.ts';
 import type { ContainerState } from './container-state.ts';
 
-/** The maximum number of instances in the status fact, which must stay below 256 KiB. */
+/** The maximum number of instances in this host's published status, which must stay below 256 KiB. */
 export const instancesMax = 300;
-/** The total length limit for all messages in the status fact. Each message is also limited to `textCharsMax`. */
+/**
+ * The total length limit for all messages in this host's published status. Each message is also limited to
+ * `textCharsMax`.
+ */
 const allTextsCharsMax = 60_000;
 const textCharsMax = 4_000;
 
@@ -27,11 +30,19 @@ export interface InstanceFactSources {
   situationOf(instance: string): InstanceProgress | null;
   /** Whether the plugin is currently changing the container with this name. */
   isBusy(container: string): boolean;
-  /** Returns the spec that the container with these labels was created from, or null if it is no longer known. */
+  /**
+   * Returns the configuration that the container with these labels was created from, or null if it is no longer known.
+   */
   descriptionOf(labels: ContainerState['labels']): ContainerSpec | null;
-  /** Whether the container for this spec has outdated file content. Omitted if no container has files. */
+  /**
+   * Whether the configuration files mounted in the instance's container have outdated content. Omitted if no container
+   * mounts such files.
+   */
   hasOtherFiles?(desired: DesiredInstance): boolean;
-  /** Returns the revision of the file content in the container with these labels, which can change while it runs. */
+  /**
+   * Returns the service revision that a container's mounted configuration files come from. It can change while the
+   * container runs, because the files can be reloaded.
+   */
   revisionOfFiles?(labels: ContainerState['labels']): string | undefined;
   /** Returns the instance's last revision that failed to become ready, or null if there is none. */
   refusalOf(instance: string): FailedRevision | null;
@@ -74,8 +85,8 @@ export function instanceFacts(known: InstanceFactSources): InstanceFact[] {
     const instance = seen.labels[label.instance] ?? '';
     const wanted = desired.get(instance);
     const hasRightName = seen.name === wanted?.containerName;
-    // A container created from a committed copy of an instance's image is on a different network, and is not an
-    // instance.
+    // Ignore a container that was created with `docker commit` and `docker run`: it inherits the instance's labels, but
+    // has a different name and network.
     if (!hasRightName && seen.address === null) continue;
     // If an instance has several containers, prefer the one that is serving, then the one with the expected name.
     const rank = (seen.isRunning && seen.address !== null ? 2 : 0) + (hasRightName ? 1 : 0);
@@ -93,8 +104,8 @@ export function instanceFacts(known: InstanceFactSources): InstanceFact[] {
 }
 
 /**
- * Whether this is a secondary container of a replacement in progress. The container with the instance's own name is the
- * active one, or else the `.next` container.
+ * Whether this is an extra container of a replacement in progress, which is left out of the status. The instance is
+ * represented by the container with its own name or, if there is none, by the `.next` container.
  */
 function isStandIn(name: string, names: ReadonlySet<string>): boolean {
   const beside = replacementRoleOf(name);
@@ -115,7 +126,7 @@ function factOf(
   const isUnknown = known.engineFault !== null;
   const isStopped = desired?.isEnabled === false;
   const isAtRest = desired !== undefined && !isDue && !seen.isRunning && !isStopped;
-  // A job may have finished on its project's previous host, so that its container here has never run.
+  // Look for a recorded result, because a job may have finished on another host before its project moved here.
   const past = isAtRest && situation === null ? known.endOf(desired) : null;
   const state = past === null ? seen.state : 'exited';
   const lastEnd = isStopped ? null : (past ?? known.lastEndOf(seen.id));
@@ -128,8 +139,8 @@ function factOf(
   // Report a finished job as soon as it exits. Otherwise the host would report a failure until the next reconcile.
   const isJobOver =
     !isDue && state === 'exited' && lastEnd !== null && desired?.whenEnded !== undefined;
-  // A server that exits with code 0 during its trial is about to fail the trial, and must not count as done in the
-  // meantime.
+  // A new version of a server that exits with code 0 before it is ready is about to be marked as failed, so do not
+  // report it as a completed job.
   const isToServe = isJobOver && known.isOnTrial(instance) && portsToServe(desired).length > 0;
   const isDone = isJobOver && lastEnd.exitCode === 0 && !isToServe;
   const isWorkOver = isDone || (isJobOver && desired.whenEnded === 'never');
@@ -278,7 +289,7 @@ function portsOf(
   }));
 }
 
-/** Truncates messages if there are so many that the status fact would become too large. */
+/** Truncates messages if there are so many that this host's published status would become too large. */
 function truncateMessages(facts: readonly InstanceFact[]): InstanceFact[] {
   const countMessages = (fact: InstanceFact): number =>
     [

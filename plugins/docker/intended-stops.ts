@@ -1,7 +1,7 @@
 /**
- * Records which containers Trellis or the guard process stopped on purpose, so that their exit never counts as a
- * failure. The record is saved to disk, because a restarted daemon would otherwise find exit code 137 with no
- * explanation.
+ * Records which containers Trellis stopped on purpose, including those killed when a lease was lost, so that their exit
+ * never counts as a failure. The record is saved to disk, because a restarted daemon would otherwise find exit code 137
+ * with no explanation.
  */
 import type { PluginContext } from '../api.ts';
 import { readJson, writeFileAtomic } from './files.ts';

@@ -1,6 +1,7 @@
 /**
- * Records job results in the storage that the jobs modified, so that a result is replicated together with its data and
- * an older replica does not have it. The record is one small file with a reserved name at the top of the storage.
+ * Records each job's result inside the storage that the job modified. The result is thus replicated with the data, and
+ * a replica that lacks the job's changes also lacks its result. The record is one small file with a reserved name at
+ * the top of the storage.
  */
 import { randomBytes } from 'node:crypto';
 import { rename, rm, writeFile } from 'node:fs/promises';
@@ -10,7 +11,7 @@ import type { DesiredInstance, DesiredView } from '../api.ts';
 import { readJson } from './files.ts';
 
 export interface JobResult {
-  /** The job's spec hash. See `DesiredInstance.work`. */
+  /** The hash of the job's configuration. See `DesiredInstance.work`. */
   readonly work: string;
   readonly end: InstanceExit;
 }
