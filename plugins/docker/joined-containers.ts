@@ -1,7 +1,7 @@
 /**
- * Tracks containers that share another container's network, PID or IPC namespace. They are tied to that container's ID,
- * so they are recreated when it is and start after it. If it restarts, they are left in a network that no longer
- * exists, so they are restarted too.
+ * Tracks containers that join the network, PID or IPC namespace of another container (the owner). They refer to the
+ * owner by ID, so they are started after it and recreated whenever it is. They are also restarted when the owner
+ * restarts, because its old network namespace is then gone.
  */
 import { joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
@@ -11,7 +11,9 @@ import { label } from './labels.ts';
 
 const startsKeptMax = 10_000;
 
-/** Builds the `trellis.joined` label: the IDs of the shared containers, ordered by service. */
+/**
+ * Builds the `trellis.joined` label: the IDs of the containers whose namespaces a container joins, ordered by service.
+ */
 export function joinedText(ids: ReadonlyMap<string, string>): string {
   return [...ids.values()].join(' ');
 }
@@ -101,7 +103,10 @@ export class SharedNamespaces {
   }
 }
 
-/** Returns a service that must be running first, or null if all are running. */
+/**
+ * Returns the name of a service whose container must be running before its namespaces can be joined, or null if all
+ * such containers are running.
+ */
 function awaited(
   services: readonly string[],
   ids: ReadonlyMap<string, string> | null,

@@ -8,13 +8,13 @@ export const label = {
   service: 'trellis.service',
   serviceId: 'trellis.service-id',
   instance: 'trellis.instance',
-  /** The hash of the instance's spec. */
+  /** The hash of the configuration that the container was created from. */
   spec: 'trellis.spec',
   /** The fixed address and published ports that this host assigned. */
   bind: 'trellis.bind',
-  /** On exclusive containers only: the lease whose cgroup gate contains the container. */
+  /** Set only on containers that run under a lease: the name of that lease. */
   lease: 'trellis.lease',
-  /** On containers that share namespaces only: the IDs of the containers that they share with. */
+  /** Set only on containers that join other containers' namespaces: the IDs of those other containers. */
   joined: 'trellis.joined',
   /** On jobs only: the number of the run that the container belongs to. */
   run: 'trellis.run',
@@ -29,9 +29,11 @@ export const label = {
   place: 'trellis.place',
   /** The service revision that the container was created from. */
   revision: 'trellis.revision',
-  /** The ports and health check of the spec that the container was created from. */
+  /** The ports and health check that the container was created with. */
   serves: 'trellis.serves',
-  /** On pre-rollout command containers only: identifies the rollout. */
+  /**
+   * Set only on a container that runs a command before a rollout, such as a database migration. Identifies the rollout.
+   */
   before: 'trellis.before',
 } as const;
 
@@ -67,7 +69,10 @@ export function isOwnName(
 
 const ownEnd = /^([0-9a-f]+-)?\d+(\.next|\.old(\.[0-9a-f]+)?)?$/;
 
-/** Returns the addresses recorded in the labels of Trellis containers, by address key (see `address-keys.ts`). */
+/**
+ * Returns the IP addresses recorded in the labels of Trellis containers, by the key under which each is allocated (see
+ * `address-keys.ts`).
+ */
 export function claimsOf(
   containers: readonly { readonly labels: Readonly<Record<string, string>> }[],
   self: Self,

@@ -96,8 +96,8 @@ export class LastExits {
     const isOutOfMemory = atMs - (this.#oomKillMs.get(id) ?? 0) < memoryCountsMs;
     if (now.isGateClosed || this.#own.isExpected(id)) return this.#markIntended(id);
     this.forget(id);
-    // A start that the engine rejects also emits `die`, and is reported through that error. A real exit is still found
-    // by inspection.
+    // Ignore the `die` event while Trellis is working on the container. Docker also emits it for a rejected start,
+    // which is reported as an error already. A real exit is still found by inspection.
     if (now.isBusy) return;
     this.#counts.set(id, this.count(id) + 1);
     const startedMs = this.#startedMs.get(id) ?? now.startedMs ?? 0;
@@ -120,7 +120,7 @@ export class LastExits {
     return true;
   }
 
-  /** True from `willEnd` until the container's next start. */
+  /** Whether Trellis has stopped this container, or is stopping it, and it has not been started since. */
   isEndedByUs(id: string): boolean {
     return this.#own.isExpected(id);
   }
@@ -137,8 +137,9 @@ export class LastExits {
   }
 
   /**
-   * Treats a kill behind a closed cgroup gate as intended, because the guard process kills containers when the lease is
-   * lost. The exit event may arrive before the gate is reported closed, and a starting daemon receives neither.
+   * Call this when a container's lease is not held. If the container was killed, records its exit as intended, because
+   * the guard process kills containers when their lease is lost. This covers an exit event that arrives before the loss
+   * of the lease is reported, and exits while the daemon was down.
    */
   gateIsClosed(id: string, found: InstanceExit | null = null): void {
     const known = this.of(id);

@@ -53,8 +53,8 @@ export function isReadyButForFaults(
 }
 
 /**
- * Implements `ExclusiveControl.unpreparedReason`. `later` is the reason why preparation is deferred on this host, if it
- * is.
+ * Implements `ExclusiveControl.unpreparedReason`. `later` is the reason why this host has postponed creating the
+ * lease's containers, if it has.
  */
 export function unpreparedReason(
   lease: string,
@@ -65,7 +65,7 @@ export function unpreparedReason(
 ): string | null {
   const view = parts.view();
   const wanted = view === null ? [] : instancesOf(lease, view);
-  // A storage can hold a lease by itself, without any instances.
+  // A lease may cover only a storage and have no instances.
   const isKnown = wanted.length > 0 || view?.storage?.some((storage) => storage.lease === lease);
   if (view === null || isKnown !== true)
     return 'this host has not been assigned as a standby for it';
@@ -86,7 +86,10 @@ export function unpreparedReason(
   return null;
 }
 
-/** Whether the container matches the instance's current spec and the containers whose namespaces it shares. */
+/**
+ * Whether the container was created from the instance's current configuration, and is still attached to the current
+ * containers of any services whose namespaces it shares.
+ */
 export function isUpToDate(
   instance: DesiredInstance,
   { labels }: SeenContainer,

@@ -48,8 +48,8 @@ export async function stopLeaseContainers(
 }
 
 /**
- * Stops the containers with signals. The guard process kills any process that outlasts its grace period before another
- * host starts anything.
+ * Stops the containers by signaling their processes directly. Any process that outlasts its grace period is killed by
+ * the separate guard process before another host takes over.
  */
 async function stopThroughKernel(
   lease: string,

@@ -33,12 +33,13 @@ const startsMax = 16;
 /** Stops have their own concurrency limit, because they mostly wait for the container's process to exit. */
 const stopsMax = 8;
 /**
- * The concurrency limit for calls that a closing cgroup gate may block. Such a call occupies a slot until it times out.
+ * The concurrency limit for Docker calls on containers that run under a lease. If the lease is lost, the container is
+ * frozen, and the call counts toward this limit until it times out.
  */
 const gatedMax = 64;
 /** The time that the engine gets to kill and clean up a container after its grace period. */
 const stopExtraMs = 20_000;
-/** The assumed grace period of a container that is no longer desired and whose spec is unknown. */
+/** The stop grace period that is assumed for a container whose configuration is no longer known. */
 const unknownGraceMs = 120_000;
 
 export class Lifecycle {
@@ -89,10 +90,11 @@ export class Lifecycle {
     });
   }
 
-  /** Creates an exclusive container without starting it, and returns its ID. */
+  /** Creates a container that runs under a lease without starting it, and returns its ID. */
   createOnly(instance: DesiredInstance, options: ContainerCreateOptions): Promise<string> {
     return this.#gated.run(async () => {
-      // Create the networks first, because an existing container makes this host look ready to take over.
+      // Create the networks before the container, because this host is considered ready to take over the service as
+      // soon as the container exists.
       await this.#surroundings.networks.ensure(instance);
       return await this.#createOrFind(instance, options);
     });
@@ -188,8 +190,8 @@ export class Lifecycle {
   }
 
   /**
-   * Adopts an existing exclusive container by name. Uses the container list, because the container may be frozen and an
-   * inspection would block.
+   * Finds and reuses an existing container with this instance's name. Uses the container list, because a container that
+   * runs under a lease may be frozen, and inspecting it would block.
    */
   async #findByName(instance: DesiredInstance, refusal: unknown): Promise<string> {
     const name = instance.containerName;
@@ -228,8 +230,8 @@ export class Lifecycle {
   }
 
   /**
-   * Rejects if another process listens on a fixed port, as the engine would for a published port. Forwarding rules
-   * would otherwise steal that process's traffic.
+   * Rejects if another process listens on one of the instance's published host ports, as Docker would. Trellis's
+   * forwarding rules would otherwise steal that process's traffic.
    */
   async #assertPorts(instance: DesiredInstance): Promise<void> {
     const { advertise } = this;
@@ -258,7 +260,9 @@ export class Lifecycle {
     return await this.#portTaken(port, 'another process', error);
   }
 
-  /** Builds the PORT_TAKEN error. `owner` is used unless a container turns out to publish the port. */
+  /**
+   * Builds the PORT_TAKEN error. It names the container that publishes the port if there is one, and otherwise `owner`.
+   */
   async #portTaken(port: number, owner: string, cause?: unknown): Promise<PluginError> {
     const list = await this.#engine.call('list containers', (signal) =>
       this.#engine.docker.listContainers({ abortSignal: signal }),
@@ -327,8 +331,8 @@ export class Lifecycle {
   }
 
   /**
-   * Sends SIGTERM, and has the engine send SIGKILL after the grace period. If `graceMs` is null, uses the container's
-   * own stop timeout, which may differ from the current spec.
+   * Sends SIGTERM, and has Docker send SIGKILL after the grace period. If `graceMs` is null, uses the stop timeout that
+   * the container was created with.
    */
   async stop(id: string, graceMs: number | null, signal?: AbortSignal): Promise<void> {
     await this.#stops.run(() => this.#stopOnce(id, graceMs, signal));
@@ -349,7 +353,10 @@ export class Lifecycle {
     });
   }
 
-  /** Runs `stop` and records the exit as intended. A container that had already exited keeps its original reason. */
+  /**
+   * Calls `stop` and records that Trellis stopped the container on purpose. If the container had already exited, its
+   * original exit reason is kept.
+   */
   async #stopIntentionally(id: string, stop: () => Promise<void>): Promise<void> {
     const isNews = this.#lastEnds.willEnd(id);
     try {
@@ -370,8 +377,8 @@ export class Lifecycle {
   }
 
   /**
-   * Stops an exclusive container, whose cgroup gate must be open, without inspecting it first. If `graceMs` is null,
-   * uses the container's own stop timeout and waits as long as the slowest stop may take.
+   * Stops a container that runs under a lease, without inspecting it first. The container must not be frozen. If
+   * `graceMs` is null, uses the container's own stop timeout, and allows a long time for the call.
    */
   async stopGated(id: string, graceMs: number | null, signal?: AbortSignal): Promise<void> {
     const options = graceMs === null ? {} : { t: Math.ceil(graceMs / 1000) };

@@ -52,7 +52,7 @@ class TimestampFilter {
         return '';
       }
       const found = text.slice(0, end);
-      // A different timestamp means that the previous run ended without a line feed.
+      // If the timestamp differs, this is a new line: the container's previous run ended without a final line feed.
       if (found !== this.#timestamp) prefix = this.#isNewEntry ? `\n${found}` : found;
       [this.#timestamp, this.#isNewEntry, text] = [found, false, text.slice(end)];
     }

@@ -10,7 +10,10 @@ import type { DesiredInstance, PluginContext } from '../api.ts';
 import { Limiter } from './files.ts';
 import { type Listener, listenersOf } from './tcp-list.ts';
 
-/** The minimum time that a process gets to start listening. One that needed longer before gets twice that duration. */
+/**
+ * The minimum time that a process gets to start listening on its ports. If the instance was slow to start before, it
+ * gets twice the time that it took then.
+ */
 const listenTimeoutMsMin = 30_000;
 const pollMs = 5_000;
 /** The interval for rechecking a process that is known not to listen. */
@@ -35,9 +38,9 @@ export interface Process {
 }
 
 /**
- * Returns the TCP ports on which an instance must always listen. An instance that may exit permanently could be a job
- * that opens a port only briefly, so only its published ports count. Those do count because a Compose service without a
- * restart policy looks the same.
+ * Returns the TCP ports on which an instance is expected to listen. If the instance is allowed to exit, it could be a
+ * job that opens a port only briefly, so only its published ports are included. Those are included because a Compose
+ * server without a restart policy is also allowed to exit.
  */
 export function portsToServe({
   ports,
@@ -53,7 +56,7 @@ interface Watched {
   readonly program: Program;
   readonly sinceMs: number;
   process: Process | null;
-  /** True once the process is listening or the check cannot tell. */
+  /** True once checking has stopped, because the process is listening or its sockets cannot be examined. */
   isSettled: boolean;
   hasMissed: boolean;
   fault: string | null;

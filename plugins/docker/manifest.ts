@@ -60,8 +60,8 @@ export function decodeManifest(bytes: Uint8Array): ImageManifest | null {
 }
 
 /**
- * Returns the blobs that these manifests need, including the manifests themselves, for garbage collection. Only local
- * manifests are read, so a missing one protects no other blobs.
+ * Returns the hashes of these image manifests and of the layers and configurations that they list, which garbage
+ * collection must keep. The layers of a manifest that is not stored on this host are not included.
  */
 export function referencedBlobs(blobs: Pick<Blobs, 'path'>, manifests: Iterable<Hash>): Set<Hash> {
   const hashes = new Set<Hash>();

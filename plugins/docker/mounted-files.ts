@@ -1,7 +1,7 @@
 /**
- * Manages the configuration files (the `files` section) that are mounted into containers. Each spec of an instance has
- * its own directory, so an old container keeps its content while its replacement is being verified. A record next to
- * the files tracks which content the process has loaded.
+ * Manages the configuration files (the `files` section) that are mounted into containers. Each version of an instance
+ * has its own directory, so an old container keeps its content while its replacement is being verified. A record next
+ * to the files tracks which content the process has loaded.
  */
 import { chmod, link, mkdir, readdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -27,8 +27,8 @@ export interface LoadedFiles {
   readonly hash: string;
   readonly revision?: string | undefined;
   /**
-   * Set while new content is being tried, or if it was when the daemon exited. `files` is then the last known good
-   * content.
+   * Set while the container is reloading with new file content that has not been verified yet, or if the daemon exited
+   * during such a reload. `files` is then the last known good content.
    */
   readonly isTrying?: true;
 }
@@ -51,7 +51,7 @@ export class MountedFiles {
   }
 
   /**
-   * Returns the record of the content loaded by the container with this spec, or null if no files were written for it.
+   * Returns the record of which configuration files a container has loaded, or null if no files were written for it.
    */
   takenBy(of: InstanceSpecKey): LoadedFiles | null {
     const dir = this.#dirOf(of);
@@ -62,7 +62,7 @@ export class MountedFiles {
     return this.#taken.get(dir) ?? null;
   }
 
-  /** Whether the container with this spec has different file content than desired. */
+  /** Whether the configuration files in the instance's container differ from the desired content. */
   isDue(instance: DesiredInstance): boolean {
     if (instance.files === undefined) return false;
     const taken = this.takenBy(instance);
@@ -102,7 +102,7 @@ export class MountedFiles {
     await this.note(instance, { files, hash, revision: instance.revision });
   }
 
-  /** Records the loaded content. The record is on disk when the promise resolves. */
+  /** Records which file content a container has loaded. The record is on disk when the promise resolves. */
   note(of: InstanceSpecKey, taken: LoadedFiles): Promise<void> {
     const dir = this.#dirOf(of);
     return this.#enqueue(dir, async () => {
@@ -114,8 +114,8 @@ export class MountedFiles {
   }
 
   /**
-   * Writes the files. Manual changes to a file marked as kept are preserved, unless its desired content differs from
-   * `before`.
+   * Writes a container's configuration files. A file that is allowed to be edited (`isKept`) is only overwritten if its
+   * desired content has changed since `before`.
    */
   write(
     of: InstanceSpecKey,
@@ -165,7 +165,7 @@ export class MountedFiles {
     });
   }
 
-  /** Removes the files of specs that are no longer desired and have no container. */
+  /** Removes the mounted files of instance versions that are no longer desired and have no container. */
   async keepOnly(needed: readonly InstanceSpecKey[]): Promise<void> {
     const kept = new Set(needed.map((one) => this.#dirOf(one)));
     for (const dir of this.#taken.keys()) if (!kept.has(dir)) this.#taken.delete(dir);

@@ -2,8 +2,8 @@
  * Manages NFS and CIFS volumes. Docker's local volume driver mounts one while a container that uses it is running.
  *
  * Docker normally fills an empty volume from the image when it creates the container. A standby host creates its
- * containers ahead of time, and would write to the share while another host holds the lease. So containers are created
- * with NoCopy, and a helper container triggers the copy right before the start.
+ * containers ahead of time, and would thus write to the share while the service is running on another host. So
+ * containers are created with NoCopy, and a helper container triggers the copy right before the start.
  */
 import { createHash } from 'node:crypto';
 import type { MountSettings } from 'dockerode';
@@ -80,7 +80,8 @@ export class NetworkVolumes {
     const wanted = instances.flatMap(({ settings }) => networkVolumesOf(settings));
     const names = new Set(wanted.map((volume) => this.#nameOf(volume)));
     const own = { label: [`${label.networkVolume}=${this.#self.hostId}`] };
-    // Docker may touch a mounted volume when it lists it, and that blocks while the server is down.
+    // List only unused volumes. Docker may access a mounted network volume when it lists it, which blocks while the
+    // file server is down.
     for (const name of await this.#list({ ...own, dangling: ['true'] }))
       if (!names.has(name))
         await this.#remove(`volume ${name}`, () => this.#engine.docker.getVolume(name).remove());
@@ -160,8 +161,8 @@ export class NetworkVolumes {
   }
 
   /**
-   * Returns a volume's mount options. Secret options are validated here, because the desired state contains only their
-   * hash.
+   * Returns a network volume's mount options. Options that are stored as a secret are validated here, because this is
+   * the first place where their text is available.
    */
   async #optionsOf(volume: NetworkVolume): Promise<string> {
     const secret = secretOf(volume.options);
