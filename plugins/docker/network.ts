@@ -71,7 +71,10 @@ export class Network {
     return subnet === null ? '' : formatAddress(subnet.base + 1);
   }
 
-  /** Returns the address for an address key (see `address-keys.ts`), or null if none is allocated yet. */
+  /**
+   * Returns the container IP address that is allocated under this key (see `address-keys.ts`), or null if there is none
+   * yet.
+   */
   addressOf(place: string): string | null {
     return this.#allocation?.addresses[place] ?? null;
   }

@@ -1,6 +1,6 @@
 /**
- * Observes this host's containers and publishes them as the 'docker' status fact. The state is updated from engine
- * events and verified by periodic full scans. It is only published when it changes.
+ * Observes this host's containers and publishes their state to the other hosts. The state is updated from engine events
+ * and verified by periodic full scans. It is only published when it changes.
  *
  * While the engine is unavailable, the last known instances are listed as 'unknown', because they may still be running.
  */
@@ -25,16 +25,20 @@ import type { Volumes } from './volumes.ts';
 import { HealthTargets } from './health-targets.ts';
 
 /**
- * The delay before publishing a change, per container being worked on. Every status fact makes all hosts recompute
- * their names and rules, so publishing each step of ten container starts would cost more than the starts.
+ * The delay before a status change is published, multiplied by the number of containers being worked on. Every update
+ * makes all hosts recompute their service names and forwarding rules, so updates are batched when many containers
+ * start.
  */
 const publishDelayMs = 20;
 const publishDelayMsMax = 500;
-/** The longest time to wait after the first scan for an initial health probe of running instances before publishing. */
+/**
+ * After the daemon's first container scan, how long to wait for the first health check results before publishing this
+ * host's status anyway.
+ */
 const settleMsMax = 1_500;
 /**
- * The longest time to wait for a busy engine's first container list. Until then, other hosts rely on the status fact
- * from this host's previous daemon.
+ * The longest time to wait for a busy Docker's first container list after the daemon starts. Until then, other hosts
+ * use the status that this host published before the restart.
  */
 const firstScanMsMax = 10_000;
 
@@ -121,7 +125,10 @@ export class Observer {
     return null;
   }
 
-  /** Call this when cgroup gates open or close. Containers behind a closed gate are not health-checked. */
+  /**
+   * Call this when this host acquires or loses a lease. Containers whose lease is not held may be frozen, so they are
+   * not health-checked.
+   */
   gatesChanged(): void {
     for (const { id, labels } of this.#seen.all())
       if (this.#seen.isGateClosed(labels)) this.#lastEnds.gateIsClosed(id);
@@ -157,7 +164,7 @@ export class Observer {
     await this.#scanning;
   }
 
-  /** Schedules publishing the status fact after a possible change. */
+  /** Schedules publishing the status of this host's containers after a possible change. */
   changed(): void {
     if (this.#isStopped || this.#publishTimer !== null) return;
     this.#publishTimer = setTimeout(() => {
@@ -288,8 +295,8 @@ export class Observer {
   }
 
   /**
-   * Whether the first status fact after a start may be published. It waits a limited time for the first scan and health
-   * probes, which would change it immediately.
+   * Whether a freshly started daemon may publish its first container status. It waits a limited time for the first scan
+   * and health checks, because their results would change the status immediately.
    */
   #isReadyToPublish(): boolean {
     const nowMs = this.#context.clock.monotonicMs();
@@ -308,7 +315,10 @@ export class Observer {
     };
   }
 
-  /** Returns a job's result. It is read from the job's storage, which is only up to date on the lease holder. */
+  /**
+   * Returns the result of a finished job. Null if the job needs a lease that this host does not hold, because the
+   * result is stored in replicated storage, and this host's copy may be outdated.
+   */
   #endOf(instance: DesiredInstance, view: DesiredView): InstanceExit | null {
     const lease = instance.exclusive?.lease;
     const isHere = lease === undefined || this.#gates.stateOf(lease) === 'open';

@@ -1,6 +1,6 @@
 /**
- * Stops orphaned container processes. An engine that was killed may have lost track of them, or they may be frozen in a
- * cgroup gate that no guard process manages anymore. They are found through the kernel, by the container ID in their
+ * Stops orphaned container processes. Docker may have lost track of them after being killed, or they may be frozen in
+ * the cgroup of a lease that Trellis no longer manages. They are found through the kernel, by the container ID in their
  * cgroup names.
  */
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { gateDirOf, isMainProcess, processesIn, unlessGone } from './gate-proces
 /** How long to wait for killed processes. They exit within milliseconds unless they are blocked on disk I/O. */
 const dyingMsMax = 5_000;
 const pollMs = 20;
-/** Matches the name of a cgroup gate in both the cgroupfs and the systemd format. */
+/** Matches the name of a lease's cgroup, in both the cgroupfs and the systemd format. */
 const gatePattern = /^(?:trellis-x-|trellis\\x2dx\\x2d)/;
 
 /** Returns the PIDs in a container. Empty if this process cannot see the host's other processes. */
@@ -45,8 +45,8 @@ export async function terminateProcesses(
 }
 
 /**
- * Kills everything in this container's cgroup gate without letting it run: each process gets SIGKILL before the gate is
- * thawed. Does nothing if the container has no processes or no gate.
+ * Kills all processes in the possibly frozen cgroup of this container's lease. Each gets SIGKILL before the cgroup is
+ * thawed, so none of them runs again. Does nothing if the container has no processes or is not in such a cgroup.
  */
 export async function killGate(containerId: string): Promise<void> {
   const dirs = new Set(processesOf(containerId).flatMap((pid) => gatesOf(cgroupsOf(pid))));
@@ -58,8 +58,8 @@ export async function killGate(containerId: string): Promise<void> {
 }
 
 /**
- * Returns the cgroup gate directories in the content of /proc/PID/cgroup, whose lines are
- * 'NUMBER:HIERARCHY:/GATE/CONTAINER'.
+ * Returns the directories of the lease cgroups that are named in the content of /proc/PID/cgroup, whose lines are
+ * 'NUMBER:HIERARCHY:/LEASE_CGROUP/CONTAINER'.
  */
 export function gatesOf(cgroups: string): readonly string[] {
   const names = cgroups.split('\n').map((line) => line.split('/')[1] ?? '');

@@ -60,20 +60,26 @@ import { Volumes } from './volumes.ts';
 export interface RunningDocker extends RunningPlugin {
   /** Gives the daemon access to logs, exec, images and the engine's state. */
   readonly runtime: ContainerRuntime;
-  /** Returns the most recently published status fact. */
+  /** Returns the container status that this host most recently published. */
   facts(): InstancesFact;
-  /** Returns the engine's current state, which is available before any status fact is published. */
+  /**
+   * Returns whether Docker is currently responding. Unlike `facts`, this works before the first status has been
+   * published.
+   */
   engineState(): EngineState;
   readonly exclusive: ExclusiveControl;
   /**
-   * Removes the containers of this host's previous identities and resolves to their names. Rejects if an engine call
-   * fails.
+   * Removes the containers that this machine created before it rejoined the cluster under a new host ID, and resolves
+   * to their names. Rejects if an engine call fails.
    */
   removePreviousMembership(): Promise<readonly string[]>;
-  /** Returns this host's previous identities, as far as their containers were found. */
+  /**
+   * Returns the cluster and host IDs that this machine used previously, as found in the labels of leftover containers.
+   */
   formerHosts(): readonly PreviousHost[];
   /**
-   * Returns container addresses by address key (see `address-keys.ts`), including those of containers about to be created.
+   * Returns the IP addresses allocated to containers, including those about to be created. See `address-keys.ts` for
+   * the keys.
    */
   addresses(): Readonly<Record<string, string>>;
   /**
@@ -87,7 +93,8 @@ export interface DockerPlugin extends Plugin<DockerConfig> {
 }
 
 /**
- * Creates the docker plugin. `forwarding` forwards fixed ports to containers; without it, the engine publishes them.
+ * Creates the docker plugin. `forwarding` routes published host ports to containers with Trellis's own rules; without
+ * it, Docker publishes them.
  */
 export function dockerPlugin(forwarding: () => PortForwarding | null = () => null): DockerPlugin {
   return {
@@ -261,16 +268,16 @@ async function afterScan(parts: Around): Promise<void> {
   const { network, context, view } = parts;
   await parts.volumes.look();
   parts.observer.changed();
-  // Standby containers do not count as using the network, so a prune can remove it, and their first start would then
-  // fail.
+  // Check that the network still exists. `docker network prune` removes it if it only has stopped standby containers,
+  // which would then fail to start.
   if ((view()?.instances.length ?? 0) > 0 && !(await network.isThere()))
     context.requestReconcile(`network ${network.name} was removed`);
   await collectGarbage(parts);
 }
 
 /**
- * Opens the built-in registry. `takeLocal` copies a layer from another local image into the blob store, which avoids
- * downloading it.
+ * Opens the local registry from which Docker pulls images that are stored in the cluster. `takeLocal` copies a layer
+ * from another local image, which avoids downloading it from another host.
  */
 async function openRegistry(
   context: PluginContext,
@@ -329,8 +336,8 @@ function once(work: () => Promise<void>): () => Promise<void> {
 }
 
 /**
- * Pulls upcoming images in the background. Errors are only logged; they are reported when the instance's rollout step
- * pulls the image again.
+ * Pulls the images of upcoming rollouts in the background. Errors are only logged here; they are reported when the
+ * instance is replaced and the pull fails again.
  */
 function prefetchImages(
   { engine, images, context }: Pick<Parts, 'engine' | 'images' | 'context'>,
@@ -428,7 +435,7 @@ function isBehindClosedGate(
   return lease !== undefined && !gates.isOpen(lease);
 }
 
-/** Reads one container's log as lines. See `logs` for `isClosed`. */
+/** Reads one container's log as lines. Set `isClosed` if the container may be frozen (see `logs`). */
 async function* linesOf(
   engine: Engine,
   containerId: string,
@@ -465,7 +472,8 @@ function runtimeOf({
         try {
           yield* linesOf(engine, containerId, options, isClosed(containerId));
         } catch (error) {
-          // The container was just recreated, and its lines are now among the saved ones.
+          // The container was just removed and recreated. Its log lines were saved before the removal, and are read
+          // from there.
           if (!(error instanceof PluginError) || error.code !== 'NOT_FOUND') throw error;
         }
       };

@@ -19,7 +19,7 @@ import type { ProgressTracker } from './progress-tracker.ts';
 import type { TrialRecords } from './trial-records.ts';
 
 const pollMs = 250;
-/** How many rollouts with a command started on this host are remembered. */
+/** How many rollouts are remembered for which this host started a pre-rollout command, such as a database migration. */
 const knownMax = 200;
 
 type Outcome = boolean | string;
@@ -53,8 +53,8 @@ export class PreRolloutCommands {
   readonly #parts: Parts;
   readonly #path: string;
   /**
-   * The rollouts whose command this host started. The value is false while it runs, true after success, or the reason
-   * for its failure.
+   * The state of each pre-rollout command that this host started, by rollout: false while it runs, true after success,
+   * or the reason for its failure.
    */
   readonly #known: Map<string, Outcome>;
   #stopping = new AbortController();
@@ -66,15 +66,16 @@ export class PreRolloutCommands {
     this.#known = new Map(Object.entries(changes ?? {}));
   }
 
-  /** Stops waiting for commands. They keep running, and the next daemon waits for them. */
+  /** Stops waiting for pre-rollout commands. They keep running, and the daemon resumes waiting after it restarts. */
   stop(): void {
     this.#stopping.abort();
     this.#stopping = new AbortController();
   }
 
   /**
-   * Resolves when the instance may be created. Rejects with PROGRAM_FAULT if the rollout must not continue, or with
-   * CONFLICT while another host runs the command. `describe` returns the instance's container options.
+   * Runs the service's pre-rollout command if necessary, and resolves when the instance may be created. Rejects with
+   * PROGRAM_FAULT if the rollout must not continue, or with CONFLICT while another host runs the command. `describe`
+   * returns the instance's container options.
    */
   async run(
     instance: DesiredInstance,
@@ -108,8 +109,8 @@ export class PreRolloutCommands {
     const isOurs = (await this.#parts.context.once?.(before.lease, before.number)) ?? true;
     if (isOurs) return await this.#remember(before, false);
     const what = `\`${before.command.join(' ')}\` was started on another host`;
-    // Only one host at a time replaces an instance until the new version is ready, so the host that started the command
-    // must have died.
+    // Another host started the command, yet it is now this host's turn to replace an instance. Only one host has that
+    // turn until the new version is ready, so the other host must have died.
     if (isReplaced) throw commandError(`${what}, and its result is unknown`);
     const todo = 'this instance will start once another instance is ready';
     throw new PluginError('CONFLICT', { reason: what, todo }, what);

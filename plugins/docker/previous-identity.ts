@@ -32,7 +32,7 @@ interface Listed extends Pick<ContainerInfo, 'Id' | 'Names' | 'Labels' | 'State'
   readonly Mounts?: ContainerInfo['Mounts'];
 }
 
-/** A previous identity of this host. */
+/** The cluster and host ID that this machine had before it lost its state and rejoined. */
 export interface PreviousHost {
   readonly clusterId: ClusterId;
   readonly hostId: HostId;
@@ -45,8 +45,8 @@ export interface PreviousContainers {
 }
 
 /**
- * Finds the containers of this host's previous identities, and those with an unknown owner. `isThere` is its only file
- * system access.
+ * Finds the containers that this machine created under a previous host ID, and Trellis containers whose owner is
+ * unknown. Accesses the file system only through `isThere`.
  */
 export function findPreviousContainers(
   containers: readonly Listed[],
@@ -104,14 +104,14 @@ export class PreviousIdentity {
     return this.#ended;
   }
 
-  /** This host's previous identities whose containers were found and removed. */
+  /** The previous host IDs of this machine for which containers were found and removed. */
   get hosts(): readonly PreviousHost[] {
     return this.#hosts;
   }
 
   /**
-   * Resolves once no container of a previous identity is running. Concurrent calls share one scan, and scans stop once
-   * nothing is left. Rejects if an engine call fails or a container cannot be stopped.
+   * Removes the containers that this machine created under a previous host ID. Concurrent calls share one scan, and
+   * later calls do nothing once none are left. Rejects if an engine call fails or a container cannot be stopped.
    */
   async end(): Promise<void> {
     if (this.#isSettled) return;
@@ -164,8 +164,8 @@ export class PreviousIdentity {
   }
 
   /**
-   * Removes the networks of previous identities to free their address ranges for the new ones. A network that another
-   * container has joined is kept.
+   * Removes the networks that this machine created under a previous host ID, to free their address ranges. A network
+   * that another container has joined is kept.
    */
   async #removeNetworks(): Promise<void> {
     const { docker } = this.#engine;
@@ -190,7 +190,8 @@ export class PreviousIdentity {
     const { docker } = this.#engine;
     const { Id: id, Labels: labels } = container;
     const name = nameOf(container);
-    // The container's cgroup gate may be frozen with no guard left to thaw it, and the engine could not stop it there.
+    // Kill the processes directly first. The container may be frozen in the cgroup of its old lease, which nothing will
+    // thaw anymore, and Docker cannot stop a frozen container.
     if (labels[label.lease] !== undefined) await killGate(id);
     try {
       await this.#engine.call(

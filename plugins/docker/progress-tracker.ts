@@ -1,7 +1,7 @@
 /**
  * Tracks the progress of instances that have no up-to-date running container: what is being done for each, and how long
- * it has been failing. A task may keep running for minutes after the plan changes, so its result is tied to the spec
- * that it started with.
+ * it has been failing. A task may keep running for minutes after the instance's configuration changes, so its result is
+ * tied to the configuration that it started with.
  */
 import type { DesiredInstance, PluginContext } from '../api.ts';
 
@@ -14,7 +14,7 @@ export interface InstanceProgress {
 
 interface Known {
   readonly situation: InstanceProgress;
-  /** The spec hash that the progress refers to, or undefined if the instance is not desired. */
+  /** The hash of the configuration that this progress refers to, or undefined if the instance is not desired. */
   readonly spec: string | undefined;
 }
 
@@ -25,9 +25,9 @@ export class ProgressTracker {
   readonly #onChange: () => void;
   readonly #known = new Map<string, Known>();
   readonly #failingSinceMs = new Map<string, number>();
-  /** The spec hash of each instance's last attempt. */
+  /** The configuration hash of the last attempt to create each instance's container. */
   readonly #tried = new Map<string, string>();
-  /** The spec hash of each instance's current or most recent task. */
+  /** The configuration hash that each instance's current or most recent task is working with. */
   readonly #taken = new Map<string, string>();
   #wanted: ReadonlyMap<string, string> = new Map();
 
@@ -43,12 +43,15 @@ export class ProgressTracker {
       if (!this.#wanted.has(instance)) this.#taken.delete(instance);
   }
 
-  /** Whether the instance is still desired with this spec. */
+  /** Whether the instance should still run on this host with this configuration. */
   isWanted({ instance, spec }: Described): boolean {
     return this.#wanted.get(instance) === spec;
   }
 
-  /** Associates the instance's progress with this spec from now on, and discards progress for any other spec. */
+  /**
+   * Records the configuration that is now being applied to the instance, and discards progress for any other
+   * configuration.
+   */
   take(instance: string, spec: string): void {
     if (this.#taken.get(instance) === spec) return;
     this.#taken.set(instance, spec);
@@ -56,7 +59,7 @@ export class ProgressTracker {
     this.#failingSinceMs.delete(instance);
   }
 
-  /** Returns the instance's progress, or null if none is known for its current spec. */
+  /** Returns the instance's progress, or null if none is known for its current configuration. */
   of(instance: string): InstanceProgress | null {
     const known = this.#known.get(instance);
     if (known === undefined) return null;
@@ -81,7 +84,10 @@ export class ProgressTracker {
     return state === 'failed' ? reason.replace(/^[A-Z][A-Z_]+: /, '') : null;
   }
 
-  /** Records a new attempt. Returns true if the previous attempt with the same spec failed. */
+  /**
+   * Records a new attempt to create the instance's container. Returns true if the previous attempt with the same
+   * configuration failed.
+   */
   isTriedAgain({ instance, spec }: Described): boolean {
     const isAgain = this.faultOf(instance) !== null && this.#tried.get(instance) === spec;
     this.#tried.set(instance, spec);

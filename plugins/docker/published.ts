@@ -1,5 +1,5 @@
 /**
- * Determines which fixed ports the engine must publish because Trellis cannot forward them with its own rules. The
+ * Determines which host ports Docker must publish because Trellis cannot forward them with its own iptables rules. The
  * `trellis.bind` label records a container's address and those ports. No side effects.
  *
  * Adding or removing a host address never recreates a container, because that would lose everything written outside its
@@ -40,7 +40,7 @@ export function published(instance: DesiredInstance, publishing: Publishing): Pu
   );
 }
 
-/** Returns an instance's fixed host ports, with where each can be reached from. */
+/** Returns the host ports on which an instance is published, with where each can be reached from. */
 export function fixedPortsOf({
   ports,
   publish,
@@ -59,7 +59,10 @@ export function fixedPortsOf({
   });
 }
 
-/** Builds the value of the `trellis.bind` label. */
+/**
+ * Builds the value of the `trellis.bind` label: the container's IP address, followed by the ports that Docker publishes
+ * for it.
+ */
 export function bindOf(
   instance: DesiredInstance,
   { address, ...publishing }: Publishing & { address: string },
@@ -68,7 +71,10 @@ export function bindOf(
   return [address, ...ports.toSorted()].join(' ');
 }
 
-/** Returns why a container with the `trellis.bind` label `had` must be recreated, or null if it can be kept. */
+/**
+ * Compares a container's actual address and published ports (`had`, its `trellis.bind` label) with the desired ones.
+ * Returns why the container must be recreated, or null if it can be kept.
+ */
 export function bindMismatch(
   had: string | undefined,
   { bind, instance }: { readonly bind: string; readonly instance: DesiredInstance },
@@ -86,8 +92,8 @@ export function bindMismatch(
 }
 
 /**
- * Returns the ports that the engine should publish for a container but does not, because it was created for a different
- * address.
+ * Returns the ports that Docker should publish for a container but does not, because the container was created for a
+ * different host address.
  */
 export function unpublished(had: string | undefined, bind: string): string[] {
   const ports = new Set((had ?? '').split(' '));

@@ -74,8 +74,8 @@ export function withoutOwnPort(output: string): string {
 }
 
 /**
- * Converts a pull error to IMAGE_UNAVAILABLE. `describe` translates the engine's registry errors. The built-in registry
- * is an implementation detail, so its secret path is removed.
+ * Converts a pull error to IMAGE_UNAVAILABLE. `describe` turns Docker's registry errors into readable messages. The
+ * secret path of Trellis's built-in registry is removed from the message.
  */
 export function toUnavailable(
   image: string,
