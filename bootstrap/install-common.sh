@@ -102,7 +102,8 @@ find_shortfalls() {
   if [ -z "$found" ]; then short 'C library' 'no glibc' 'glibc 2.28'
   elif older_than "$found" 2.28; then short 'C library' "glibc $found" 'glibc 2.28'; fi
   for port in $ports; do
-    # The guard of an existing installation keeps running, and keeps its port, while the daemon is stopped.
+    # Port 7441 may be in use by an existing installation's guard process, which manages leases and keeps running while
+    # the daemon is stopped.
     if [ "$port" = 7441 ] && guard_runs; then continue; fi
     ! is_listening "$port" || shortfalls="$shortfalls
   port $port: in use by another process, must be free"

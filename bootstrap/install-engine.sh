@@ -177,9 +177,9 @@ wait_until() {
 
 # ---- supporting tools --------------------------------------------------------------------------------------------
 
-# Service names and addresses use iptables. nft implements the firewall and blocks exclusive services whose lease has
-# ended, conntrack resets their clients' connections, and rsync replicates storage. A test checks that the lists match
-# plugins/shared/packages.ts.
+# iptables routes service names and addresses. nft implements the firewall and blocks a service whose lease to run on
+# this host has ended, conntrack resets its clients' connections, and rsync replicates storage. A test checks that the
+# lists match plugins/shared/packages.ts.
 host_programs='iptables ip nft conntrack rsync'
 
 package_manager() {

@@ -63,8 +63,8 @@ start_detached() {
 }
 
 undo_service() {
-  # After a failed upgrade, restore the existing service. It then starts the previous release, to which the link points
-  # again.
+  # After a failed upgrade, restore the existing service. It starts the previous release, because the `trellis` symlink
+  # points to that release again.
   if [ "$had_service" = 1 ]; then
     [ ! -d "$work/units" ] || restore_systemd_units
     return 0
@@ -108,7 +108,7 @@ stop_service() {
   case $(service_kind) in
     systemd)
       for unit in $systemd_units; do remove_systemd_unit "$unit"; done
-      # Stop the implicit parent of the guard's slice, and remove the slices of the cgroup gates.
+      # Stop trellis.slice, which systemd creates implicitly, and remove the slices of services that run under a lease.
       systemctl stop trellis.slice 2>/dev/null
       rm -f /run/systemd/system/trellis\\x2dx\\x2d*.slice
       systemctl daemon-reload
@@ -120,7 +120,7 @@ stop_service() {
       ;;
   esac
   if [ -s "$run/daemon.pid" ]; then stop_process "$(cat "$run/daemon.pid")" trellis; fi
-  # Stop the guard's supervisor first, or it would restart the guard.
+  # The guard process is restarted by a supervisor, so stop the supervisor first.
   if [ -s "$run/guard/keeper.pid" ]; then stop_process "$(cat "$run/guard/keeper.pid")" trellis-keeper; fi
   if [ -s "$run/guard/guard.pid" ]; then stop_process "$(cat "$run/guard/guard.pid")" guard; fi
   if have nft; then
@@ -128,7 +128,7 @@ stop_service() {
       case $table in trellis_*) nft delete table "$family" "$table" ;; esac
     done
   fi
-  # The guard of earlier releases wrote this file.
+  # Remove the nft history file that earlier Trellis releases left behind.
   ! grep -qs trellis_x_ /.nft.history || rm -f /.nft.history
   rm -f "$log"
   return 0
@@ -184,8 +184,8 @@ SystemCallErrorNumber=EPERM
 [Install]
 WantedBy=multi-user.target
 UNIT
-  # The guard has its own unit, so that restarting or stopping the daemon never stops it. It also has its own slice, so
-  # that the load and limits of the daemon and the containers do not affect it.
+  # The guard process, which manages leases, has its own unit, so that restarting or stopping the daemon never stops it.
+  # It also has its own slice, so that the load and limits of the daemon and the containers do not affect it.
   cat >"$units/trellis-guard.slice" <<'UNIT'
 [Unit]
 Description=Trellis lease guard

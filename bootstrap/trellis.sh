@@ -24,7 +24,8 @@ fi
 export NODE_COMPILE_CACHE_PORTABLE=1
 # Three settings reduce the idle daemon's memory: a small young generation, garbage collection before the heap doubles,
 # and a malloc with few arenas and a fixed trim threshold (by default, glibc stops returning free memory after the first
-# large buffer). With 10,000 services, the second saves 50 MB after many edits and the third saves 20 MB immediately.
+# large buffer). With 10,000 services, the earlier garbage collection saves 50 MB after many edits, and the malloc
+# settings save 20 MB immediately.
 export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX-2}"
 export MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_-131072}"
 case ${1-} in
