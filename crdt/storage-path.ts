@@ -41,8 +41,8 @@ const shared = [
 ];
 
 /**
- * Returns the error for an invalid storage path, worded to follow 'path', or null. `more` lists additional reserved
- * directories.
+ * Validates a storage path. Returns an error such as 'must be an absolute path', or null if it is valid. `more` lists
+ * additional reserved directories.
  */
 export function storagePathProblem(path: string, more: readonly string[] = []): string | null {
   if (!path.startsWith('/')) return 'must be an absolute path, such as /srv/db';
@@ -92,12 +92,13 @@ export function replicatedName({
 }
 
 /**
- * Returns the error for a previously used storage directory that is missing, worded to follow its path. `copied` is the
- * result of `replicatedName`.
+ * Returns the error for a storage directory that was in use and has disappeared. The caller puts the path in front of
+ * it. `copied` is the storage's name if other hosts may have replicas.
  */
 export function missingDirectoryMessage(path: string, copied?: string): string {
   const others = `restore it, or start empty with \`mkdir ${path}\``;
   if (copied === undefined) return `is gone: ${others}`;
-  // Hosts share only the first 120 characters of this message, so the option that saves the data comes first.
+  // Only the first 120 characters of this message are sent to other hosts, so the suggestion that preserves the data
+  // comes first.
   return `is gone: \`trellis lease switch ${copied}\` continues with the newest replica; or ${others}`;
 }

@@ -1,9 +1,9 @@
 /**
- * Builds the typed view of an environment from the leaves of its document. The same leaves give the same view on every
- * host. Unusable objects are listed as problems, and the rest stay in effect.
+ * Builds the typed view of an environment from the raw fields of its replicated configuration. The same fields give the
+ * same view on every host. Unusable objects are listed as problems, and the rest stay in effect.
  *
- * An edit touches one or two of up to 10,000 objects, so parsed objects are cached and only touched ones are read
- * again. Data derived from all objects (names, numbers, conflicts) is recomputed only if a relevant field changed.
+ * A change touches one or two of up to 10,000 objects, so parsed objects are cached and only the touched ones are read
+ * again. Data derived from all objects (names, port numbers, conflicts) is recomputed only if a relevant field changed.
  */
 import { formatPortClash, clusterPortClashes } from './addresses/cluster-ports.ts';
 import { compareText } from './codec.ts';
@@ -33,12 +33,15 @@ import { readSettings } from './settings.ts';
 import type { Settings } from './settings.ts';
 import { referencesOf } from './file/templates.ts';
 
-/** Builds a view once, without caching. */
+/** Builds the typed view of an environment's configuration from scratch, without caching. */
 export function buildEnvView(env: string, reader: LeafSource): EnvView {
   return new EnvViewCache(env).update(reader, 'all');
 }
 
-/** A parsed object or its problem. `shape` summarizes the fields that can affect other objects. */
+/**
+ * A parsed configuration object, or the error that makes it unusable. `shape` summarizes the fields that can affect
+ * other objects.
+ */
 type Readable =
   | { readonly kind: ObjectKind; readonly object: ConfigObject; readonly shape: string }
   | { readonly kind: 'problem'; readonly problem: Problem; readonly shape: string };
@@ -49,7 +52,10 @@ interface Ref {
   readonly port: string | undefined;
 }
 
-/** Builds views incrementally by caching parsed objects. Use one cache per document. */
+/**
+ * Builds the typed view of an environment's configuration incrementally, by caching parsed objects. Use one cache per
+ * document.
+ */
 export class EnvViewCache {
   readonly #env: string;
   /** The parsed objects, excluding deleted ones. */
@@ -62,8 +68,9 @@ export class EnvViewCache {
   }
 
   /**
-   * Returns the view after the `touched` objects, 'names' or 'settings' may have changed; 'all' rereads everything.
-   * Listing too many is only slow, but listing too few gives a stale view. Unchanged parts keep their object identity.
+   * Updates and returns the typed view of the configuration. `touched` lists what may have changed (object IDs, 'names'
+   * or 'settings'), or is 'all' to reread everything. Listing too much is only slow, but listing too little gives a
+   * stale view. Unchanged parts keep their object identity.
    */
   update(reader: LeafSource, touched: 'all' | Iterable<LeafOwner>): EnvView {
     const owners =
@@ -96,7 +103,10 @@ export class EnvViewCache {
     return before?.shape !== after?.shape || this.#isOtherImage(before, after);
   }
 
-  /** Whether a service switched to or from an image that exposes ports, since those ports also get service numbers. */
+  /**
+   * Whether a service switched to or from an image that exposes ports. Those ports get cluster port numbers too, so the
+   * numbers must then be recomputed.
+   */
   #isOtherImage(before: Readable | undefined, after: Readable | null): boolean {
     const images = [before, after].map((one) =>
       one?.kind === 'service'
@@ -197,8 +207,8 @@ export class EnvViewCache {
   }
 
   /**
-   * Adds service numbers for ports that only images expose. They are internal and never recorded, and listed ports take
-   * priority.
+   * Assigns cluster port numbers to ports that an image exposes but its service does not list. These numbers are never
+   * stored, and only use what the listed ports leave free.
    */
   #withImagePorts(
     services: ReadonlyMap<string, Service>,
@@ -224,7 +234,8 @@ export class EnvViewCache {
     const { numbers } = resolveNumbers(recorded, services.keys(), { range: addressIndexRange });
     const taken = new Set(numbers.values());
     const all = new Map(numbers);
-    // A removed service keeps its address, because it runs until the next plan and may be added again.
+    // A removed service keeps its IP address, because its containers run until the next plan is committed and it may be
+    // added again.
     for (const [name, place] of recorded)
       if (!all.has(name) && !taken.has(place)) all.set(name, place);
     return { addresses: all };
@@ -277,8 +288,8 @@ function poison(problem: Problem): Readable {
 }
 
 /**
- * Indexes objects by name, in sorted order. Among duplicates, the one in the name index wins, or else the one with the
- * lowest ID.
+ * Indexes objects by name, in sorted order. If several have the same name, the one that the stored name index points to
+ * wins, or else the one with the lowest ID.
  */
 function byName<T extends ConfigObject>(
   kind: ObjectKind,
@@ -309,7 +320,10 @@ function byName<T extends ConfigObject>(
   return out;
 }
 
-/** Caches each service's references. A service object keeps its identity until it is changed. */
+/**
+ * Caches each service's references to other services. A service that changes is parsed into a new object, so entries
+ * never become stale.
+ */
 const knownRefs = new WeakMap<Service, readonly Ref[]>();
 
 function refsOf(service: Service): readonly Ref[] {
@@ -404,8 +418,8 @@ function checkContainers(services: ReadonlyMap<string, Service>, problems: Probl
 }
 
 /**
- * Reports two services that need the same fixed port if one of them runs on every host of the role, leaving no host for
- * the other. In other cases the planner keeps them apart.
+ * Reports two services that publish the same host port if one of them runs on every host of the role, leaving no host
+ * for the other. In other cases the planner puts them on different hosts.
  */
 function checkHostPorts(
   services: ReadonlyMap<string, Service>,

@@ -24,7 +24,7 @@ const longNames = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'frid
 const zonePattern = /^[A-Za-z][A-Za-z0-9_+-]*(\/[A-Za-z0-9_+-]+){0,2}$/;
 const utc = 'UTC';
 
-/** The error for an invalid maintenance window, worded to follow 'window'. */
+/** The error for an invalid maintenance window, as a phrase such as 'has an invalid time: …'. */
 export interface WindowError {
   readonly fault: string;
 }
@@ -64,7 +64,8 @@ export function isWindowText(value: unknown): value is string {
 
 /** Formats windows canonically, so that equal windows give equal strings. */
 export function formatWindows(spans: readonly WindowSpan[]): string {
-  // If any window has another zone, UTC must be explicit, or that zone would apply to it.
+  // If any window is not in UTC, write the zone of every window. A window without a zone would be parsed as having that
+  // of another window.
   const isZoned = spans.some(({ zone }) => zone !== utc);
   return spans.map((span) => formatSpan(span, isZoned)).join('; ');
 }

@@ -6,7 +6,7 @@ import { octetsOf } from '../addresses/networks.ts';
 
 export type SitePlace =
   | { readonly kind: 'tcp'; readonly port: number }
-  /** `path` is '' or a prefix such as '/api'. */
+  /** An HTTP site. `path` is a URL path prefix such as '/api', or '' for the entire domain. */
   | { readonly kind: 'http'; readonly domain: string; readonly path: string };
 
 export type ReadName = { readonly name: string } | { readonly fault: string };

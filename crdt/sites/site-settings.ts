@@ -1,6 +1,6 @@
 /**
- * Defines an environment's site settings: how each is parsed from the command line, and how they are read from
- * untrusted document leaves.
+ * Defines an environment's site settings: how each is parsed from the command line, and how they are validated when
+ * read from the replicated configuration.
  */
 import { isNetwork, networkHint, readNetwork } from '../addresses/networks.ts';
 import type { LeafValue } from '../document/leaves.ts';
@@ -8,7 +8,7 @@ import { pointerOf, segmentsOf } from '../document/pointer.ts';
 import { labelPattern } from '../file/field-reader.ts';
 import type { SiteSettings } from './site.ts';
 
-/** The first pointer segments of the site settings' leaves. */
+/** The top-level keys under which site settings are stored in the replicated configuration. */
 export const siteSettingGroups = ['acme', 'lb', 'certificates'] as const;
 
 export const letsEncrypt = 'https://acme-v02.api.letsencrypt.org/directory';
@@ -23,7 +23,7 @@ export const fingerprintPattern = /^[0-9a-f]{64}$/;
 
 interface Setting {
   readonly field: keyof SiteSettings;
-  /** Describes the valid values, worded to follow 'KEY must be'. */
+  /** A description of the valid values that completes the error message 'KEY must be …'. */
   readonly words: string;
   /** Parses command-line arguments into a value, or returns null if they are invalid. */
   read(words: readonly string[]): LeafValue;

@@ -39,7 +39,8 @@ export interface Site {
 export const siteTimeoutMsDefault = 60_000;
 
 /**
- * An environment's site settings. They are not part of a plan, so each host applies them as soon as it receives them.
+ * An environment's site settings. Unlike service changes, they do not wait for a plan to be committed: each host
+ * applies them as soon as it receives them.
  */
 export interface SiteSettings {
   readonly acmeEmail?: string;
@@ -53,8 +54,8 @@ export interface SiteSettings {
   /** By host, the path of an administrator's own haproxy configuration that the load balancer also serves. */
   readonly adopted?: Readonly<Record<HostId, string>>;
   /**
-   * The fingerprint of the active uploaded certificate for each name. Certificates and keys are never stored in
-   * documents.
+   * The fingerprint of the active uploaded certificate for each name. The certificates and keys themselves are never
+   * stored in the replicated configuration.
    */
   readonly certificates?: Readonly<Record<string, string>>;
 }

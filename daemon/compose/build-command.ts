@@ -79,9 +79,9 @@ function environment(
     ...(own['DOCKER_BUILDKIT'] === undefined && needsBuildKitOptIn(own)
       ? { DOCKER_BUILDKIT: '1' }
       : {}),
-    // A custom builder would not load the image into the container engine.
+    // Use Docker's default builder, because a custom one would not load the image into the container engine.
     BUILDX_BUILDER: undefined,
-    // Attestations include the build time, which would make every rebuilt image different.
+    // Disable build attestations. They include the build time, which would make every rebuilt image different.
     BUILDX_NO_DEFAULT_ATTESTATIONS: '1',
     DOCKER_CLI_HINTS: 'false',
   };

@@ -1,6 +1,7 @@
 /**
- * Builds a Compose project's images with the local container engine before anything is written; `apply` then uploads
- * them to the cluster. Fallback builds are skipped if the image already exists or can be pulled.
+ * Builds a Compose project's images with the local container engine before the cluster is changed; `apply` then uploads
+ * them. For a service with both `image` and `build`, the build is normally skipped if the image already exists or can
+ * be pulled.
  */
 import { accessSync, constants, statSync } from 'node:fs';
 import path from 'node:path';

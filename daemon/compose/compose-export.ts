@@ -68,7 +68,10 @@ function projectsIn({ services, storage }: FileObjects): readonly string[] {
     .filter((name) => services.some((service) => service.name.startsWith(`${name}-`)));
 }
 
-/** Returns the only project, or null if there is none, which means that all services are exported. */
+/**
+ * Returns the name of the only Compose project, or null if there is none, in which case all services are exported.
+ * Throws if there are several.
+ */
 function onlyOf([first, ...others]: readonly string[]): string | null {
   if (others.length === 0) return first ?? null;
   const reason = `there are several projects; choose one with --source: ${[first, ...others].join(', ')}`;

@@ -5,11 +5,13 @@ import type { Params } from '../cli/client.ts';
 export interface DesiredInput {
   /** The command's parameters, with `file` replaced by `text`, `fileName` and `source`. */
   readonly params: Params;
-  /** Notes for the user that only the client can produce. */
+  /** Informational messages for the user that the client produced while reading the file. */
   readonly notes: readonly string[];
   /** Details of the Compose project. Omitted for other files. */
   readonly project?: ProjectInput;
-  /** Uploads the files that are distributed with the project. Call it before applying anything that refers to them. */
+  /**
+   * Uploads the local files that the project's containers mount. Call it before applying anything that refers to them.
+   */
   readonly send: () => Promise<void>;
   /** For a Compose file, the images to build or resolve before applying it. */
   readonly images?: ProjectImages;
@@ -31,7 +33,10 @@ export interface ProjectInput {
   readonly services: readonly string[];
   /** Whether a different project with the same name seems to have been applied from another directory. */
   readonly isOthers: boolean;
-  /** The project that this file was applied as before its directory was renamed. */
+  /**
+   * The name and directory under which this project was previously applied, if its directory seems to have been renamed
+   * since.
+   */
   readonly formerly?: { readonly name: string; readonly directory: string };
   /** A warning if the project was last applied from somewhere else. */
   readonly warning?: string;

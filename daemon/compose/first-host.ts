@@ -26,8 +26,9 @@ interface Found {
 }
 
 /**
- * Chooses the local host if it is eligible and the project's ports are free. A host with data from an earlier project
- * of the same name takes priority; if there are several, the user must choose.
+ * Chooses the host on which a new project starts: the local host if it is eligible and the project's ports are free
+ * there. A host with data from an earlier project of the same name takes priority; if there are several, the user must
+ * choose.
  */
 export function firstHost(
   { hosts }: ClusterInfo,
@@ -47,8 +48,8 @@ export function firstHost(
   const voter = able.find(
     ({ isSoleVoter, leaseFault }) => isSoleVoter === true && leaseFault === null,
   );
-  // On the non-voting host, the project would depend on both hosts. Let the planner decide: it prefers the voter and
-  // knows whether the project fits there.
+  // In a two-host cluster only one host votes on leases, so a project on the other host would stop if either failed.
+  // Leave the choice to the planner, which prefers the voting host and knows whether the project fits there.
   if (voter !== undefined && voter !== self && !isBound) return { host: null, notes: [] };
   const takenOn = ({ ports: taken = [] }: ClusterInfo['hosts'][number]): string | undefined =>
     ports.find((port) => taken.includes(port));

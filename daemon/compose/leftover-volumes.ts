@@ -29,7 +29,8 @@ export function leftoverVolumesError(
   const { hosts, volumes = [], begun = [] } = info;
   const self = hosts.find(({ isSelf }) => isSelf);
   const first = hosts.find(({ name }) => name === project.host);
-  // Files that a project with this name wrote on another host are newer than the local volumes.
+  // If the project starts on another host that already has files from a project of this name, ignore the local Docker
+  // volumes, because those files are newer.
   if (self === undefined || (first?.isSelf === false && first.hasFiles)) return null;
   const left = project.volumes
     .filter(({ part }) => !begun.includes(part.replace('volumes/', '')))

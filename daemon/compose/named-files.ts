@@ -22,7 +22,7 @@ const allBytesMax = 256 << 20;
 export interface Packed {
   /** The contents in the form that the daemon accepts. */
   readonly body: { readonly text: string } | { readonly blob: string };
-  /** A note for the user if the contents were normalized and differ from the bytes on disk, or null. */
+  /** A message for the user if the file's encoding or line endings were converted for the upload, or null. */
   readonly note: string | null;
   /** Why the file is not valid text, or null if it is. */
   readonly fault: string | null;

@@ -1,8 +1,8 @@
-/** Pins a project to a host if it uses that host's directories or devices. */
+/** Pins a project to one host if it uses that host's directories or devices. */
 import { ClusterError } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 
-/** The maximum number of paths that hosts are asked to check. */
+/** The maximum number of a project's host paths whose existence is checked on other hosts. */
 const partsMax = 64;
 
 interface Desired {
@@ -20,7 +20,7 @@ interface Bound {
   readonly said: string | null;
   /** The project as it was last applied. */
   readonly applied: Desired;
-  /** The directories in `parts` that do not exist on this host. */
+  /** The host directories that the project mounts and that do not exist on this host. */
   readonly missing: readonly string[];
 }
 
@@ -35,8 +35,8 @@ type ClusterInfo = Pick<ProjectGround, 'hosts'> & Partial<Pick<ProjectGround, 'p
 type Host = ProjectGround['hosts'][number];
 
 /**
- * Lists the directories and devices that hosts must be asked about before pinning the project. Empty if the choice of
- * host is clear.
+ * Lists the project's host directories and devices whose existence must be checked on other hosts before choosing the
+ * host to pin it to. Empty if the choice is already clear.
  */
 export function pathsToCheck(
   { hosts }: ClusterInfo,
@@ -102,10 +102,14 @@ export function choosePinnedHost(info: ClusterInfo, bound: Bound): BoundHost | n
   };
 }
 
-/** Explains how to declare the bind mounts in `parts` so that they no longer pin the project. */
+/**
+ * Returns a hint on how to declare a project's bind mounts in `x-trellis.paths`, so that the project is no longer
+ * pinned to one host.
+ */
 export function unpinNotes({ name, parts }: Pick<Bound, 'name' | 'parts'>): readonly string[] {
   const paths = parts.filter(isDirectory);
-  // A device pins the project regardless of any declaration.
+  // Give no hint if the project uses a device, because it stays pinned to its host however its directories are
+  // declared.
   if (paths.length === 0 || paths.length < parts.length) return [];
   const declared = paths.map((path) => `${path}: shared`).join(', ');
   return [
@@ -118,8 +122,8 @@ function isDirectory(part: string): boolean {
 }
 
 /**
- * Returns the pinned host if it lacks paths that the project uses while the project's current host has all of them.
- * Otherwise returns null.
+ * Detects a project that is pinned to a host that lacks its paths while it still runs on a host that has them all.
+ * Returns the pinned host in that case, and otherwise null.
  */
 function strandedOn({ hosts, project }: ClusterInfo, pinned: string | undefined): Host | null {
   const bound = hosts.find(({ name }) => name === pinned);
@@ -149,7 +153,7 @@ function refuseMove(
   throw new ClusterError('CONFLICT', { reason, todo });
 }
 
-/** Returns a note if the chosen host, which is not the local one, lacks paths that the project uses. */
+/** Returns a warning if the project is to be pinned to a remote host that lacks paths it uses. */
 function missingPathNotes(
   hosts: readonly Host[],
   host: Host | undefined,
@@ -178,8 +182,8 @@ function pathsIn({ services = {} }: Desired): ReadonlySet<string> {
 }
 
 /**
- * Pins a project's storage to a host in its desired-state JSON. Storage without a lease never moves, so it is left
- * unchanged.
+ * Pins a project's storage to a host in its desired-state JSON. Storage that is not marked `exclusive` never moves
+ * anyway, so it is left unchanged.
  */
 export function pinToHost(text: string, name: string, host: string): string {
   const desired = JSON.parse(text) as Desired;

@@ -9,7 +9,10 @@ export interface PlannedBuilds {
   readonly toBuild: readonly ImageToBuild[];
 }
 
-/** Moves the images that would be built from the response's `unseenImages` to `toBuild`. */
+/**
+ * Adds the list of images that would be built (`toBuild`) to a plan response, and removes them from its list of images
+ * that the daemon could not find (`unseenImages`).
+ */
 export function withPlannedBuilds<T extends Partial<ApplyNotes>>(
   answer: T,
   builds: readonly ImageBuild[],
