@@ -1,4 +1,4 @@
-/** Reads files from the directory of a Compose file, and packs those that must be distributed to hosts. */
+/** Reads files from the directory of a Compose file, and archives those that must be uploaded to the cluster. */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
@@ -12,13 +12,16 @@ import type { ProjectSalt } from './salt.ts';
 import { sendBlob } from './send-blob.ts';
 import { tarOf } from './tar.ts';
 
-/** The maximum total size of all distributed files. */
+/** The maximum total size of the local files that one project uploads to the cluster. */
 const packedBytesMax = 16 << 20;
 
 interface ProjectDirectory extends ProjectFiles {
-  /** Switches to the project's existing salt, so that unchanged files keep their hashes. */
+  /**
+   * Switches to the salt (the random value mixed into file hashes) that the project used before, so that unchanged
+   * files keep their hashes.
+   */
   follow(project: ProjectSalt | null): void;
-  /** Uploads the packed files that this desired-state text refers to. */
+  /** Uploads the archived local files that this desired-state text refers to. */
   send(run: Run, text: string): Promise<void>;
 }
 

@@ -38,7 +38,7 @@ export function projectHere(env: Readonly<Record<string, string | undefined>>): 
     );
     return errors.count > 0 ? null : name;
   } catch {
-    // The user may not be able to read these files, and a hint is not worth an error.
+    // The Compose file or `.env` may be unreadable for this user. The name is only needed for a hint, so do not fail.
     return null;
   }
 }

@@ -24,8 +24,8 @@ export function projectInput(info: ProjectGround, project: Made, here: Here): Pr
 }
 
 /**
- * Looks for an existing project that this directory was applied as under another name. An uncertain match only produces
- * a warning, and an explicit project name skips the check.
+ * Looks for an existing project that was applied from this directory under another name, for example before the
+ * directory was renamed. An uncertain match only produces a warning, and an explicit project name skips the check.
  */
 function previousProject(
   { others = [] }: ProjectGround,
@@ -108,8 +108,8 @@ function otherOrigin(
 ): Origin | null {
   const { origin, images } = project ?? {};
   if (origin === undefined || directory === null) return null;
-  // If the old directory no longer exists, it was either moved here or this is an unrelated project. The services
-  // decide which.
+  // If the directory that the project was last applied from no longer exists, either it was moved here or this is an
+  // unrelated project with the same name. Compare their services to tell which.
   const isOther =
     images !== undefined &&
     isGone(origin.directory) &&

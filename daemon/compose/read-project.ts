@@ -34,20 +34,26 @@ import { siteNotes } from './site-notes.ts';
 import { projectTexts } from './project-texts.ts';
 import type { ComposeFile, ProjectTexts } from './project-texts.ts';
 
-/** The role that is created and assigned to every host if no roles exist yet. */
+/** The name of the role that is created and assigned to every host if no roles exist yet. */
 const firstRole = 'main';
 
 /** The client that submits a Compose file, either the CLI or the web UI, with the inputs that only it has. */
 export interface ComposeClient {
   /** The user's `project`, `role`, `beginOn`, `empty`, `profile`, `strict` and `env` parameters. */
   readonly params: Params;
-  /** False for a preview, which reports as notes the errors that would stop `apply`. */
+  /**
+   * True for a real apply. False for a preview, which prints the errors that would stop `apply` as notes instead of
+   * failing.
+   */
   readonly isApplied: boolean;
   readonly files: ProjectFiles & { follow(project: ProjectSalt | null): void };
   /** The caller's environment variables, which override those in `.env`. */
   readonly variables: Variables;
   call(name: string, params: Params): Promise<unknown>;
-  /** Determines the project's origin. `refusal` is set if the project seems to exist already under another name. */
+  /**
+   * Compares the project's directory with the one it was last applied from. `refusal` is set if the project seems to
+   * exist already under another name.
+   */
   placeOf(
     info: ProjectGround,
     made: ComposeProject,
@@ -115,7 +121,8 @@ export async function readProject(
       text: bound === null ? begun.text : pinToHost(begun.text, name, bound.host),
       ...(role === null ? { firstRole } : {}),
       ...(first === null ? {} : { beginOn: first }),
-      // Only a new project gets a starting host. For an existing one, the notes explain where it stays.
+      // `--init-on` only applies to a new project, so do not send it for an existing one. A note tells the user where
+      // that project stays.
       ...(info.project === null ? {} : { beginOn: undefined }),
     },
     images: { ...made.images, ...file },
@@ -140,8 +147,8 @@ export async function readProject(
 }
 
 /**
- * Whether to show the hint about unpinning: in every preview and on the first apply, unless the project could not move
- * anyway.
+ * Whether to show the hint on how to let a pinned project fail over. It is shown in every preview and on the first
+ * apply, unless the project could not move anyway.
  */
 function isUnpinShown(
   { isApplied }: ComposeClient,
@@ -163,7 +170,10 @@ async function withPathChecks(
   return (await client.call('project/ground', params)) as ProjectGround;
 }
 
-/** Fetches the project's salt so that unchanged files keep their hashes. */
+/**
+ * Fetches the salt (the random value mixed into file hashes) that the project used before, so that unchanged files keep
+ * their hashes.
+ */
 async function adoptSalt(
   client: ComposeClient,
   source: string,
@@ -175,7 +185,8 @@ async function adoptSalt(
     const salt = await client.call('file/salt', { ...envOf(client), source });
     client.files.follow(salt as ProjectSalt);
   } catch (error) {
-    // Operators without permission to apply the project get no salt, so all of its files appear changed to them.
+    // Operators who may not apply the project are refused its hash salt. Continue without it; their preview then shows
+    // all files as changed.
     if ((error as { readonly code?: unknown }).code !== 'FORBIDDEN') throw error;
   }
 }
@@ -220,7 +231,9 @@ class Reader {
     this.#file = file;
   }
 
-  /** Converts the files. `tried` can override variables and local files. */
+  /**
+   * Converts the Compose files to desired state. `tried` can override variables and local files for a trial conversion.
+   */
   made(as: ReadingAs, tried: Partial<Tried> = {}): ReturnType<typeof readCompose> {
     const { first, more: others, base, variables } = this.#texts;
     const path = base === '' ? this.#file.directory : base;
@@ -271,8 +284,8 @@ class Reader {
   }
 
   /**
-   * Converts the files before the cluster is queried. If that fails, it retries with all profiles, because the cluster
-   * may remember profiles that the other services depend on.
+   * Converts the Compose files for the first time, before the cluster is queried. If that fails, it retries with all
+   * profiles enabled, because a service may depend on one whose profile the cluster remembers from the last apply.
    */
   first(profiles: readonly string[]): ComposeProject {
     const as = { role: firstRole, mayMove: true };
@@ -374,7 +387,7 @@ function stayNote(name: string, home: string, requested: string): string {
   return `${name} already exists and stays on ${home}: run \`trellis project move ${name} ${requested}\` to move it`;
 }
 
-/** Lists the host resources that a project needs exclusively, as `HostClaim` keys. */
+/** Lists the ports and other host resources that a project cannot share with other services, as `HostClaim` keys. */
 function hostPorts(
   { services = {} }: Desired,
   { declared = {} }: ProjectGround,
@@ -455,8 +468,8 @@ async function appliedAs(client: ComposeClient, source: string): Promise<Desired
 }
 
 /**
- * Keeps the initial contents of writable local directories. They are copied only once, and later local changes just
- * produce a note.
+ * Keeps the previously applied initial contents of writable directories mounted from the project directory. They are
+ * copied to the cluster only once, so later local changes just print a note.
  */
 async function withInitialContents(
   { name, text }: Pick<ComposeProject, 'name' | 'text'>,

@@ -1,8 +1,8 @@
 /**
- * Salts the hashes of distributed files. The hashes appear in the desired state, its history and API responses, where
- * any viewer could brute-force a short password from them. Each archive therefore starts with a random salt that
- * containers never see and that is known only to those who can read the files anyway. A project keeps its salt, so
- * unchanged files keep their hashes.
+ * Salts the hashes of files that a project uploads to the cluster. The hashes appear in the desired state, its history
+ * and API responses, where any viewer could brute-force a short password from them. Each archive therefore starts with
+ * a random salt that containers never see and that is known only to those who can read the files anyway. A project
+ * keeps its salt, so unchanged files keep their hashes.
  */
 import { extraEntry, extraEntryText } from './tar.ts';
 
@@ -13,7 +13,7 @@ const saltBytes = 16;
 export interface ProjectSalt {
   /** The salt, or null if none of the project's files has one. */
   readonly salt: string | null;
-  /** The hashes of all files that are distributed with the project. */
+  /** The hashes of all files that the project has uploaded to the cluster. */
   readonly names: readonly string[];
 }
 
@@ -27,7 +27,8 @@ export class Salting {
   #names: ReadonlySet<string> = new Set();
 
   /**
-   * Adopts an existing project's salt. Null disables salting, for a daemon from an older release that cannot report it.
+   * Switches to the salt that an existing project already uses for its file hashes. Null disables salting, for a daemon
+   * from an older release that cannot report the salt.
    */
   follow(project: ProjectSalt | null): void {
     this.#salt = project === null ? null : (project.salt ?? this.#salt);
@@ -37,8 +38,8 @@ export class Salting {
   /** Salts an archive and returns it with its hash. `hashOf` computes SHA-256 in hex. */
   named(archive: Uint8Array, hashOf: (bytes: Uint8Array) => string): NamedArchive {
     const plain = { hash: hashOf(archive), archive };
-    // Keep unsalted hashes from older releases. They are already in the history, and a new hash would recreate
-    // containers.
+    // If an older release already uploaded this file without a salt, keep its hash. That hash is already visible in the
+    // history, and a new one would recreate the containers.
     if (this.#salt === null || this.#names.has(plain.hash)) return plain;
     const entry = extraEntry(entryName, this.#salt);
     const salted = new Uint8Array(entry.length + archive.length);

@@ -1,4 +1,7 @@
-/** Uploads a blob to the cluster under its hash. Do this before anything refers to it. */
+/**
+ * Uploads data to the cluster, where it is stored under its hash. Do this before applying anything that refers to that
+ * hash.
+ */
 import type { Run } from '../cli/spec.ts';
 import { ClusterError } from '../errors.ts';
 

@@ -1,9 +1,12 @@
-/** Builds notes for the routes that a Compose file declares for another reverse proxy. */
+/**
+ * Builds the messages that suggest `trellis site add` for routes that a Compose file declares for another reverse
+ * proxy.
+ */
 import type { SiteHint } from '../../crdt/compose/proxies/site-hints.ts';
 import type { SiteRow } from '../operations/sites/site-answers.ts';
 import { warningNotes } from './file-messages.ts';
 
-/** Returns a note for each route that does not have a site yet. */
+/** Returns a suggestion for each route of another reverse proxy that does not have an equivalent Trellis site yet. */
 export async function siteNotes(
   file: { readonly fileName: string },
   hints: readonly SiteHint[],

@@ -36,7 +36,9 @@ export function tarOf(entries: readonly TarEntry[]): Uint8Array {
   return archive;
 }
 
-/** Builds an extra entry to put before `content`. Containers never see it. */
+/**
+ * Builds a tar entry for metadata, such as the hash salt, to put before the `content` entry. Containers never see it.
+ */
 export function extraEntry(name: string, text: string): Uint8Array {
   const bytes = new TextEncoder().encode(text);
   const pieces = [
@@ -46,11 +48,12 @@ export function extraEntry(name: string, text: string): Uint8Array {
   return new Uint8Array(pieces.flatMap((piece) => [...piece]));
 }
 
-/** The size of an extra entry whose text fits in one block. */
+/** The size of a metadata entry in a tar archive: one header block and one block of text. */
 export const extraEntryBytes = 2 * blockBytes;
 
 /**
- * Reads an extra entry's text from the first `extraEntryBytes` of an archive, or returns null if it has a different name.
+ * Reads the text of the metadata entry at the start of a tar archive, given its first `extraEntryBytes` bytes. Returns
+ * null if the first entry has a different name.
  */
 export function extraEntryText(name: string, head: Uint8Array): string | null {
   if (head.length < extraEntryBytes) return null;

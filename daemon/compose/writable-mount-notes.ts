@@ -9,7 +9,10 @@ interface Desired {
   readonly services?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 }
 
-/** Appears in a project's JSON if it mounts a writable directory from the project directory. */
+/**
+ * A substring that appears in a project's desired-state JSON if it mounts a writable directory from the project
+ * directory.
+ */
 export const writableDirectoryMarker = '"files/';
 
 export function hasWritableMounts(text: string): boolean {
@@ -17,7 +20,8 @@ export function hasWritableMounts(text: string): boolean {
 }
 
 /**
- * Returns a note for each newly added writable mount, because Compose users expect to find the data next to the file.
+ * Returns a message for each new writable bind mount that says where its data is really stored, because Compose users
+ * expect to find it next to the Compose file.
  */
 export function writableMountNotes(
   { name, files: beside }: { readonly name: string; readonly files: Pick<ProjectFiles, 'kind'> },
@@ -49,8 +53,8 @@ export function writableMountNotes(
 }
 
 /**
- * Converts a storage part back to its local path: 'files/backups' becomes './backups'. The project directory itself is
- * stored as `here`.
+ * Converts a path in the project's storage back to the local path it came from: 'files/backups' becomes './backups'.
+ * The project directory itself is stored as 'files/here'.
  */
 export function localPathOf(part: string, files: Pick<ProjectFiles, 'kind'>): string {
   if (part === 'files/here' && files.kind('./here') === 'missing') return '.';

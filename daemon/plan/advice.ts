@@ -1,6 +1,6 @@
 /**
  * Computes recommendations by planning a slightly different cluster and comparing the result with the current plan.
- * Recommendations are never applied automatically; each names the command that applies it. Pure.
+ * Recommendations are never applied automatically; each names the command that applies it.
  */
 import { firstOf, listed } from '../../crdt/listed.ts';
 import { inMiB } from '../../crdt/mebibytes.ts';
@@ -16,7 +16,10 @@ export interface Recommendation {
   readonly command: string;
 }
 
-/** The maximum number of hosts to evaluate among the least loaded hosts, and among spare hosts. */
+/**
+ * The maximum number of hosts to evaluate for one kind of recommendation, such as draining a lightly loaded host or
+ * giving a role to an unused one.
+ */
 const hostsTriedMax = 8;
 /** The share of total capacity that must remain free after a host is removed. */
 const freeShare = 0.2;
@@ -79,7 +82,10 @@ function onSeveralHosts({ placements }: Plan): number {
   return [...own].filter((places) => places.some(({ host }) => host !== places[0]?.host)).length;
 }
 
-/** Counts the host's instances of per-host services, which need no new placement when the host is removed. */
+/**
+ * Counts a host's instances of services that run on every host. They need not be placed elsewhere when that host is
+ * removed.
+ */
 function countPerHost({ inputs, plan }: Planned, host: HostId): number {
   const own = new Set(
     inputs.services.flatMap((one) => (one.count.perRole === undefined ? one.id : [])),
@@ -99,7 +105,7 @@ function hasSpareCapacity({ inputs, plan }: Planned, gone: PlanHost): boolean {
   });
 }
 
-/** Recommends giving a role to a spare host if it could then run instances that cannot be placed now. */
+/** Recommends giving a role to a host that has none, if it could then run instances that cannot be placed now. */
 export function adviceForSpare(
   now: Planned,
   host: PlanHost,
@@ -144,8 +150,8 @@ export function adviceToGrow(now: Planned, makePlan: Planner): readonly Recommen
 }
 
 /**
- * Returns inputs in which instances that are normally only moved on request are moved to free capacity for others or to
- * relieve an overcommitted host. Returns null if moving them does not help.
+ * Tries moving instances that are normally only moved on request, in order to free capacity for unplaced instances or
+ * relieve an overcommitted host. Returns the plan inputs with those moves made, or null if they do not help.
  */
 export function movedForCapacity(now: Planned, makePlan: Planner): PlanInputs | null {
   if (now.plan.unplaceable.length === 0 && overcommittedHosts(now).length === 0) return null;
@@ -203,8 +209,8 @@ export function adviceToRelieve(now: Planned, makePlan: Planner): readonly Recom
 }
 
 /**
- * Returns the smallest host size that fits the given reservations. `words` continues the phrase 'a host with the role
- * web' and mentions only the resources that are reserved.
+ * Returns the smallest host size that fits the given CPU and memory reservations. `words` describes it for a message,
+ * as in ' and at least 2 CPUs', and mentions only the resources that are reserved.
  */
 function hostFor(
   need: ReturnType<typeof reservedBy>,

@@ -2,10 +2,10 @@
  * Commits plans that need no operator approval (`autoApply: safe`).
  *
  * Automatic planning reacts to host changes (a new host with a role, a role added or removed, a drain) and keeps the
- * services as operators committed them. After two operators commit concurrently, it plans the merged document. The
- * holder of the planner lease commits the plan once the cluster has been stable for a short time, and the plan carries
- * that lease's epoch. A host that rejects a higher plan also plans; see ADR 10. When there is nothing else to plan,
- * instances are rebalanced; see `automatic-rebalancing.ts`.
+ * services as operators committed them. After two operators commit concurrently, it plans the merged configuration. The
+ * host that holds the planner lease commits the plan once the cluster has been stable for a short time, and records the
+ * lease's epoch in it. A host that has rejected a newer plan may also plan, without the lease; see ADR 10. When there
+ * is nothing else to plan, instances are rebalanced; see `automatic-rebalancing.ts`.
  */
 import { decidedOf } from '../../crdt/decided.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
@@ -27,7 +27,7 @@ const retryMs = 60_000;
 /** The functions that this host uses to compute a plan. */
 interface Planner {
   readonly hosts: HostReports;
-  /** Returns the merged desired state in the form that the planner expects. */
+  /** Returns the current configuration, with all concurrent changes merged, in the form that the planner expects. */
   desired(): DecidedInputs;
   /** Adds the current hosts and placements to the desired state. */
   inputsFor(decided: DecidedInputs): PlanInputs;
@@ -56,8 +56,8 @@ export class AutomaticPlanning {
     this.#rebalancing.noteHosts(nowMs);
     if (committed === null || this.#options.envView().autoApply === 'off') return;
     if (this.#options.isBehind()) return;
-    // Only a host that rejects a higher plan knows that hosts follow different plans, so it may plan without the
-    // planner lease.
+    // Normally only the holder of the planner lease plans automatically. A host that has rejected a newer plan may do
+    // so too, because it alone knows that hosts now follow different plans.
     const planEpoch = this.#options.leases.plannerLease();
     if (planEpoch === null && !this.#options.isRefusing()) return;
     const isMergePending = this.#options.isMergePending();
@@ -83,8 +83,8 @@ export class AutomaticPlanning {
     this.#isDone = true;
     const decided = isMergePending ? this.#planner.desired() : decidedOf(committed.inputs);
     const inputs = this.#planner.inputsFor(this.#withoutConflictingRollouts(decided));
-    // A change in liveness alone moves nothing: plans keep the placements of dead hosts, and failover works without a
-    // new plan.
+    // A host merely going down or coming back needs no new plan: plans keep instances assigned to dead hosts, and
+    // failover works without one.
     const proposal = { inputs, plan: this.#planner.compute(inputs) };
     const isNeeded =
       isMergePending ||
@@ -99,8 +99,8 @@ export class AutomaticPlanning {
         : 'committed a new plan because hosts changed',
       details: { planEpoch: planEpoch ?? 0 },
     });
-    // A successful commit resets this state. If the commit fails, for example on a full disk, it is retried after a
-    // delay.
+    // Schedule a retry in case the commit fails, for example on a full disk. A successful commit changes the plan,
+    // which cancels the retry.
     this.#isDone = false;
     this.#sinceMs = nowMs + retryMs - quietMs;
     this.dueMs = nowMs + retryMs;
@@ -108,8 +108,8 @@ export class AutomaticPlanning {
   }
 
   /**
-   * After concurrent commits, hosts disagree about the previous versions of services. Omitting the rollout records
-   * produces a plan that every host accepts.
+   * Drops the rollout records if this host has rejected a newer plan. After concurrent commits, hosts disagree about
+   * the previous versions of services, and only a plan without those records is accepted by all of them.
    */
   #withoutConflictingRollouts(decided: DecidedInputs): DecidedInputs {
     if (!this.#options.isRefusing()) return decided;

@@ -25,7 +25,10 @@ interface RebalanceInput {
 export class AutomaticRebalancing {
   readonly #hosts: HostReports;
   readonly #aliveSince = new Map<HostId, number>();
-  /** Identifies the plan and stable hosts that were last checked, and when to check the same combination again. */
+  /**
+   * The plan and set of stable hosts that were last checked for rebalancing, and when to check again if neither
+   * changes.
+   */
   #last = { key: '', againAtMs: Number.POSITIVE_INFINITY };
   dueMs = Number.POSITIVE_INFINITY;
 
@@ -71,7 +74,8 @@ export class AutomaticRebalancing {
       },
       compute,
     );
-    // A pending move is normally completed by the next plan. Check again later in case that plan cannot be committed.
+    // If moves were found or had to wait, check again later. A newly committed plan would trigger a check anyway, but
+    // the commit may fail.
     const isOpen = isWaiting || found !== null;
     this.#last = { key, againAtMs: isOpen ? nowMs + recheckMs : Number.POSITIVE_INFINITY };
     this.dueMs = Math.min(this.dueMs, this.#last.againAtMs);

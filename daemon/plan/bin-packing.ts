@@ -12,7 +12,10 @@ import type { OpenSlot } from './order.ts';
 
 /** The maximum number of distinct reservations compared for one placement, starting with the largest. */
 const comparedMax = 256;
-/** The maximum number of equally sized instances to try on a host when ports or files rule them out. */
+/**
+ * How many equally sized instances to try on a host before giving up on that size, when port conflicts or the location
+ * of their data keep ruling them out.
+ */
 const triedMax = 8;
 
 /** A group of instances with the same reservation, in placement order. */
@@ -21,7 +24,10 @@ interface Kind {
   readonly slots: OpenSlot[];
 }
 
-/** Packs the slots, which must be sorted largest first, onto hosts. Returns the slots that were placed. */
+/**
+ * Assigns instances to hosts, filling the fullest host first. The instances must be sorted largest first. Returns those
+ * that were placed.
+ */
 export function packSlots(slots: readonly OpenSlot[], hosts: LoadedHosts): ReadonlySet<OpenSlot> {
   const byList = new Map<HostList, Map<string, Kind>>();
   for (const slot of slots) {
@@ -45,7 +51,10 @@ export function packSlots(slots: readonly OpenSlot[], hosts: LoadedHosts): Reado
   return placed;
 }
 
-/** Fills one host and removes from `kinds` the groups that have been completely placed. */
+/**
+ * Places as many instances as fit on one host. Groups of instances that have been placed completely are removed from
+ * `kinds`.
+ */
 function fill(load: Load, kinds: Kind[], hosts: LoadedHosts): readonly OpenSlot[] {
   const placed: OpenSlot[] = [];
   const unfit = new Set<Kind>();

@@ -1,6 +1,6 @@
 /**
  * Finds instances that are no longer planned on a host but occupy memory or ports that another instance there is
- * waiting for. Pure.
+ * waiting for.
  */
 import { claimsWith, mayShare } from '../../crdt/addresses/host-claims.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
@@ -11,7 +11,8 @@ interface HostOccupancy {
   readonly inputs: PlanInputs;
   readonly host: PlanHost | undefined;
   /**
-   * The slots that the host should run. Standby instances are excluded because they wait for a lease, not for capacity.
+   * The instances that the host should run. Standby instances are excluded because they wait for a lease, not for
+   * capacity.
    */
   readonly own: readonly Placement[];
   /** The services of instances that are no longer planned here but are still running. */
@@ -21,7 +22,7 @@ interface HostOccupancy {
   readonly hasBegun: (placement: Placement) => boolean;
 }
 
-/** Returns the services in `leaving` that block another instance from running. */
+/** Returns the services whose departing instances on this host prevent another instance from starting. */
 export function blockingServices(crowd: HostOccupancy): ReadonlySet<ObjectId> {
   const { inputs, host, own, leaving, runs, hasBegun } = crowd;
   if (leaving.length === 0) return new Set();

@@ -35,7 +35,10 @@ export class BoundFiles {
     this.#files = new Map((inputs.files ?? []).map((files) => [files.storage, files]));
   }
 
-  /** Returns the service's host-bound data, or null if it has no data or the data is not tied to one host. */
+  /**
+   * Returns where a service's data is, if that data exists only on specific hosts. Returns null if it has no data or
+   * the data is not tied to a host.
+   */
   of(service: Service): Bound | null {
     if (service.follows === undefined) return this.#dataOf(service);
     const storage = storageOf(service, this.#inputs);
@@ -44,7 +47,8 @@ export class BoundFiles {
   }
 
   /**
-   * Returns the hosts that have the data of the services under a lease, in the form used to select lease candidates.
+   * Returns the hosts that have the data of the services that run under a lease. This restricts which hosts may acquire
+   * the lease.
    */
   under({ storage, services }: LeaseSubject): FilesNow | null {
     const followed = storage ?? services.map((one) => storageOf(one, this.#inputs)).find(Boolean);
@@ -116,7 +120,8 @@ export function boundWarnings(
     const service = services.get(id);
     const bound = service?.count.perRole === undefined ? null : files.of(service);
     if (service === undefined || bound === null || !isElsewherePossible(bound, inputs)) continue;
-    // This instance may not have written any data, in which case it is not tied to its host.
+    // Do not warn about an instance that has written nothing to its image's volumes, because it is not tied to its
+    // host.
     if (bound.storage === null && bound.keepers.hosts?.has(host) !== true) continue;
     const key = `${bound.id} ${host}`;
     const known = found.get(key);

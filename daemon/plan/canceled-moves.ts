@@ -1,12 +1,12 @@
-/** Cancels moves in which the original instance is still ready and its replacement is not. Pure. */
+/** Cancels moves in which the original instance is still ready and its replacement is not. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
 import { leaseNameOfService } from './leases.ts';
 import { LoadedHosts } from './loaded-hosts.ts';
 
 /**
- * Returns inputs in which instances with an unfinished move are placed back on `home`, provided that it is eligible and
- * has capacity.
+ * Returns plan inputs in which instances that have not finished moving away from the host `home` are assigned to it
+ * again, provided that it is eligible and has capacity.
  */
 export function withMovesCanceled(
   inputs: PlanInputs,

@@ -6,23 +6,26 @@ import type { Holder } from './leases.ts';
 /** The hosts that have the files a service needs in order to start. */
 export interface FilesNow {
   readonly hosts: ReadonlySet<HostId>;
-  /** Why other hosts may not hold the lease, as a phrase that follows a host name. */
+  /** Why a host without the files may not hold the lease. Messages put the host name in front of this phrase. */
   readonly why: string;
   /** Whether the restriction is temporary because the files are being replicated to the other hosts. */
   readonly isPassing: boolean;
-  /** Whether an operator wants the service on these hosts, regardless of where it runs now. Defaults to false. */
+  /**
+   * Whether the service should move to the hosts that have its files even if it now runs elsewhere, for example because
+   * an operator chose them. Defaults to false.
+   */
   readonly isNamed?: boolean;
   /**
-   * Hosts that have reported having no files. One of them starts the service if no host has files and a port conflict
-   * rules out the chosen hosts. Omitted if some host has or may have files.
+   * Hosts that have reported having none of the service's files. If no host has any files yet and port conflicts rule
+   * out the chosen hosts, one of these starts the service instead. Omitted if some host has or may have files.
    */
   readonly empty?: ReadonlySet<HostId>;
 }
 
 export interface CandidateDynamics {
   /**
-   * The hosts with the required files, or null if this was not checked or no files are needed. The last holder's files
-   * are always acceptable.
+   * The hosts that have the files needed to run under the lease, or null if this was not checked or no files are
+   * needed. The lease's last holder always counts as having them.
    */
   readonly files: FilesNow | null;
   /**
@@ -35,7 +38,7 @@ export interface CandidateDynamics {
    * holders are known.
    */
   readonly holders?: ReadonlyMap<LeaseName, Holder>;
-  /** Frozen hosts, which acquire no leases automatically and keep the leases they hold. */
+  /** Hosts that an operator has frozen: they acquire no leases automatically but keep the leases they hold. */
   readonly frozen: ReadonlySet<HostId>;
 }
 

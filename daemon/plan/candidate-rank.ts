@@ -71,7 +71,10 @@ function hasRoom(view: LeaseView, host: PlanHost): boolean {
   return cpu === 0 || others.cpu + cpu <= host.cpu + 1e-9;
 }
 
-/** Returns the reserved share of the host's CPU or memory, whichever is higher, excluding the lease's own services. */
+/**
+ * Returns the share of a host's CPU or memory that is reserved, whichever is higher. The services that run under the
+ * lease being placed are not counted.
+ */
 function share(view: LeaseView, host: PlanHost): number {
   const others = reservedByOthers(view, host);
   return Math.max(
