@@ -1,15 +1,16 @@
 /**
  * Lists the hosts that may hold a lease, best first. The list is a pure function of the committed plan and a snapshot
- * of runtime state, so hosts with the same information compute the same list. It does not grant exclusivity; only votes
- * do. It determines which host is asked first, which hosts acceptors reject, and where standby containers are prepared.
+ * of runtime state, so hosts with the same information compute the same list. The list does not guarantee that there is
+ * only one holder; voting does. It determines which host is asked first, which hosts the voters reject, and where
+ * standby containers are prepared.
  *
- * The order is: eligible, reachable hosts; hosts without capacity for the reservation; unreachable hosts; and last the
- * holder that has to give up the lease. Within each group, hosts are sorted by placement policy, then by being the only
- * voter of a two-host cluster, then by rendezvous hash, then by ID. Removing a host does not reorder the others, unless
- * it was the last holder, on which the `sticky` and `location` policies depend.
+ * The order is: eligible, reachable hosts; hosts without enough free capacity; unreachable hosts; and last the holder
+ * that has to give up the lease. Within each group, hosts are sorted by placement policy, then by being the only voter
+ * of a two-host cluster, then by rendezvous hash, then by ID. Removing a host does not reorder the others, unless it
+ * was the last holder, on which the `sticky` and `location` policies depend.
  *
- * The last holder stays on the list while another host could take over. An unlisted host cannot renew its lease, and a
- * service that has to move should be handed over cleanly instead of being fenced.
+ * A holder that has to give up the lease stays on the list while another host could take over. Otherwise it could not
+ * renew the lease, and its service would be stopped forcibly instead of being handed over cleanly.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { HostId } from '../../crdt/ids.ts';
@@ -30,8 +31,8 @@ export interface Candidates {
   /** The remaining hosts, sorted by name, each with the reason why it may not hold the lease. */
   readonly passedOver: readonly PassedOver[];
   /**
-   * The last host in the list if it is listed only until another host takes over, or null if no host has to give up the
-   * lease.
+   * The current holder, if it has to give up the lease and is listed (last) only until another host takes over.
+   * Otherwise null.
    */
   readonly leaving: Leaving | null;
 }
@@ -39,7 +40,7 @@ export interface Candidates {
 export interface PassedOver {
   readonly host: HostId;
   readonly name: string;
-  /** A phrase that follows the host name, such as 'is drained'. */
+  /** Why the host may not hold the lease, such as 'is drained'. Messages put the host name in front of it. */
   readonly reason: string;
 }
 
@@ -76,8 +77,8 @@ export function candidatesFor(
   let leaver: Leaving | null = null;
   const awaited: PlanHost[] = [];
   for (const host of inputs.hosts) {
-    // Hosts without a replica of the storage count too, because they can only get one while the last holder remains the
-    // primary.
+    // Count a host as a possible successor even if it has no replica of the storage yet. It can only get one if the
+    // current holder stays the primary long enough to send it.
     if (later.refusal(host) === null) awaited.push(host);
     const refusal = view.refusal(host);
     if (refusal === null) {
@@ -103,7 +104,10 @@ export function candidatesFor(
   };
 }
 
-/** Returns a view of the lease that assumes any pending replication of its storage has finished. */
+/**
+ * Returns the state used to choose a lease's candidate hosts as it will be once any pending replication of its storage
+ * has finished.
+ */
 function laterView(
   subject: LeaseSubject,
   inputs: PlanInputs,
@@ -113,7 +117,7 @@ function laterView(
   return new LeaseView(subject, inputs, { ...dynamic, files });
 }
 
-/** Whether the host is a candidate for the lease. Avoids ranking all hosts. */
+/** Whether a host may hold a lease. Faster than computing the full ranking of candidate hosts. */
 export function mayHold(
   subject: LeaseSubject,
   inputs: PlanInputs,
@@ -133,9 +137,9 @@ export function mayHold(
 }
 
 /**
- * Whether the host could hold the lease if it were not drained. Such a host keeps its storage replica up to date. Port
- * conflicts are ignored too: they may go away, and the host must report that it has no files before the service can
- * start there.
+ * Whether a host could hold a lease if it were not drained, in which case it keeps its replica of the storage up to
+ * date. Port conflicts are ignored too, because they may go away, and the service can only start on the host after it
+ * has reported whether it has any files.
  */
 export function mightHold(subject: LeaseSubject, inputs: PlanInputs, host: HostId): boolean {
   const view = new LeaseView(subject, inputs, emptyDynamics);
@@ -146,7 +150,7 @@ export function mightHold(subject: LeaseSubject, inputs: PlanInputs, host: HostI
     : view.refusal({ ...found, isDrained: false }) === null;
 }
 
-/** Whether the services under the lease may keep running on this host. */
+/** Whether the services that run under a lease may keep running on a host that holds it. */
 export function mayStay(subject: LeaseSubject, inputs: PlanInputs, host: HostId): boolean {
   const view = new LeaseView(subject, inputs, { ...emptyDynamics, lastHolder: host });
   const found = view.hostOf(host);

@@ -31,8 +31,8 @@ function canonicalObjects(kind: ObjectKind, inputs: PlanInputs): readonly Config
 }
 
 /**
- * Returns the same object if the service is already normalized, as most are, because caches are keyed by object
- * identity.
+ * Sorts and deduplicates a service's ports and dependencies. If they already are, as is usual, the same object is
+ * returned, so that caches keyed by object identity keep working.
  */
 function canonicalService(service: Service): Service {
   const ports = uniqueBy(service.ports, (port) => port.name);

@@ -1,14 +1,14 @@
 /**
  * Delays new instances on this host until departing instances have stopped, if running both would exceed the host's
- * memory. Instances that are already running are not affected. Pure.
+ * memory. Instances that are already running are not affected.
  */
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { Placement, PlanHost, PlanInputs } from '../../crdt/plan.ts';
 import { reservedBy, usableMemory } from './capacity.ts';
 
 /**
- * Returns the placements that stay on this host only until a maintenance window opens. `planned` puts them on other
- * hosts, so their capacity may already be assigned to other instances.
+ * Returns the instances that the plan moves away from this host but that stay until a maintenance window opens. The
+ * plan may already have given their capacity to other instances.
  */
 export function heldOver(
   self: HostId,
@@ -30,7 +30,10 @@ export function placementsThatFit(
     readonly host: PlanHost | undefined;
     readonly leaving: readonly ObjectId[];
     readonly runs: (placement: Placement) => boolean;
-    /** Whether some placements in `own` stay only until a maintenance window opens; see `heldOver`. */
+    /**
+     * Whether some of this host's instances have been planned elsewhere and only stay until a maintenance window opens;
+     * see `heldOver`.
+     */
     readonly hasHeldOver?: boolean;
   },
 ): readonly Placement[] {

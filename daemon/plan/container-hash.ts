@@ -16,7 +16,10 @@ export function containerHash(
     DesiredInstance,
     'dependsOn' | 'stopGraceMs' | 'isEnabled' | 'spec' | 'exclusive'
   >,
-  /** The lease epoch is excluded because the container is created before an epoch exists and outlives it. */
+  /**
+   * The lease settings of an exclusive service, without the epoch (the number that increases with each new lease
+   * holder). The container is created before the lease is acquired, and must not be recreated when the epoch changes.
+   */
   exclusive: Omit<ExclusiveInstance, 'epoch'> | null,
   restarts: number,
   sha256: (bytes: Uint8Array) => Uint8Array,
@@ -34,8 +37,8 @@ export function containerHash(
 }
 
 /**
- * Computes a hash that identifies a job's work on every host. Host-specific parts of the spec are excluded, so that any
- * host can tell whether the job has already run.
+ * Computes a hash of what a job runs that is the same on every host. Host-specific parts of the spec are excluded, so
+ * that any host can tell whether the job has already run.
  */
 export function workHash(
   container: Parameters<typeof containerHash>[0],

@@ -1,4 +1,4 @@
-/** Adjusts placements for instances that have data in local volumes; see `volume-data.ts`. Pure. */
+/** Keeps instances on the hosts where their local volumes contain data; see `volume-data.ts`. */
 import { compareText } from '../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -45,7 +45,9 @@ export function placementsByData(
   });
 }
 
-/** Returns a test for whether a placement's files, in storage or volumes, exist only on its host. */
+/**
+ * Returns a function that checks whether an instance's files, in storage or volumes, exist only on its assigned host.
+ */
 export function hostBoundPlacements(
   inputs: PlanInputs,
   kept: VolumeData,
@@ -60,7 +62,7 @@ export function hostBoundPlacements(
   };
 }
 
-/** Returns the services that follow unreplicated, single-host storage. */
+/** Returns the services that use storage which is neither replicated nor shared, and so exists on only one host. */
 export function servicesOnStorage(inputs: PlanInputs): ReadonlySet<ObjectId> {
   const isBound = (service: Service): boolean => {
     const storage = storageOf(service, inputs);
@@ -70,8 +72,8 @@ export function servicesOnStorage(inputs: PlanInputs): ReadonlySet<ObjectId> {
 }
 
 /**
- * Converts data that services have written to image volumes into plan inputs. Only data on an instance's current host
- * counts, or on any host if the instance has no placement.
+ * Lists, as input for the planner, the hosts on which services have written data to volumes declared by their image.
+ * Only data on an instance's current host counts, or on any host if the instance is not assigned to one.
  */
 export function filesInVolumes(
   services: readonly Service[],

@@ -1,7 +1,7 @@
 /**
  * Defers moves until a maintenance window opens. While its window is closed, a ready instance of a `relocatable:
  * careful` service stays on its current host regardless of the plan. Instances that are down or already running on the
- * new host are not deferred. Pure.
+ * new host are not deferred.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { EnvView } from '../../crdt/model.ts';
@@ -17,7 +17,7 @@ export function placementsInWindow(
   now: {
     readonly inputs: PlanInputs;
     readonly view: Pick<EnvView, 'hosts' | 'window'>;
-    /** See `HostReports.seen`. */
+    /** Returns the instances that live hosts report, by `slotKey`. */
     readonly seen: () => ReadonlyMap<string, readonly SeenInstance[]>;
     readonly time: WallTime;
   },

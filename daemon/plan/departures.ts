@@ -14,8 +14,8 @@ import { blockingServices } from './blocking-instances.ts';
 import { exclusiveServices } from './leases.ts';
 
 /**
- * How long an instance waits for its replacement if it is blocking other instances or a third host is covering its
- * slot.
+ * How long a moved instance waits for its replacement to be ready, if it is blocking other instances or a third host
+ * already runs a substitute. Otherwise it waits indefinitely.
  */
 const replacementWaitMs = 120_000;
 
@@ -29,7 +29,7 @@ interface DepartureInput {
   readonly mine: readonly InstanceFact[];
   /** The placements assigned to this host. */
   readonly own: readonly Placement[];
-  /** See `HostReports.seen`. */
+  /** The instances that live hosts report, by `slotKey`. */
   readonly seen: ReadonlyMap<string, readonly SeenInstance[]>;
 }
 
@@ -46,7 +46,8 @@ export class Departures {
   look(look: DepartureInput): Departing {
     const { nowMs, inputs, mine, own } = look;
     const owned = new Set(own.map(({ service, slot }) => slotKey(service, slot)));
-    // Services with local data must not linger, because they would keep writing to files that are being abandoned.
+    // Exclusive services and services with host-local storage do not keep running until their replacement is ready,
+    // because they would keep writing to files that are being abandoned.
     const alone = new Set([...exclusiveServices(inputs), ...servicesOnStorage(inputs)]);
     const services = new Map(inputs.services.map((service) => [service.id, service]));
     const running = new Set(mine.flatMap((one) => (one.state === 'running' ? [keyOf(one)] : [])));
@@ -78,7 +79,10 @@ export class Departures {
   }
 }
 
-/** Returns the services in `going` whose instances occupy capacity that another instance is waiting for. */
+/**
+ * Returns the services whose departing instances occupy memory or ports that another instance on this host is waiting
+ * for.
+ */
 function awaitedAmong(
   going: readonly InstanceFact[],
   running: ReadonlySet<string>,
@@ -107,8 +111,8 @@ function waitsForSuccessor(fact: InstanceFact, { self, places, seen }: Departure
 }
 
 /**
- * Whether a third host has a ready instance in the same slot. Only hosts with a lower ID count, so that one of the
- * instances always stays.
+ * Whether a third host, neither this one nor the planned one, runs a ready substitute for an instance. Only hosts with
+ * a lower ID count, so that two hosts never both stop because of each other.
  */
 function hasStandIn(fact: InstanceFact, { self, seen }: DepartureInput): boolean {
   return seen.get(keyOf(fact))?.some(({ host, isHealthy }) => isHealthy && host < self) === true;

@@ -1,7 +1,7 @@
 /**
- * Decides whether a service or storage may be placed on a host, and explains why not. The reasons, defined here and in
- * `capacity.ts`, are phrases that follow a host name. Liveness does not affect eligibility: a dead host keeps its
- * placements but gets no new ones.
+ * Decides whether a service or storage may be placed on a host, and explains why not with a phrase such as 'is drained'
+ * that follows the host name in messages. Being reachable does not affect eligibility: a dead host keeps its assigned
+ * instances but gets no new ones.
  */
 import { firstLevel } from '../../crdt/levels.ts';
 import type { ImageEntry } from '../../crdt/model.ts';
@@ -21,7 +21,10 @@ export interface Placeable {
 
 type Images = readonly Pick<ImageEntry, 'reference' | 'platform'>[];
 
-/** Like `isEligible`, but also checks dedicated roles and the CPU architecture of images. */
+/**
+ * Returns a function that checks whether a service or storage may be placed on a host. In addition to the rules of
+ * `isEligible`, it checks dedicated roles and the CPU architecture of images.
+ */
 export function eligibilityOf(
   roles: readonly Role[],
   images?: Images,
@@ -51,7 +54,10 @@ export function platformsOf(images: Images = []): (what: Placeable) => string | 
   return ({ platform, image = '' }) => platform ?? known.get(image);
 }
 
-/** Checks the placement rules that do not depend on other roles or on images. */
+/**
+ * Whether a host has the role, metadata and feature level that a service or storage requires. Dedicated roles and CPU
+ * architecture are not checked here.
+ */
 export function isEligible(what: Placeable, host: PlanHost): boolean {
   return (
     host.roles.includes(what.role) &&
@@ -61,8 +67,8 @@ export function isEligible(what: Placeable, host: PlanHost): boolean {
 }
 
 /**
- * A host on an older release would ignore settings that it does not support, and might start the service on an empty
- * directory.
+ * Whether a host's release supports all settings of a service or storage. An older release would ignore unknown
+ * settings, and might for example start the service on an empty directory.
  */
 function hasRequiredLevel(
   { needs = firstLevel }: Placeable,
@@ -81,7 +87,10 @@ export function obstaclesOf(
   return (what, host) => (mayCarry(what, host) ? null : obstacle(what, host, platformOf(what)));
 }
 
-/** Stored plans contain this text and are compared with it, so it must not change. */
+/**
+ * Returns the reason given for a host that lacks a role. Stored plans contain this text and are compared with it, so it
+ * must not change.
+ */
 export function missingRoleReason(role: string): string {
   return `has no role ${role}`;
 }

@@ -13,20 +13,25 @@ export class EvictionPolicy {
   readonly #hosts: LoadedHosts;
   readonly #inputs: PlanInputs;
   /**
-   * Separate searches for moving new instances and for moving running ones. With separate budgets, recomputing the same
-   * plan, in which no instance is new, gives the same result.
+   * One search moves instances that have not started yet, and the other moves running ones. Each has its own step
+   * budget, so that recomputing a plan after its instances have started gives the same result.
    */
   readonly #among: EvictionSearch;
   readonly #running: EvictionSearch;
-  /** The hosts on which instances actually run, unaffected by earlier passes of this plan. */
+  /**
+   * The hosts on which instances run according to the previous plan, unaffected by moves made while computing this one.
+   */
   readonly #homes: PreviousPlacements;
   /** Names of services whose network or PID namespace is shared by other services. */
   readonly #shared: ReadonlySet<string>;
-  /** Resource requirements for which no capacity was found on a host list. Cleared whenever a placement changes. */
+  /**
+   * For each list of eligible hosts, the CPU and memory sizes for which a search has already failed, so that it is not
+   * repeated. Cleared whenever a placement changes.
+   */
   readonly #hopeless = new Map<HostList, Set<string>>();
   #asOf = 0;
 
-  /** `inputs` must contain the placements of the previous plan. */
+  /** `inputs.previous` must be the placements of the previous plan, not intermediate results of this one. */
   constructor(hosts: LoadedHosts, inputs: PlanInputs) {
     this.#hosts = hosts;
     this.#inputs = inputs;

@@ -16,25 +16,34 @@ import { fitsIn, shareOf } from './measure.ts';
 import type { Need } from './measure.ts';
 import { isBetter } from './order.ts';
 
-/** The maximum number of hosts considered for the unplaced instance itself. */
+/** The maximum number of hosts on which the search tries to free capacity for an unplaced instance. */
 const hostsMax = 16;
-/** The maximum number of eviction candidates per host. Those that free the most missing capacity are chosen. */
+/**
+ * The maximum number of instances per host that are considered for eviction. Those that free the most of the missing
+ * capacity are chosen.
+ */
 const evictionCandidatesMax = 24;
 
 interface Limits {
-  /** The number of hosts considered for each evicted instance. */
+  /** The number of destination hosts considered for each evicted instance. */
   readonly hosts: number;
-  /** The maximum depth of chained evictions. The unplaced instance causes the first level. */
+  /**
+   * The maximum length of a chain in which an evicted instance evicts another in turn. 1 means that only the unplaced
+   * instance may evict.
+   */
   readonly levels: number;
   readonly moves: number;
 }
 
 const limits: Limits = { hosts: 4, levels: 2, moves: 4 };
-/** Higher limits for small clusters, which can be searched almost exhaustively. */
+/** Higher search limits for small clusters, in which almost every combination of moves can be tried. */
 const limitsOfFew: Limits = { hosts: 8, levels: 6, moves: 6 };
 const fewHosts = 8;
 
-/** Search budgets, counted in hosts and instances examined: one per unplaced instance, and one per planning pass. */
+/**
+ * Limits on the search for instances to move, counted in hosts and instances examined: one limit for each unplaced
+ * instance, and one for a whole planning pass.
+ */
 const stepsMax = 30_000;
 const stepsPerPassMax = 60_000;
 
@@ -65,7 +74,7 @@ export class EvictionSearch {
   #stepsLeft = 0;
   #mayMove: MayMove = () => false;
   #limits = limits;
-  /** The best solution found with the current number of moves. */
+  /** The best way to free capacity that has been found within the current limit on the number of moves. */
   #best: Solution | null = null;
   readonly #moving = new Set<PlacedInstance>();
 
@@ -176,7 +185,7 @@ export class EvictionSearch {
       .slice(0, evictionCandidatesMax);
   }
 
-  /** Returns the hosts that are closest to fitting the instance, best first. */
+  /** Returns the hosts that lack the least CPU and memory for an instance, best first. */
   #nearest(seeker: Seeker, most: number): readonly Load[] {
     const { service } = seeker.instance;
     const need = this.#hosts.needOf(service);
@@ -202,7 +211,7 @@ export class EvictionSearch {
     return found.map(({ load }) => load);
   }
 
-  /** Returns a test for whether a host could take the instance if it had enough capacity. */
+  /** Returns a function that checks whether a host could take the instance if it had enough free capacity. */
   #mayTake({ instance: { service }, from }: Seeker): (load: Load) => boolean {
     return (load) =>
       load !== from &&
@@ -214,8 +223,9 @@ export class EvictionSearch {
   }
 
   /**
-   * Keeps two constrained instances in one search off the same host. They might need the same port, and conflict checks
-   * see only instances that are already placed.
+   * Whether this search has already chosen the host for another instance with port or per-host constraints. Two such
+   * instances are kept apart because they might need the same port, which the regular conflict check only detects once
+   * an instance is really placed.
    */
   #isTaken({ instance: { service } }: Seeker, load: Load, { places }: Search): boolean {
     return (
@@ -231,13 +241,16 @@ export class EvictionSearch {
 
 interface Search {
   readonly seekers: readonly Seeker[];
-  /** Instances that may still give way. */
+  /** How many more instances the search may move. */
   readonly moves: number;
   readonly places: Solution['places'];
   readonly memory: number;
 }
 
-/** Room alone: whatever a search changes, it changes back. */
+/**
+ * Adds an instance's CPU and memory to a host's load, or subtracts them, without really placing the instance. The
+ * search undoes every such change.
+ */
 function change(load: Load, { cpu = 0, memory = 0 }: Need, sign: 1 | -1): void {
   load.cpu += sign * cpu;
   load.memory += sign * memory;

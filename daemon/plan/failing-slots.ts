@@ -1,7 +1,7 @@
 /**
- * Detects instances that fail after being updated to the desired version. A host rejects a version only during its
- * monitoring period, so a later failure would otherwise leave the rollout open forever while more instances are
- * updated.
+ * Detects instances that fail after being updated during a rollout. A host only reports a new version as bad during a
+ * short monitoring period. Without this check, a later failure would leave the rollout unfinished forever while more
+ * instances are updated.
  */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import { updateDefaults } from '../../crdt/kinds/update.ts';
@@ -11,7 +11,10 @@ import { goalUsesSteps, isServing } from './slot-states.ts';
 
 export class FailingSlots {
   #sinceMs: ReadonlyMap<string, number> = new Map();
-  /** Container runs that were ready at some point and since then have at most failed their health check. */
+  /**
+   * The container runs (from one start to the next) that have been ready at some point and are still running, even if
+   * they now fail their health check.
+   */
   #served: ReadonlySet<string> = new Set();
   /** When the next failing instance's grace period expires. */
   dueMs = Number.POSITIVE_INFINITY;

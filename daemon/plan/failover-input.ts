@@ -1,4 +1,4 @@
-/** The inputs from which a host decides whether to take over slots from dead hosts. */
+/** The inputs from which a host decides whether to take over service instances from dead hosts. */
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { ImageEntry, Liveness } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -8,7 +8,7 @@ export interface FailoverHost extends PlanHost {
   readonly liveness: Liveness;
 }
 
-/** One instance that a live host reports for a slot. */
+/** A service instance as reported by the live host that runs it. */
 export interface SeenInstance {
   readonly host: HostId;
   /** Whether the instance is running and not known to be unhealthy. */
@@ -20,7 +20,10 @@ export interface FailoverInput {
   readonly self: HostId;
   /** Placements of the committed plan, for the whole environment. */
   readonly placements: readonly Placement[];
-  /** Services that run under a lease. Failover ignores their placements. */
+  /**
+   * Services that run under a lease. They fail over when the lease moves, so the failover logic for regular services
+   * ignores them.
+   */
   readonly exclusive: ReadonlySet<ObjectId>;
   /**
    * Whether the instance's files exist only on its host. Such an instance waits for that host instead of failing over.

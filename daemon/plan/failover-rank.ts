@@ -1,4 +1,7 @@
-/** Computes the committed reservations on each host and the order in which hosts take over a slot. */
+/**
+ * Computes the resources that the plan reserves on each host, and the order in which hosts take over an instance from a
+ * dead host.
+ */
 import { compareText } from '../../crdt/codec.ts';
 import { hash32, pairWeight } from '../../crdt/hash32.ts';
 import { mayShare } from '../../crdt/addresses/host-claims.ts';
@@ -52,9 +55,9 @@ export function copyOf(entry: Reserved | undefined): Reserved {
 }
 
 /**
- * Returns this host's rank among the live, eligible hosts with capacity for the slot, or null if it is not one of them.
- * Hosts with the fewest instances of the service come first, and a rendezvous hash breaks ties. Hosts with the same
- * view compute the same ranking.
+ * Returns this host's position in the order in which hosts take over an instance from a dead host, or null if it is
+ * ineligible or lacks capacity. Hosts with the fewest instances of the service come first, and a rendezvous hash breaks
+ * ties. Hosts with the same information compute the same order.
  */
 export function rankOf(
   placement: Placement,
@@ -96,7 +99,7 @@ export function rankOf(
 
 /**
  * Whether the service fits on the host under the planner's rules: reservations within capacity, the per-host instance
- * limit, and no fixed port conflicts.
+ * limit, and no conflicts between published ports.
  */
 export function fitsOnHost(
   host: PlanHost,
@@ -104,7 +107,8 @@ export function fitsOnHost(
   reserved: Reserved | undefined,
   claimsOf: ClaimsOf,
 ): boolean {
-  // Use the declared reservations, because hosts on older releases make the same choice concurrently and must agree.
+  // Count CPU and memory the way older releases do, because hosts on those releases make the same failover decision at
+  // the same time and must reach the same result.
   const { usable } = legacyUnits.roomOf(host);
   const promised = { usable, cpu: reserved?.cpu ?? 0, memory: reserved?.memoryBytes ?? 0 };
   if (!fitsIn(legacyUnits.needOf([service]), promised, legacyUnits)) return false;

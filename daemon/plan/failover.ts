@@ -1,17 +1,17 @@
 /**
  * Failover for services that may safely run twice. It needs no new plan, no quorum and no messages.
  *
- * Each host decides independently from the committed plan and host liveness. When a slot's owner dies, the eligible
- * hosts rank themselves by the same hash. The host with rank r starts the slot after the hold-down time plus r steps,
- * provided that it sees no instance of the slot anywhere and can reach another host (so that an isolated host does not
- * start everything). Once the owner is back and its instance has been healthy for a while, the substitute stops. Two
- * instances may run at once for the duration of a partition plus the hand-back time, so exclusive services must never
- * use this code.
+ * Each host decides independently, from the committed plan and from which hosts are alive. When the host assigned to an
+ * instance (its owner) dies, all eligible hosts compute the same ranking. The host with rank r starts a substitute
+ * after a base delay plus r further steps, provided that it sees the instance nowhere else and can reach another host
+ * (so that an isolated host does not start everything). Once the owner is back and its instance has been healthy for a
+ * while, the substitute stops. Two copies may run during a network partition and shortly after it, so exclusive
+ * services must never use this code.
  *
  * Safeguards: if more than a third of the other hosts (and more than one) disappear together, this host or the network
- * is the likelier cause, and every slot that is vacant at that time waits five times as long. A slot moves at most a
- * few times per hour. Slots that are vacant when the daemon starts also get the longer delay until their host has been
- * seen alive, because restarted daemons come back one at a time.
+ * is the likelier cause, so failover of the instances missing at that time waits five times as long. An instance moves
+ * at most a few times per hour. Instances that are missing when the daemon starts also get the longer delay until their
+ * owner has been seen alive, because restarted daemons come back one at a time.
  *
  * The caller passes in the time. State is kept only in memory, so after a restart a host's death is timed from when
  * this process noticed it, which is later and therefore safe.
@@ -40,9 +40,9 @@ export interface FailoverEvent {
 }
 
 export interface FailoverOutcome {
-  /** The non-exclusive placements that this host must run now. */
+  /** The instances of regular (non-exclusive) services that this host must run now. */
   readonly own: readonly Placement[];
-  /** The placements in `own` that were taken over from other hosts. */
+  /** The instances that this host runs as substitutes for dead hosts. They are also listed in `own`. */
   readonly taken: readonly Placement[];
   readonly events: readonly FailoverEvent[];
   /** When to evaluate again even if nothing changes, or infinity if nothing is pending. */
@@ -50,21 +50,28 @@ export interface FailoverOutcome {
 }
 
 interface SlotState {
-  /** When the slot became vacant (owner gone and no instance seen), or null if it is not vacant. */
+  /**
+   * Since when the instance's assigned host has been dead without any other host running it, or null if that is not the
+   * case.
+   */
   vacantSinceMs: number | null;
   /**
-   * Whether too many hosts disappeared at once while the slot was vacant. The flag outlasts the alarm so that hosts of
-   * different rank still start at different times.
+   * Whether this instance's failover is delayed because too many hosts disappeared at once. The flag stays set after
+   * that alarm ends; otherwise the shorter delays of several hosts could already have passed, and they would all start
+   * the instance together.
    */
   isBraked: boolean;
   isTaken: boolean;
-  /** When the owner's instance became healthy while this host was running the slot. */
+  /**
+   * While this host runs a substitute, the time at which the original instance became healthy again on its assigned
+   * host.
+   */
   ownerHealthySinceMs: number | null;
-  /** The times at which the slot was seen to move, oldest first. */
+  /** The times at which the instance was seen to fail over to another host, oldest first. */
   moves: number[];
   lastSeenOn: HostId | null;
   wasOwnerAlive: boolean;
-  /** Whether the slot's owner has died since the last move. */
+  /** Whether the instance's assigned host has died since the instance last failed over. */
   isVacated: boolean;
   isLimitReported: boolean;
 }
@@ -100,8 +107,8 @@ export class Failover {
     const hosts = new Map(input.hosts.map((host) => [host.id, host]));
     const claimsOf = claimsWith(input.images, input.hosts);
     const reserved = reservations(input, claimsOf);
-    // Ranks use only committed placements so that all hosts agree. The capacity of this host also accounts for slots
-    // that it has taken over.
+    // The failover order of hosts is computed from the committed plan only, so that all hosts agree on it. When
+    // checking its own capacity, this host also counts the instances that it has already taken over.
     const here = this.#reservedHere(input, reserved.get(input.self), claimsOf);
     let nextDeadlineMs = Number.POSITIVE_INFINITY;
     const wake = (atMs: number): void => {
@@ -161,11 +168,12 @@ export class Failover {
       events.push({ kind: 'failover.brake', severity: 'alarm', text });
     }
     this.#isBraking = isBraking;
-    // In a two-host cluster the survivor never has a live peer, so gateway reachability decides which host is isolated.
+    // In a two-host cluster, a host cannot tell a dead peer from its own isolation. It therefore counts as isolated
+    // only if it cannot reach its network gateway either.
     const isAlone = others.length > 0 && !mayAct(input);
     if (!isAlone) this.#isIsolationReported = false;
-    // After isolation, hosts reappear one at a time. Restart the vacancy timers so that hosts not yet heard from are
-    // not treated as long dead.
+    // When this host's isolation ends, the other hosts become reachable one at a time. Restart the failover timers, so
+    // that hosts not yet heard from are not treated as long dead.
     if (!isAlone && this.#aloneSinceMs !== null && input.hasLivePeer) {
       for (const memory of this.#slots.values())
         if (memory.vacantSinceMs !== null) memory.vacantSinceMs = input.nowMs;
@@ -173,7 +181,7 @@ export class Failover {
     this.#aloneSinceMs = isAlone ? (this.#aloneSinceMs ?? input.nowMs) : null;
   }
 
-  /** Whether this host should run a slot that the plan assigns to another host. */
+  /** Whether this host should run a substitute for an instance that the plan assigns to another host. */
   #shouldRun(placement: Placement, service: Service, evaluation: Evaluation): boolean {
     const { input, hosts, here, claimsOf, events, wake } = evaluation;
     const key = slotKey(placement.service, placement.slot);
@@ -221,8 +229,8 @@ export class Failover {
   }
 
   /**
-   * Whether to keep a slot that this host took over. The slot is handed back once the owner's instance has been healthy
-   * for long enough.
+   * Whether to keep running a substitute for another host's instance. The substitute stops once the original has been
+   * healthy for long enough.
    */
   #keeps(
     placement: Placement,
@@ -238,7 +246,8 @@ export class Failover {
       seen.some((instance) => instance.host === placement.host && instance.isHealthy);
     if (!isOwnerHealthy) {
       memory.ownerHealthySinceMs = null;
-      // If two hosts took over the slot during a partition, the one with the lower host ID keeps it.
+      // If two hosts started a substitute for the same instance during a network partition, the one with the lower host
+      // ID keeps it.
       const rival = seen.some(
         (instance) =>
           instance.host !== placement.host &&
@@ -270,8 +279,8 @@ export class Failover {
   }
 
   /**
-   * Returns false for a service with `onIsolation: stop` once this host has been isolated for the hold-down time. Other
-   * services keep running on an isolated host.
+   * Whether an instance may keep running while this host is cut off from the others. False only for a service with
+   * `onIsolation: stop`, once the isolation has lasted as long as the failover delay.
    */
   #mayRun(
     placement: Placement,
@@ -320,8 +329,9 @@ export class Failover {
   }
 
   /**
-   * Records moves of a slot, including takeovers by other hosts, because the limit applies per slot. These do not count
-   * as moves: a return to the owner, a restart on the same host, and an instance that a new plan has yet to remove.
+   * Records when an instance fails over, including to other hosts, because the hourly limit on failovers applies per
+   * instance. These do not count: a return to its assigned host, a restart on the same host, and an old container that
+   * has yet to be removed after a plan change.
    */
   #noteMove(
     memory: SlotState,
@@ -338,8 +348,8 @@ export class Failover {
     const others = now.seen.filter((instance) => instance.host !== now.placement.host);
     const elsewhere = others.find(({ host }) => host === memory.lastSeenOn) ?? others[0];
     if (elsewhere === undefined) {
-      // A flapping owner may fail again before its substitute has stopped. The next takeover then counts as another
-      // move.
+      // A flapping host may die again before the substitute for its instance has stopped. Forget where the substitute
+      // ran, so that the next takeover counts as another failover.
       if (memory.isVacated) memory.lastSeenOn = null;
     } else if (elsewhere.host !== memory.lastSeenOn) {
       if (!memory.isTaken && (!isOwnerAlive || memory.isVacated)) memory.moves.push(now.nowMs);
@@ -368,7 +378,7 @@ export class Failover {
     return memory;
   }
 
-  /** Discards the state of slots that are no longer in the plan. */
+  /** Discards the failover state of instances that are no longer in the plan. */
   #forget(input: FailoverInput): void {
     if (this.#slots.size <= input.placements.length) return;
     const known = new Set(
@@ -387,12 +397,12 @@ export function mayFailOver(service: Service): boolean {
   return service.count.perRole !== undefined && service.relocatable !== 'no' && service.isEnabled;
 }
 
-/** The state of one evaluation, shared by all slots. */
+/** The state that all instances share during one round of failover decisions. */
 interface Evaluation {
   readonly input: FailoverInput;
   readonly hosts: ReadonlyMap<HostId, FailoverHost>;
   readonly reserved: ReadonlyMap<HostId, Reserved>;
-  /** The capacity and ports in use on this host, updated as it takes over slots. */
+  /** The CPU, memory and ports in use on this host, updated as it takes over instances. */
   readonly here: Reserved;
   readonly claimsOf: ClaimsOf;
   readonly events: FailoverEvent[];

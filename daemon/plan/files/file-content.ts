@@ -1,6 +1,4 @@
-/**
- * Renders a config file for one host. The content depends only on the plan and on the host's name and metadata. Pure.
- */
+/** Renders a config file for one host. The content depends only on the plan and on the host's name and metadata. */
 import { bodyFor } from '../../../crdt/files/model.ts';
 import type { ResolvedInputs, ResolvedFile } from '../../../crdt/files/model.ts';
 import type { Hash } from '../../../crdt/ids.ts';
@@ -14,21 +12,30 @@ export interface TemplateHost {
   readonly meta: Readonly<Record<string, string>>;
 }
 
-/** A rendered file: its text, a blob hash, or an error message (`fault`) that names the file and the host. */
+/**
+ * The result of rendering a config file: its text, the hash of separately stored contents, or an error message
+ * (`fault`) that names the file and the host.
+ */
 export type Content =
   | { readonly text: string }
   | { readonly blob: Hash }
   | { readonly fault: string };
 
-/** `work`: the cost of rendering, in the units of `template-cost.ts`. */
+/** A rendered config file and the cost of rendering it (`work`), in the units of `template-cost.ts`. */
 interface RenderedFile {
   readonly content: Content;
   readonly work: number;
 }
 
-/** The maximum number of cached renderings per `ResolvedInputs`. The cache is cleared when it is full. */
+/**
+ * The maximum number of rendered files that are cached for one set of template inputs. The cache is cleared when it is
+ * full.
+ */
 const keptMax = 1_000;
-/** Caches rendered files. A `ResolvedInputs` is immutable, and a host's view is computed frequently. */
+/**
+ * Caches rendered config files, because each host recomputes its desired state frequently. The template inputs used as
+ * keys are immutable, so entries never become stale.
+ */
 const known = new WeakMap<ResolvedInputs, Map<string, RenderedFile>>();
 
 export function contentOf(file: ResolvedFile, given: ResolvedInputs, host: TemplateHost): Content {
@@ -85,8 +92,8 @@ function scopeOf({ values, services }: ResolvedInputs, { env, name, meta }: Temp
 }
 
 /**
- * Nests dotted value names, so that 'shop.currency' becomes `currency` inside `shop`. If a merge left a plain value
- * named `shop` as well, the group wins.
+ * Nests dotted value names, so that 'shop.currency' becomes `currency` inside `shop`. If concurrent changes also
+ * created a plain value named `shop`, that value is ignored.
  */
 function treeOf(values: ResolvedInputs['values']): Tree {
   const root = bare();
@@ -98,7 +105,7 @@ function treeOf(values: ResolvedInputs['values']): Tree {
       if (typeof tree[group] !== 'object' || tree[group] === null) tree[group] = bare();
       tree = tree[group] as Tree;
     }
-    // Liquid treats every string as true, including 'false'.
+    // Convert 'false' to a boolean, because Liquid conditions treat every string as true.
     tree[last] = text === 'false' ? false : text;
   }
   return root;

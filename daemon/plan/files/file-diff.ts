@@ -1,4 +1,4 @@
-/** Summarizes changes to values and config files for display. Pure. */
+/** Summarizes changes to configuration values and files for display. */
 import { compareText } from '../../../crdt/codec.ts';
 import type { ResolvedInputs } from '../../../crdt/files/model.ts';
 import { firstOf, withMore } from '../../../crdt/listed.ts';
@@ -8,8 +8,9 @@ const linesShownMax = 6;
 const lineCharsMax = 80;
 
 /**
- * Lists the values and files that changed, such as 'value shop.currency' or 'file shop.ini'. Additions and removals are
- * omitted, because they accompany a change to the environment, the command or a file.
+ * Lists the configuration values and files that changed for a service, such as 'value shop.currency' or 'file
+ * shop.ini'. Additions and removals are omitted, because they result from a change to an environment variable, the
+ * command or a file, which is reported itself.
  */
 export function describeGivenChanges(
   before: ResolvedInputs | undefined,
@@ -35,7 +36,8 @@ export function describeGivenChanges(
     values.map(([name]) => name),
     services.map(({ name }) => name),
   ];
-  // A template that iterates over a whole group changes when members are added or removed.
+  // A template that loops over a group of values or services renders differently when one is added or removed, so
+  // report that as a change too.
   const isOtherGroup = after.files.length > 0 && !isSameValue(namesOf(before), namesOf(after));
   return all.length === 0 && isOtherGroup ? ['the values and services used in its files'] : all;
 }

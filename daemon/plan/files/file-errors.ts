@@ -1,4 +1,4 @@
-/** Detects at planning time the config files that a host would fail to render. Pure. */
+/** Detects at planning time the config files that a host would fail to render. */
 import { bodiesOf, hasMeta } from '../../../crdt/files/model.ts';
 import type { FileDefinition, ResolvedInputs } from '../../../crdt/files/model.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
@@ -11,7 +11,10 @@ import { workMax } from './template-cost.ts';
  */
 const allWorkMax = 2 * workMax;
 const errorsMax = 5;
-/** Hosts reject plans larger than 16 MB, and a plan with rollouts contains up to three copies of each service. */
+/**
+ * The maximum total size of configuration values and files. Hosts reject plans larger than 16 MB, and a plan with
+ * rollouts contains up to three copies of each service.
+ */
 const allBytesMax = 3 << 20;
 
 interface Use {
@@ -45,9 +48,9 @@ export function fileErrors(inputs: PlanInputs): readonly string[] {
 }
 
 /**
- * Returns the error of the first failing host for each file. All files are first rendered for one host each, which must
- * fit the work limit because a single host may have to render them all. Further hosts are checked until the limit is
- * reached; the rest find any errors when they render the files themselves.
+ * Test-renders config files and returns the first error of each. Every file is first rendered for one host; this round
+ * must stay within the rendering cost limit, because a single host may have to render all the files. Further hosts are
+ * checked until the limit is reached, and the remaining hosts find any errors when they render the files themselves.
  */
 function errorsOnHosts(uses: readonly Use[], env: string): readonly string[] {
   const errors: string[] = [];
