@@ -9,7 +9,10 @@ import type { ValueChange } from './history-answers.ts';
 
 type Formatter = (object: string, to: LeafValue) => string | null;
 
-/** Sentence formatters by field. A value written by a newer release has no formatter and is shown as it is. */
+/**
+ * Functions that describe a change to a field as a sentence, by field name. A field added by a newer release has no
+ * entry, so its value is shown as it is.
+ */
 const actionFormatters: Readonly<Partial<Record<string, Formatter>>> = {
   deleted: (object, to) => `${object} ${to === true ? 'is removed' : 'is restored'}`,
   isEnabled: (object, to) => `${object} is ${to === false ? 'stopped' : 'started'}`,
@@ -41,7 +44,7 @@ const actionFormatters: Readonly<Partial<Record<string, Formatter>>> = {
 };
 
 const settings: Readonly<Partial<Record<string, (to: LeafValue) => string | null>>> = {
-  // An environment without this setting is at feature level 1.
+  // If no feature level is stored, the environment is at level 1.
   needs: (to) =>
     `the environment is at feature level ${String(to ?? 1)}: hosts must run a release that supports it`,
   frozen: (to) =>
@@ -60,7 +63,10 @@ const settings: Readonly<Partial<Record<string, (to: LeafValue) => string | null
         : null,
 };
 
-/** Looks up own properties only, because field names are untrusted input. */
+/**
+ * Looks up a name in a table, ignoring inherited properties such as `constructor`, because field names are untrusted
+ * input.
+ */
 function known<T>(table: Readonly<Partial<Record<string, T>>>, name: string): T | undefined {
   return Object.hasOwn(table, name) ? table[name] : undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * Formats the changes that an undo makes and the fields that it keeps. Keep the imports light, because the CLI loads
- * this file.
+ * Formats the result of an undo: the changes that it makes and the fields that it leaves unchanged. Keep the imports
+ * light, because the CLI loads this file.
  */
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
 import type { KeptField, ValueChange } from './history-answers.ts';
@@ -15,7 +15,10 @@ export function formatUndoChange(change: ValueChange): string {
   );
 }
 
-/** Formats a kept field, such as 'service mail image was changed later by ben, 2026-12-20 14:10Z'. */
+/**
+ * Explains why an undo leaves a field unchanged, such as 'service mail image was changed later by ben, 2026-12-20
+ * 14:10Z'.
+ */
 export function formatKeptField(kept: KeptField): string {
   const { reason, by } = kept;
   const author = by === null ? '' : ` by ${by.operator}, ${minuteOf(by.at)}`;

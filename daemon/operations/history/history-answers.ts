@@ -11,7 +11,7 @@ export interface ChangeRow {
   readonly now: string | null;
   readonly before: string | null;
   readonly at: string;
-  /** The host of the login that signed the change. */
+  /** The host on which the operator was logged in when they made the change. */
   readonly host: string;
   readonly login: string;
 }
@@ -45,7 +45,10 @@ export interface HistoryRow {
   readonly session: string;
   readonly at: string;
   readonly message: string;
-  /** With `values`, the edit's changes, limited to the requested object if there is one. */
+  /**
+   * The fields that this configuration change modified, limited to the requested object if there is one. Present only
+   * if `values` was requested.
+   */
   readonly changes?: readonly HistoryChange[];
   /**
    * Number of this edit's changes omitted from `changes`, because they concern other objects or the list is too long.
@@ -54,7 +57,8 @@ export interface HistoryRow {
   /** Number of fields that still have the value that this edit set. If it is 0, there is nothing to undo. */
   readonly standing?: number;
   /**
-   * With `values`, whether `history undo` would currently change anything. A restart, for example, cannot be undone.
+   * Whether `history undo` would currently revert any part of this change. A restart, for example, cannot be undone.
+   * Present only if `values` was requested.
    */
   readonly isUndoable?: boolean;
 }
@@ -70,7 +74,10 @@ export interface ValueChange {
   /** The previous value, or null if it was not set. Long values are truncated and end with '…'. */
   readonly from: LeafValue;
   readonly to: LeafValue;
-  /** Set if the field may contain a password. The values are then hidden, and only show whether they were set. */
+  /**
+   * Set if the field may contain a password. The old and new values are then replaced with a placeholder, or are null
+   * if they were not set.
+   */
   readonly isHidden?: true;
 }
 
@@ -83,12 +90,15 @@ export interface HistoryChange extends ValueChange {
 
 /** Response of `history undo`. */
 export interface UndoAnswer extends EditAnswer {
-  /** The edit being undone. */
+  /** The configuration change that is being undone. */
   readonly of: HistoryRow;
-  /** The changes from the current values to the values before that edit. */
+  /** What the undo changes: each field with its current value and the earlier value that is restored. */
   readonly changes: readonly ValueChange[];
   readonly kept: readonly KeptField[];
-  /** Number of entries omitted from `changes` and `kept` because the lists are too long. */
+  /**
+   * The number of entries left out of the lists of reverted (`changes`) and unreverted (`kept`) fields, because the
+   * lists are too long.
+   */
   readonly more: number;
   /** The plan that results from the undo, also with `dryRun`. Null if nothing is reverted. */
   readonly planned: PlanAnswer | null;

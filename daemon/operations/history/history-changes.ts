@@ -13,7 +13,10 @@ const changesShownMax = 50;
 
 type Values = Required<Pick<HistoryRow, 'changes' | 'more' | 'standing'>>;
 
-/** Returns an edit's changes. `concerns` limits them to the fields that were requested. */
+/**
+ * Returns the fields that one configuration change modified, with their old and new values. Only fields that pass the
+ * `concerns` filter are listed.
+ */
 export function changesOf(
   node: NodeApi,
   subjects: Subjects,
@@ -34,12 +37,13 @@ export function changesOf(
       stands: stands(change),
     })),
     more: all.length - shown.length,
-    // The feature level is excluded, because raising it cannot be reverted.
+    // Count the fields that could still be undone. The feature level is excluded, because raising it cannot be
+    // reverted.
     standing: all.filter((change) => stands(change) && change.pointer !== levelPointer).length,
   };
 }
 
-/** Returns the objects in these changes that another edit has since removed. */
+/** Returns the objects that these changes touched and that a later configuration change has removed. */
 export function removedSince(
   reader: LeafReader,
   changes: readonly PastChange[],
@@ -57,7 +61,10 @@ function isRemoval({ pointer, value }: LeafPut): boolean {
   return pointer === '/deleted' && value === true;
 }
 
-/** Whether a write is shown as a change. Writes that only identify the object or repeat the previous value are not. */
+/**
+ * Whether a field write appears in the history. Writes that only set a new object's name or source, or that repeat the
+ * previous value, do not.
+ */
 function isVisibleChange({ object, pointer, value, before }: PastChange): boolean {
   if (isInternal({ object, pointer })) return false;
   if (before === null && (pointer === '/name' || pointer === '/source')) return false;

@@ -21,7 +21,7 @@ import { createYielder } from '../yielding.ts';
 import { undoOperation } from './undo.ts';
 
 const entriesMax = 10_000;
-/** Maximum number of edits listed when their values are included. */
+/** The maximum number of history entries listed when old and new values are included. */
 const valuedEntriesMax = 500;
 
 type Field = Pick<LeafPut, 'object' | 'pointer'>;
@@ -74,7 +74,7 @@ async function list(node: NodeApi, given: HistoryParams): Promise<HistoryRow[]> 
     await turn(subjects === null ? 0 : edit.opCount);
     if (filter?.isMeant(edit) === false) continue;
     const row = rowOf(node, edit);
-    // A viewer of this environment is not allowed to see the values of other environments.
+    // Omit the values of changes made in other environments, which the caller's permission does not cover.
     const isValued = values && subjects !== null && edit.doc === envDoc(node);
     if (!isValued) {
       rows.push(row);
@@ -133,8 +133,8 @@ function isBelow(subjects: Subjects, field: Field, prefix: string): boolean {
 }
 
 /**
- * Converts a user's path to a pointer prefix. 'services/site/image', 'storage/data/path' and 'site/image' select fields
- * of an object, and 'hosts/h1' selects a host's settings.
+ * Converts a path typed by the user to a prefix of stored field paths. 'services/site/image', 'storage/data/path' and
+ * 'site/image' select fields of an object, and 'hosts/h1' selects a host's settings.
  */
 function prefixOf(node: NodeApi, path: string): string {
   const [kind = '', name = '', ...rest] = path.replace(/^\//, '').split('/');

@@ -1,4 +1,7 @@
-/** Helpers for past edits: find one by hash, format it as a row, and collect all parts of an edit that was split. */
+/**
+ * Helpers for past configuration changes (edits): find one by hash, format it as a history entry, and collect all parts
+ * of a large one that was written in several parts.
+ */
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import type { HistoryRow } from './history-answers.ts';
@@ -26,11 +29,14 @@ export function rowOf(node: NodeApi, edit: PastEdit): HistoryRow {
   return { hash, doc, operator, session, at: isoOf(atWallMs), message };
 }
 
-/** Returns all parts of the edit in order, or just the edit itself if it was not split. */
+/**
+ * Returns all parts of a large configuration change that was written in several parts, in order. Any other change is
+ * returned alone.
+ */
 export function allPartsOf(node: NodeApi, edit: PastEdit): readonly PastEdit[] {
   const part = parsePartMessage(edit.message);
   if (part === null) return [edit];
-  // First filter out anything else that the session wrote between the parts, so that the parts are adjacent.
+  // Filter out other changes that the same login made between the parts, so that the parts are adjacent in the list.
   const pieces = node.past
     .edits()
     .filter(({ doc, session }) => doc === edit.doc && session === edit.session)

@@ -1,8 +1,8 @@
 /**
- * Decides which fields of one edit can be reverted, and why the others cannot. A field is reverted if it still has the
- * value that the edit set, and entire objects follow the rules in `revertible.ts`. An object that the edit created is
- * removed the same way a command would remove it, so that its files can be found again and the removal can itself be
- * reverted.
+ * Decides which fields of one configuration change can be reverted, and why the others cannot. A field is reverted if
+ * it still has the value that the change set, and entire objects follow the rules in `revertible.ts`. An object that
+ * the change created is marked as deleted and not erased, so that its files can be found again and the removal can
+ * itself be reverted.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
@@ -14,14 +14,14 @@ import { envDoc } from '../member-access.ts';
 import { isInternal, isPick, removedSince } from './history-changes.ts';
 import { revertible } from './revertible.ts';
 
-/** A change together with the edit that made it. */
+/** A change to one field, together with the history entry that it belongs to. */
 export interface OwnChange extends PastChange {
   readonly edit: PastEdit;
 }
 
 export interface Kept {
   readonly change: OwnChange;
-  /** Whether the entire object is kept, rather than a single field. */
+  /** Whether the undo leaves the entire object unchanged, rather than a single field. */
   readonly isWhole: boolean;
   readonly reason: string;
 }
@@ -31,7 +31,10 @@ export interface RevertResult {
   readonly kept: readonly Kept[];
 }
 
-/** The reason for which the output also names the edit that changed the field. */
+/**
+ * The reason given when a field is not reverted because it was changed again. The output then also shows who changed it
+ * and when.
+ */
 export const changedSince = 'was changed later';
 const createdObjectKept = 'is kept: it was changed later, or another object needs it';
 
@@ -62,7 +65,10 @@ export function revertEdit(node: NodeApi, all: readonly OwnChange[]): RevertResu
   return { puts: putsOf(reader, [...back]), kept: keptOf(reasons, isWhole) };
 }
 
-/** Whether any part of the edit can be reverted. For an edit that was split, only the given part is checked. */
+/**
+ * Whether at least one field of a configuration change can be reverted. If the change was written in several parts,
+ * only the given part is checked.
+ */
 export function canRevert(node: NodeApi, edit: PastEdit): boolean {
   const own = node.past.changes(edit).map((change) => ({ ...change, edit }));
   return revertEdit(node, own).puts.some((put) => !isInternal(put));
@@ -80,7 +86,8 @@ function staleReason(reader: LeafReader, change: OwnChange): string | null {
 /** Returns why a field must not be reverted: it is not ordinary desired state, or restoring it would cause harm. */
 function irreversibleReason(node: NodeApi, change: OwnChange): string | null {
   if (change.object === 'settings') return settingKeptReason(node, change);
-  // Restoring the previous counter would only trigger another restart or run.
+  // Restarts and manual job runs are requested by changing a counter. Restoring its previous value would only trigger
+  // another restart or run.
   if (change.pointer === '/restarts' || change.pointer === '/runAsked')
     return 'already happened and cannot be reverted';
   return change.pointer === '/begin' ? 'can only be changed with `trellis storage init`' : null;
@@ -117,8 +124,9 @@ function isCreation({ pointer, before }: OwnChange): boolean {
 }
 
 /**
- * Returns the changes that `revertible` allows. Reverting all of an operator's changes keeps a needed role on all of
- * its hosts. Here, by contrast, a host loses the role that this edit assigned, unless the edit also created the role.
+ * Returns the changes that can be reverted without breaking other objects, as decided by `revertible`. Role assignments
+ * are an exception: a host loses a role that the undone change gave it even if services need that role, unless the
+ * change also created the role.
  */
 function safeToRevert(
   node: NodeApi,
@@ -166,7 +174,7 @@ function removalOf(reader: LeafReader, { object, value }: LeafPut): LeafPut[] {
   ];
 }
 
-/** Lists what is not reverted, with a single entry for an object that is kept entirely. */
+/** Lists the fields that an undo does not revert. An object that is left entirely unchanged gets a single entry. */
 function keptOf(
   reasons: ReadonlyMap<OwnChange, string>,
   isWhole: (change: OwnChange) => boolean,

@@ -68,9 +68,9 @@ interface LoginSelector {
 }
 
 /**
- * Returns the sessions of the selected logins. A login covers every host on which it was used, because an attacker who
- * copied it can claim another host. The caller's own login is never included: running the command twice would otherwise
- * revert the revert and restore the unwanted changes.
+ * Returns the sessions whose changes are to be reverted. A selected login includes its sessions on all hosts, because
+ * an attacker who stole it can claim to be on another host. Selecting the caller's current login is an error, except in
+ * a dry run: running the command twice would otherwise revert the revert.
  */
 function sessionsOf(
   { roster, node }: ClusterAccess,

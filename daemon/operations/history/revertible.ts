@@ -1,7 +1,7 @@
 /**
- * Decides which of an operator's changes can be reverted without breaking the work of others. An object that others
- * have changed since is kept entirely, along with the services, role, storage, image and port numbers that it needs. A
- * deleted object is not restored if another object now has its name.
+ * Decides which of an operator's changes can be reverted without breaking the work of others. If the operator created
+ * an object that others have since changed, it is kept, along with the services, role, storage, image and port numbers
+ * that it needs. A deleted object is not restored if another object now has its name.
  */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafReader } from '../../../crdt/document/leaves.ts';
@@ -56,7 +56,10 @@ function isRemoval({ pointer, now }: ChangeBy): boolean {
   return pointer === '/deleted' && now === true;
 }
 
-/** Whether a deleted object's name will point to it after the revert, so that it can be restored. */
+/**
+ * Whether a deleted object can be restored under its name, which requires that no other object has that name after the
+ * revert.
+ */
 function isNameFree(
   object: ObjectId,
   own: readonly ChangeBy[],
@@ -70,7 +73,7 @@ function isNameFree(
   return (entry === undefined ? reader.leaf('names', pointer) : entry.before) === object;
 }
 
-/** Whether another operator set a field of the object that is still in effect. */
+/** Whether the object has a field whose current value was set by another operator. */
 function isShared(object: ObjectId, own: readonly ChangeBy[], reader: LeafReader): boolean {
   const theirs = new Set([restarts, ...own.map(({ pointer }) => pointer)]);
   return [...reader.leaves(object)].some(
@@ -78,15 +81,18 @@ function isShared(object: ObjectId, own: readonly ChangeBy[], reader: LeafReader
   );
 }
 
-/** Strips the host from a setting's pointer, so that a role that is still needed is kept on all of its hosts. */
+/**
+ * Removes the host ID from the path of a host setting. All assignments of a role then have the same key, so a role that
+ * is still needed is kept on all of its hosts.
+ */
 function nameOf(pointer: string): string {
   const [group, , ...rest] = segmentsOf(pointer);
   return group === 'hosts' ? pointerOf(...rest) : pointer;
 }
 
 /**
- * Removes from `toRemove` every object that the remaining objects need. Returns the settings that they need, in the form
- * that `nameOf` produces.
+ * Deletes from the `toRemove` set every object that the remaining services and storage depend on. Returns the keys (see
+ * `nameOf`) of the settings that must be kept for them.
  */
 function keepNeeded(
   toRemove: Set<ObjectId>,
@@ -128,8 +134,8 @@ function servicesNeededBy({ dependsOn, waitFor, env, command }: Service): readon
 }
 
 /**
- * Also reverts restarts that other operators requested, because they would be the only remaining field of the removed
- * object.
+ * Returns the change that clears the restart counter of an object that is being removed. If another operator restarted
+ * the object, the counter would otherwise be left behind as its only field.
  */
 function restartsOf(
   object: ObjectId,

@@ -1,6 +1,6 @@
 /**
- * Identifies the objects that edits changed, named as in the rest of the API: 'service mail', 'host h4', 'setting
- * voters'. Removed objects keep their last name.
+ * Identifies the objects that past configuration changes affected, named as in the rest of the API: 'service mail',
+ * 'host h4', 'setting voters'. Removed objects keep their last name.
  */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { objectKinds } from '../../../crdt/kinds/kinds.ts';
@@ -35,7 +35,10 @@ export class Subjects {
     this.#node = node;
   }
 
-  /** Indexes the edits made since the last call. Call this before any other method. */
+  /**
+   * Indexes the configuration changes made since the last call by the objects that they affect. Call this before any
+   * other method.
+   */
   async learn(): Promise<void> {
     const turn = createYielder();
     const { past } = this.#node;
@@ -90,7 +93,7 @@ export class Subjects {
     return { subject: `setting ${group}`, field: [name, ...rest].join('/') };
   }
 
-  /** Formats a subject for display, replacing a host ID with the host's name. */
+  /** Formats an object's label, such as 'service mail', for display. A host ID is replaced with the host's name. */
   titleOf(subject: string): string {
     const id = /^host ([0-9a-f]{32})$/.exec(subject)?.[1];
     if (id === undefined) return subject;
@@ -112,8 +115,8 @@ export class Subjects {
   }
 
   /**
-   * Resolves text such as 'service mail', 'service/mail' or 'host h4' to a subject. Throws INVALID, NOT_FOUND or
-   * AMBIGUOUS.
+   * Resolves user input such as 'service mail', 'service/mail' or 'host h4' to the label under which the object's
+   * history is indexed. Throws INVALID, NOT_FOUND or AMBIGUOUS.
    */
   find(text: string): string {
     const [, kind = '', name = ''] = /^([a-z]+)[ /](.+)$/.exec(text.trim()) ?? [];
@@ -131,7 +134,10 @@ export class Subjects {
 
 const known = new WeakMap<NodeApi, Subjects>();
 
-/** Returns the up-to-date index of subjects, which is cached for the lifetime of the node. */
+/**
+ * Returns the up-to-date index of which objects each configuration change affected. The index is cached for the
+ * lifetime of the node.
+ */
 export async function subjectsOf(node: NodeApi): Promise<Subjects> {
   const subjects = known.get(node) ?? new Subjects(node);
   known.set(node, subjects);

@@ -21,7 +21,7 @@ import type { Kept, OwnChange } from './revert-edit.ts';
 import { createYielder } from '../yielding.ts';
 import { formatUndoChange, formatKeptField } from './format-undo.ts';
 
-/** Maximum length of each of the `changes` and `kept` lists. */
+/** The maximum number of reverted fields, and of unreverted fields, listed in the response. */
 const entriesShownMax = 500;
 const reasonsNamedMax = 3;
 const messageCharsMax = 400;
@@ -88,8 +88,8 @@ function nothingLeft({ hash }: PastEdit, kept: readonly string[]): ClusterError 
 }
 
 /**
- * Collects the changes of all parts. It yields to the event loop before reading each part, and never after the last
- * read.
+ * Collects the changed fields from all parts of a configuration change. Yields to the event loop before reading each
+ * part but not after the last, so that the result is still current when it is used.
  */
 async function ownChanges(
   node: NodeApi,

@@ -60,7 +60,7 @@ export function drainOperations(): readonly Operation[] {
         partly: z.boolean().default(false),
         /** End the drain automatically when the host reboots. */
         untilBoot: z.boolean().default(false),
-        /** Do not wait for a maintenance window. */
+        /** Move services immediately, without waiting for a maintenance window. */
         now: z.boolean().default(false),
         /**
          * Wait until no more instances are moving, or until the timeout. `left` in the response lists the remaining
@@ -90,7 +90,7 @@ export function drainOperations(): readonly Operation[] {
   ];
 }
 
-/** Cancels the moves of an ended drain whose replacement instances are not ready yet. */
+/** When a host is undrained, cancels the moves of instances whose replacements on other hosts are not ready yet. */
 function canceledMoves(node: NodeApi, { id, name }: HostView): RequestedMoves {
   const serving = new Set(
     liveInstances(node).flatMap(({ host, fact }) =>
@@ -140,7 +140,7 @@ function termsOf(
       reason: `${host.name} is unreachable, so Trellis cannot detect its next reboot`,
       todo: `drain it without --until-boot, and run \`trellis host undrain ${host.name}\` afterward`,
     });
-  // Older releases understand only the drained flag, not its options.
+  // Record the drain's start time only if all hosts support it. Older releases know only whether a host is drained.
   const isKnown = (node.envView().needs ?? firstLevel) >= drainTermsLevel;
   return {
     ...(untilBoot ? { boot } : {}),
@@ -156,8 +156,8 @@ function sinceOf(node: NodeApi, host: HostView): number | null {
 }
 
 /**
- * Builds the edits that start a drain, or end it if `terms` is null. Unchanged options are not written, so older
- * releases can still read the document.
+ * Builds the field writes that start a drain, or end it if `terms` is null. Options that did not change are not
+ * written, because older releases cannot read them.
  */
 function drainPuts(
   node: NodeApi,
@@ -194,7 +194,7 @@ async function waitUntilDrained(
   },
 ): Promise<DrainAnswer> {
   const { waitedMs } = await waitForHost(context, { ...given, state: 'drained' });
-  // Wait only for services that the plan moves to another host. The rest stop, and the plan has warned about that.
+  // Wait only for services that are moving to another host. The others just stop, as the plan has already warned.
   const placed = (nodeOf(context).committedPlan()?.plan.placements ?? [])
     .filter((placement) => placement.host !== host.id && leaving.has(placement.serviceName))
     .map(({ serviceName }) => serviceName);
@@ -238,7 +238,8 @@ function untilNothingMoves(
     const isOver = nowMs - beganMs >= timeoutMs || isStalled;
     return isDone || isOver ? left : null;
   };
-  // This timeout is only a fallback, because `check` returns a result first.
+  // This timeout is only a fallback, because `check` returns a result when the caller's slightly shorter timeout
+  // expires.
   const timedOut = (): ClusterError => new ClusterError('TIMED_OUT', { what: 'draining' });
   return until(context, { timeoutMs: timeoutMs + quietMs, check, timedOut });
 }

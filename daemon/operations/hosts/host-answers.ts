@@ -38,7 +38,7 @@ export interface HostDetails extends HostRow {
   readonly engine: string | null;
   /** Metadata that the host supplied when it joined and that no operator has confirmed with `host set`. */
   readonly ownMeta: Readonly<Record<string, string>>;
-  /** Whether the host is frozen, so that it does not acquire leases automatically. */
+  /** Whether an operator has frozen the host, which keeps it from automatically taking over exclusive services. */
   readonly frozen: boolean;
   readonly apiPort: number | null;
   readonly peerPort: number | null;

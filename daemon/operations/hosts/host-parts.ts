@@ -1,6 +1,6 @@
 /**
- * `host lacks`: reports which of a project's directories and devices are missing on this host. Other hosts call it
- * before they pin a project here.
+ * `host lacks`: reports which of a project's directories and devices are missing on this host. Other hosts call it to
+ * find out whether the project could run here.
  */
 import { z } from 'zod';
 import type { HostView } from '../../../crdt/model.ts';
@@ -49,7 +49,8 @@ export async function lackingParts(
         const { lacks } = (await runOn(context, host, call)) as LackingParts;
         return lacks === undefined ? [] : [[host.name, lacks] as const];
       } catch (error) {
-        // The host runs an older release or has just gone offline.
+        // The request fails if the host runs an older release or has just gone offline. Leave such a host out of the
+        // result.
         const { code } = asClusterError(error);
         context.log.info('host.parts-not-looked', { host: host.name, code });
         return [];
