@@ -1,4 +1,7 @@
-/** Builds the host and instance rows of API responses from the roster, settings, status facts and liveness. */
+/**
+ * Builds the host and instance rows of API responses from the member list, host settings, and each host's published
+ * status and reachability.
+ */
 import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import type { InstanceFact, InstancesFact } from '../../../crdt/facts/instances-fact.ts';
@@ -32,7 +35,10 @@ export function instancesOf(
   return { instances: fact?.instances ?? [], ageMs: entry?.ageMs ?? 0, atMs: fact?.atMs ?? null };
 }
 
-/** Returns the state of a host. Liveness takes priority, because a dead host's last report is out of date. */
+/**
+ * Returns the state of a host. Whether it is reachable takes priority over what it reports, because a dead host's last
+ * report is out of date.
+ */
 export function hostState(node: NodeApi, host: HostView): HostState {
   if (host.liveness !== 'alive') return host.liveness;
   const fact = hostFactOf(node, host);
@@ -42,7 +48,10 @@ export function hostState(node: NodeApi, host: HostView): HostState {
   return fact.isReady ? 'ready' : 'joining';
 }
 
-/** Whether the committed plan includes the drain and every instance that it moved has stopped on this host. */
+/**
+ * Whether a host's drain is complete: the active plan accounts for the drain, and all instances that the plan moves
+ * away have stopped on the host.
+ */
 function isDrainDone(node: NodeApi, host: HostView): boolean {
   const committed = node.committedPlan();
   if (committed === null) return true;
@@ -83,7 +92,7 @@ export function hostRow(node: NodeApi, host: HostView, lastSeenMs: number | null
     addresses: [...new Set(listed.filter((address) => address !== ''))],
     version: fact?.version ?? null,
     lastSeenMs: isSelf ? 0 : lastSeenMs,
-    // An empty value overrides metadata that the host supplied when it joined.
+    // Hide keys with an empty value, which is how an operator removes metadata that the host supplied when it joined.
     meta: Object.fromEntries(Object.entries(host.meta).filter(([, value]) => value !== '')),
     inventory: node.fact('inventory', host.node)?.value ?? null,
     isSelf,
@@ -110,12 +119,15 @@ const daemonGone =
   "last known status: the host's daemon is not responding, but its guard process is";
 
 /**
- * Container states that mean "standby" on a host without the lease. On the lease holder they mean that the service is
- * down.
+ * Container states of an exclusive service that are shown as "standby" on hosts that do not hold its lease. On the host
+ * that holds the lease, they mean that the service is down.
  */
 const waitingStates = new Set(['waiting', 'created', 'exited']);
 
-/** The lease holders of exclusive services whose host has a responding guard process but an unresponsive daemon. */
+/**
+ * Exclusive services that keep running on a host whose daemon is unresponsive, because the host's guard process still
+ * holds their lease. Maps each service name to that holder.
+ */
 export type GuardedServices = ReadonlyMap<string, Holder>;
 
 interface InstanceFilter {
@@ -124,10 +136,14 @@ interface InstanceFilter {
   readonly all?: boolean;
   readonly guarded?: GuardedServices;
   /**
-   * The data on a dead host that each service is waiting for. Such instances are listed on that host, with the reason.
+   * For each service that cannot start because its data is on a dead host, where that data is. The service's instances
+   * are listed under that host, with the reason.
    */
   readonly awaited?: ReadonlyMap<string, AwaitedFiles>;
-  /** A cache of earlier rows. A row is reused if only its age has changed, so cached ages are out of date. */
+  /**
+   * A cache of earlier rows. A row is reused if nothing but its age has changed, so the ages in cached rows are out of
+   * date.
+   */
   readonly memory?: RowCache | undefined;
 }
 
@@ -195,7 +211,10 @@ function idleServices(node: NodeApi): ReadonlySet<string> {
   );
 }
 
-/** Returns a filter that keeps the instances whose state is known, which excludes most instances on dead hosts. */
+/**
+ * Returns a filter that drops instances on dead hosts, whose state is unknown. An instance is kept if the host's guard
+ * process still holds its lease, which shows that only the daemon is down.
+ */
 export function hasKnownState(
   node: NodeApi,
   guarded: GuardedServices,
@@ -256,7 +275,7 @@ function rowsOfHost(
   });
 }
 
-/** Returns the instances that are waiting for their rollout step or being replaced, keyed by '<instance> <host>'. */
+/** Returns the instances that a rollout is replacing or has yet to replace, keyed by '<instance> <host>'. */
 function rolloutSlots(node: NodeApi): ReadonlyMap<string, 'waiting' | 'replacing'> {
   return new Map(
     [...activeRollouts(node).values()].flatMap(({ slots }) =>
@@ -281,7 +300,7 @@ interface InstanceContext {
    * The lease holder, if the instance's host has an unresponsive daemon but its guard process still holds the lease.
    */
   readonly guard: Holder | null;
-  /** The data on a dead host that the instance is waiting for. */
+  /** Set if the instance cannot start because its data is on a dead host. */
   readonly files: AwaitedFiles | null;
   /** The instance's state in the current rollout, or null if it is not part of one. */
   readonly turn: 'waiting' | 'replacing' | null;
@@ -311,7 +330,8 @@ function rowWithCondition(fact: InstanceFact, host: HostView, seen: InstanceCont
   const { row: shown, remark } =
     service?.run === undefined ? { row: leased, remark: null } : asJobInstance(leased, fact);
   const isStopped = service?.isEnabled === false;
-  // An exclusive service without a holder failed on this host. Showing it as a standby would hide the failure.
+  // If no host holds the service's lease and this instance has exited before, it failed here. Showing it as a standby
+  // would hide the failure.
   const isTried = held?.holder === null && leased.state === 'standby' && shown.lastEnd !== null;
   const state = isTried ? 'exited' : shown.state;
   const judged = evaluateInstance({
@@ -333,8 +353,8 @@ function rowWithCondition(fact: InstanceFact, host: HostView, seen: InstanceCont
 }
 
 /**
- * Whether the instance still runs the old version. A failing new container does not count, although its slot is still
- * being replaced.
+ * Whether the instance still runs the old version during a rollout. A failing container is assumed to be the new
+ * version, although the rollout still lists the instance as being replaced.
  */
 function awaitsReplacement(
   { state, health }: InstanceFact,
@@ -381,7 +401,8 @@ function instanceRow(
   seen: { isGone: boolean; ageMs: number; atMs: number | null; mayEnd: boolean },
 ): Omit<InstanceRow, 'closedPort' | 'ports'> {
   const isRight = fact.state === 'running' && (fact.health === 'none' || fact.health === 'healthy');
-  // A busy host can report an exit before it reports the restart that followed.
+  // Count the uptime from the last exit if that is later than the start time, because a busy host can report an exit
+  // before the restart that followed.
   const sinceMs = Math.max(fact.sinceMs, fact.lastEnd?.atMs ?? 0);
   // Measure the uptime with the reporting host's clock only, to avoid clock skew.
   const ranMs = Math.max(0, (seen.atMs ?? sinceMs) - sinceMs);
@@ -412,14 +433,18 @@ function instanceRow(
 }
 
 /**
- * Whether the instance has completed successfully. The first release sets `isDone` late, so check the exit code too.
+ * Whether the instance has completed successfully. Hosts that run the first Trellis release set `isDone` late, so check
+ * the exit code too.
  */
 function isDone(fact: InstanceFact, mayEnd: boolean): boolean {
   if (fact.isDone === true) return true;
   return mayEnd && fact.isDue !== true && fact.state === 'exited' && fact.lastEnd?.exitCode === 0;
 }
 
-/** Validates a string from a status fact, which may come from a host with a different release. */
+/**
+ * Returns the value if it is a string, and otherwise null. The value was published by another host, which may run a
+ * different release.
+ */
 function textIn(value: unknown): string | null {
   return typeof value === 'string' ? value : null;
 }

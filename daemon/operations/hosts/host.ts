@@ -209,7 +209,10 @@ function removeOperation(tools: HostTools): Operation {
   });
 }
 
-/** Refuses a removal that would lose quorum, because the voters can then be changed only by force. */
+/**
+ * Refuses to remove a host if too few voters would remain for a quorum, because the set of voters could then be
+ * repaired only by force.
+ */
 function refuseLastVoter({ name, liveness }: HostView, lost: LostMajority): never {
   const todo =
     liveness === 'alive' || liveness === 'suspect'
@@ -294,7 +297,10 @@ function setHost(context: OperationContext, given: SetGiven): Promise<EditAnswer
   return editAndPlan(context, given, { message, puts });
 }
 
-/** A frozen host keeps the leases that it holds but does not acquire new ones automatically. */
+/**
+ * Builds the write that freezes or unfreezes a host. A frozen host keeps the leases that it holds but does not acquire
+ * new ones automatically.
+ */
 function frozenPuts(host: HostView, given: Pick<SetGiven, 'frozen'>): LeafPut[] {
   if (given.frozen === undefined) return [];
   return [setting(host, 'frozen', given.frozen === 'on' ? true : null)];
@@ -314,6 +320,7 @@ function metaPut(host: HostView, pair: string): LeafPut {
     });
   }
   const pointer = pointerOf('hosts', host.id, 'meta', key);
-  // Store an empty string rather than null, so that it overrides the metadata that the host supplied when it joined.
+  // To remove a key, store an empty string and not null, so that it overrides any value that the host supplied when it
+  // joined.
   return { object: 'settings', pointer, value };
 }

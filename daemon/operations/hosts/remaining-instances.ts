@@ -30,7 +30,10 @@ const ending = 'is draining its connections';
 /** States in which a replacement instance can stay for minutes: pulling a large image, or starting slowly. */
 const slowStates = ['(pulling)', '(starting)'] as const;
 
-/** Whether the instance is expected to stop without help, even if its status does not change for a long time. */
+/**
+ * Whether an instance on a draining host is expected to stop without operator action, even if its status does not
+ * change for a long time.
+ */
 export function isProgressing({ reason }: LeftWork): boolean {
   return (
     reason === ending || reason === finishing || slowStates.some((words) => reason.endsWith(words))
@@ -75,7 +78,8 @@ function reasonOf(
   const title = (move === null ? null : subjectOf(move))?.title;
   if (place?.host === host.id && title !== undefined && !isHeld && fact.state !== 'running')
     return { stays: true, reason: 'stays as a standby' };
-  // The lease may be held by a different host than planned, and still have no other host to move to.
+  // The host may hold the service's lease although the plan places the service elsewhere. Check in that case too
+  // whether no other host can take it.
   const why =
     place?.host === host.id
       ? whyItStays(plan, `${title ?? fact.service} stays on ${host.name}`)
@@ -106,7 +110,10 @@ function reasonOf(
   return { stays: false, reason, ...(todo === null ? {} : { todo }) };
 }
 
-/** Explains the freeze or maintenance window that blocks a move, or returns null if nothing blocks it. */
+/**
+ * Explains why an instance cannot move yet: an operator has frozen lease moves, or the maintenance window is closed.
+ * Returns null if neither applies.
+ */
 function holdOf(move: Move, time: WallTime): Omit<LeftWork, 'instance'> | null {
   const freeze = freezeOf(move);
   if (freeze !== null)
@@ -134,7 +141,7 @@ function whyItStays(plan: Plan | undefined, begin: string): string | null {
   return warning === undefined ? null : warning.slice(warning.indexOf(': ') + 2);
 }
 
-/** Explains why an instance stays when the plan has no warning about it. */
+/** Explains why an instance stays on a drained host when the plan has no warning that gives the reason. */
 function unplanned(inputs: PlanInputs | undefined, { id }: HostView): string {
   return inputs?.hosts.find((host) => host.id === id)?.isDrained === true
     ? 'it is tied to this host'
@@ -146,7 +153,7 @@ export function hasNoTarget({ reason }: LeftWork): boolean {
   return reason === noTargetReason;
 }
 
-/** Whether the instance's move is delayed by a maintenance window, a freeze or a running job. */
+/** Whether the instance's move is delayed by a maintenance window, a frozen lease or a running job. */
 export function isHeldUp(one: LeftWork): boolean {
   return waitsForWindow(one) || one.reason === finishing || one.reason.startsWith(frozen);
 }
@@ -155,7 +162,7 @@ export function waitsForWindow({ reason }: LeftWork): boolean {
   return reason.endsWith(windowSuffix);
 }
 
-/** Returns the distinct next steps for the remaining instances. */
+/** Returns the suggested operator actions for the instances that remain on a drained host, without duplicates. */
 export function todosOf(left: readonly LeftWork[]): readonly string[] {
   return [...new Set(left.flatMap(({ todo }) => todo ?? []))].slice(0, namedMax);
 }

@@ -1,6 +1,6 @@
 /**
- * Computes when each host became unreachable. The result stays stable between polls, although it is derived from an
- * age.
+ * Computes when each host became unreachable. The time is calculated from how long ago the host was last seen, and is
+ * cached so that it does not vary slightly from one poll to the next.
  */
 import { isoOf } from '../format-time.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -11,8 +11,8 @@ import type { HostRow } from './host-answers.ts';
 export const daemonDownAlertKind = 'daemon-down';
 
 /**
- * Two computed times within this tolerance describe the same outage. A larger difference means that the host was back
- * in between.
+ * If a newly computed outage start is within this tolerance of the cached one, it is the same outage. A larger
+ * difference means that the host was back online in between.
  */
 const sameMs = 2_000;
 
@@ -36,7 +36,7 @@ export function silentSince(
   for (const { id, name, state, lastSeenMs } of now.hosts) {
     if (state !== 'dead' && state !== 'suspect' && !now.quiet.has(name)) continue;
     const was = before.get(id) ?? null;
-    // Fall back to the remembered time, because events expire.
+    // Fall back to the cached time, because the event that recorded the host's failure may have expired.
     const atMs =
       lastSeenMs === null ? (declaredDeadAt(name, now.events) ?? was) : now.wallMs - lastSeenMs;
     if (atMs === null) continue;

@@ -43,7 +43,7 @@ export function waitingMoves(node: NodeApi, time: WallTime): readonly WaitingMov
   const view = node.envView();
   return away.flatMap(({ host, fact: { instance, service: name } }): WaitingMove[] => {
     const [service, home] = [services.get(name), homes.get(instance)];
-    // An instance that replaces one on a dead host is not waiting to move back.
+    // Skip an instance whose planned host is not alive. It is running as a substitute and is not waiting to move there.
     const to = home === undefined ? undefined : alive.get(home);
     if (service === undefined || to === undefined || subjectOf({ service, inputs }) !== null)
       return [];

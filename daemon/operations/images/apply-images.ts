@@ -38,11 +38,17 @@ interface PullOptions {
 export interface ImagesOfFile {
   /** Images in this host's engine that the cluster does not have, or has only in a version from before a rebuild. */
   readonly here: readonly string[];
-  /** Images whose tags must be checked in the registry again, although the cluster or this host has them. */
+  /**
+   * Images that are already in the cluster or on this host, but whose pull policy requires checking the registry for a
+   * newer version.
+   */
   readonly due: readonly string[];
   /** Images that neither the cluster nor this host has. */
   readonly far: readonly string[];
-  /** Like `far`, but also including images that each host will pull itself. No registry was queried. */
+  /**
+   * All images that were not found in the cluster or on this host, including those that each host will pull itself.
+   * Registries were not checked.
+   */
   readonly unseen: readonly string[];
   /** The OS and CPU architecture of each image in the file, if the cluster or this host knows it. */
   readonly platforms: ReadonlyMap<string, string>;
@@ -51,8 +57,8 @@ export interface ImagesOfFile {
 }
 
 /**
- * Classifies a file's images by where they are available. Throws CONFLICT if no host can run one of them. Images that
- * hosts already pulled themselves and are running are left alone, because storing them in the cluster would recreate
+ * Classifies a file's images by where they are available. Throws CONFLICT if no host can run one of them. An image that
+ * hosts have pulled themselves and are already running is skipped, because storing it in the cluster would recreate
  * their containers.
  */
 export async function imagesOf(
@@ -175,7 +181,7 @@ async function shouldPushLocalImage(
     readonly id: string;
     readonly entry: ImageEntry | undefined;
     readonly look: PullPolicies[string] | undefined;
-    /** Whether a service used this host's version of the image before its last rollout. */
+    /** Whether this host's local version of the image is one that a service ran before its last rollout. */
     readonly isFormer: boolean;
   },
 ): Promise<boolean> {
@@ -183,15 +189,15 @@ async function shouldPushLocalImage(
   if (id === entry.imageId) return false;
   const how = await runtime.compareImage(image, entry);
   if (how === 'same') return false;
-  // Otherwise two hosts with different versions would keep overwriting each other, and applying one project could
-  // downgrade another.
+  // Do not push a local image that is older than the cluster's. Otherwise two hosts with different versions would keep
+  // overwriting each other, and applying one project could downgrade another.
   if (how === 'older' && look !== 'built') {
     context.progress(
       `this host's ${image} is older than the cluster's version, which is kept; run \`trellis image push ${image}\` to replace it`,
     );
     return false;
   }
-  // The cluster was rolled back from this image to an older one.
+  // Do not push a newer local image if a service was deliberately rolled back from it.
   if (how === 'newer' && isFormer) {
     context.progress(
       `this host's ${image} is the version that was rolled back, so the cluster's version is kept; run \`trellis image push ${image}\` to deploy it again`,

@@ -8,8 +8,8 @@ import { declaredPorts } from './image-ports.ts';
 import type { OperationContext } from '../operation.ts';
 
 /**
- * A placeholder for the entry that `pushImage` will write. A plan computed with it shows which instances will be
- * recreated.
+ * Returns a placeholder for an image that has not been pushed yet. A plan computed with the placeholder shows which
+ * instances the push will recreate.
  */
 export function expectedImage(reference: string): LeafPut {
   const notKnown = '0'.repeat(64);
@@ -18,8 +18,8 @@ export function expectedImage(reference: string): LeafPut {
 }
 
 /**
- * Returns placeholders for all of these images. For images that run on the host network, it adds their exposed ports so
- * that the planner can avoid port conflicts.
+ * Returns placeholder entries for images that have not been pushed yet. For images that run on the host network, it
+ * adds their exposed ports so that the planner can avoid port conflicts.
  */
 export async function expectedImages(
   context: OperationContext,

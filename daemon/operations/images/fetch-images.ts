@@ -42,7 +42,7 @@ export async function importImages(
   }: { readonly file: DesiredFile; readonly found: ImagesOfFile; readonly edit: Edit },
 ): Promise<ImportedImages> {
   if (here.length + due.length + far.length === 0) return { images: [], puts: [], file };
-  // Validate the edit first, so that no images are transferred for an edit that would be rejected.
+  // Validate the configuration change first, so that no images are transferred for a change that would be rejected.
   tryDocument(context, edit);
   const node = nodeOf(context);
   const rows: ImageRow[] = [];
@@ -70,7 +70,8 @@ export async function importImages(
     platform === undefined ? [] : [[reference, platform] as const],
   );
   refuseUnrunnable(node, file.services, new Map(platforms));
-  // Remove the cluster's copy of a pinned image, because it would work on only some of the hosts.
+  // If hosts will pull an image themselves by its multi-platform digest, remove the cluster's copy, which is built for
+  // only one architecture.
   const carried = [...versions.keys()].filter((image) => node.envView().images.has(image));
   const left = carried.map((image): LeafPut => ({
     object: 'settings',
@@ -85,15 +86,15 @@ export async function importImages(
 }
 
 /**
- * Returns the digest reference of a multi-platform image, '' for a single-platform image that the cluster can store, or
- * null if no version could be pinned.
+ * Looks up an image in its registry. Returns its digest reference if it supports several platforms, '' if it has only
+ * one and can be stored in the cluster, or null if it cannot be pinned to a digest.
  */
 async function versionOf(
   context: OperationContext,
   node: NodeApi,
   image: string,
 ): Promise<string | null> {
-  // A reference that includes a digest is already pinned.
+  // Skip the lookup if some hosts do not support pinning, or if the reference already includes a digest.
   if ((node.envView().needs ?? firstLevel) < versionLevel || image.includes('@')) return null;
   context.progress(`looking up ${image} in its registry`);
   const found = (await context.runtime?.atRegistry(image)) ?? null;
@@ -209,8 +210,8 @@ function withVersions(file: DesiredFile, versions: ReadonlyMap<string, string>):
 }
 
 /**
- * Keeps the running services' pinned digests for images that the file names without a version, as long as the image
- * names are unchanged.
+ * If the file names an image without a digest, keeps the digest that the running service is pinned to, provided that
+ * the image name is unchanged.
  */
 export function keepVersions(
   file: DesiredFile,

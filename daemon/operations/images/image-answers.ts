@@ -7,8 +7,8 @@ import type { EditAnswer } from '../edit-answers.ts';
 export interface ImageRow {
   readonly reference: string;
   /**
-   * The hash of the image's manifest. In a `dryRun` push of an image that is not stored yet, this is '' and the size is
-   * 0.
+   * The hash of the image's manifest. In a dry run of a push for an image that is not stored yet, this is empty and
+   * `sizeBytes` is zero.
    */
   readonly manifest: string;
   readonly imageId: string;

@@ -33,8 +33,8 @@ export async function imageChecks(
 }
 
 /**
- * Reads the health check from an image's blobs. Returns null if they are not on this host, because a note does not
- * justify a download.
+ * Reads whether an image stored in the cluster defines a health check. Returns null if the image is not stored on this
+ * host; it is not worth downloading just to print a hint.
  */
 async function checkInBlobs({ blobs }: OperationContext, manifest: Hash): Promise<boolean | null> {
   const path = blobs.path(manifest);
