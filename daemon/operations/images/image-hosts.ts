@@ -14,7 +14,10 @@ import {
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 
-/** The feature level from which hosts support pinned digests, so that each can pull the image for its own platform. */
+/**
+ * The feature level from which a service can be pinned to a multi-platform digest, so that each host pulls the image
+ * for its own platform.
+ */
 export const versionLevel = 4;
 
 export type ImageUser = Pick<Service, 'name' | 'role' | 'image'> & { readonly platform?: string };
@@ -23,13 +26,13 @@ interface KnownHost {
   readonly name: string;
   /** The CPU architectures that the host can run, native architecture first. */
   readonly processors: readonly [string, ...string[]];
-  /** Whether `processors` is complete. If false, the host may be able to emulate other architectures. */
+  /** Whether the list of architectures is complete. If false, the host may also be able to emulate others. */
   readonly areAll: boolean;
 }
 
 /**
- * Returns the hosts that have the services' roles. If there are none, it returns all hosts, because the role may be
- * about to be assigned to them.
+ * Returns the hosts that have a role that one of the services runs on. If no host does, returns all hosts, because the
+ * role may be about to be assigned to them.
  */
 export function hostsFor(node: NodeApi, services: readonly ImageUser[]): readonly HostView[] {
   const all = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
@@ -90,10 +93,11 @@ export function platformWarnings(
   services: readonly ImageUser[],
   platforms: ReadonlyMap<string, string>,
 ): readonly string[] {
-  // Below this feature level, hosts cannot pull their own platform's image.
+  // Do not warn below this feature level, because the suggested fix (each host pulls the image for its own platform) is
+  // not available.
   if ((node.envView().needs ?? firstLevel) < versionLevel) return [];
   return [...platforms].flatMap(([image, platform]) => {
-    // A service that names its platform is left alone: the operator has decided which hosts suit it.
+    // Skip services that set `platform` explicitly, because the operator has then chosen the architecture on purpose.
     const users = services.filter((one) => one.image === image && one.platform === undefined);
     const reported = users.length === 0 ? [] : withArchitectures(node, hostsFor(node, users));
     const incompatible = reported.filter(

@@ -1,8 +1,8 @@
 /**
- * Records the ports that an image exposes when it is applied or pushed, so that other hosts know them without having
- * the image. Instance status facts would not be enough: every host must assign the same number to such a port before
- * anything runs, and keep it while daemons are down. An image that each host pulls itself has no entry, and its service
- * must list its ports.
+ * Records an image's exposed ports in the configuration when the image is applied or pushed, so that hosts know them
+ * without having the image. Running instances cannot be the source: all hosts must agree on a cluster-wide number for
+ * each port before anything runs, and keep it while daemons are down. Nothing is recorded for an image that each host
+ * pulls itself, so its service must list its ports.
  */
 import { readFile } from 'node:fs/promises';
 import { portsInConfig } from '../../../crdt/containers/image-ports.ts';
@@ -15,8 +15,8 @@ import { envDoc, nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 
 /**
- * Adds writes for the exposed ports of the images in `puts`, and of the images in `services` that have not been
- * inspected yet. `puts` must contain only image entries.
+ * Extends `puts`, a list of writes that add or remove images, with writes that record those images' exposed ports. Also
+ * records the ports of the images in `services` if that has not been done yet.
  */
 export async function withImagePorts(
   context: OperationContext,
@@ -33,7 +33,7 @@ export async function withImagePorts(
   }
   for (const { pointer, value } of puts) {
     const image = segmentsOf(pointer)[1] ?? '';
-    // An image that is removed from the cluster is pulled by each host from now on.
+    // Record no ports for an image that is being removed from the cluster, because each host will pull it itself.
     if (value === null) manifests.delete(image);
     else manifests.set(image, (value as readonly Hash[])[0] as Hash);
   }
@@ -76,8 +76,8 @@ async function localPorts(
 }
 
 /**
- * Reads an image's exposed ports from its blobs. Returns null if no host can provide them now, and the next apply tries
- * again.
+ * Reads the exposed ports from the config of an image stored in the cluster. Returns null if no host can provide it
+ * now; the next apply then tries again.
  */
 async function portsOf(
   { blobs, signal, log }: OperationContext,

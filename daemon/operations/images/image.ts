@@ -132,7 +132,10 @@ async function findImages(
   };
 }
 
-/** Computes the writes of a push without pushing. Rejects with IMAGE_UNAVAILABLE if the push would. */
+/**
+ * Computes the configuration changes that pushing an image would make, without pushing it. Rejects with
+ * IMAGE_UNAVAILABLE if this host does not have the image.
+ */
 async function previewPush(
   context: OperationContext,
   node: NodeApi,
@@ -151,7 +154,10 @@ async function previewPush(
   return { row, puts: [expectedImage(image)] };
 }
 
-/** Stores an image's blobs. The caller must write the edit that adds the image to the cluster. */
+/**
+ * Copies an image's layers and manifest from the container engine to Trellis's image store. The caller must then add
+ * the image to the cluster's configuration.
+ */
 export async function pushImage(
   context: OperationContext,
   reference: string,
@@ -184,7 +190,7 @@ export async function pushImage(
   return platform == null ? row : { ...row, platform };
 }
 
-/** Builds the write that adds an image to the cluster after its blobs are stored. */
+/** Builds the field write that adds an image to the cluster's configuration, once its layers have been stored. */
 export function putOf(node: NodeApi, row: ImageRow): LeafPut {
   const { reference, manifest, imageId, sizeBytes, platform } = row;
   const isKnown = platform !== undefined && (node.envView().needs ?? firstLevel) >= platformLevel;

@@ -63,9 +63,9 @@ export const imageRemoveOperation: Operation = define({
 });
 
 /**
- * Returns the images of earlier service versions that no service or rollback needs after the edit `puts`, whose plan
- * has the inputs `next`. Images pushed for later use are kept, as are the images of removed services, which `history
- * undo` may restore.
+ * Returns the images of earlier service versions that no service or rollback will need after a configuration change.
+ * `puts` is the change, and `next` contains the inputs of the resulting plan. Images pushed for later use are kept, as
+ * are the images of removed services, which `history undo` may restore.
  */
 function supersededImages(
   node: NodeApi,
@@ -73,7 +73,8 @@ function supersededImages(
   puts: readonly LeafPut[],
 ): readonly string[] {
   const before = node.committedPlan()?.inputs;
-  // At feature levels without rollouts, the only way to roll back is `history undo`, which needs the old images.
+  // Keep all old images if the environment's feature level does not support rollouts. The only way to roll back is then
+  // `history undo`, which needs them.
   if (before === undefined || next.changes === undefined) return [];
   const remaining = new Set(next.services.map(({ id }) => id));
   const used = usersOf({
@@ -85,14 +86,15 @@ function supersededImages(
     (image) => !needed.has(image) && node.envView().images.has(image),
   );
   if (found.length === 0) return [];
-  // Another operator may have changed a service since `next` was computed.
+  // Also check the current configuration, because another operator may have changed a service's image since the plan
+  // was computed.
   const named = usersOf({ services: [...viewAfter(node, puts).services.values()] });
   return found.filter((image) => !named.has(image));
 }
 
 /**
- * Writes the edit of an `apply` and removes the images that it makes obsolete. `next` is the inputs of its plan, or
- * null if there is no plan.
+ * Writes the configuration change of an `apply` and removes the images that are no longer needed as a result. `next`
+ * contains the inputs of the resulting plan, or is null if no plan is created.
  */
 export async function editAndRemoveImages(
   context: OperationContext,

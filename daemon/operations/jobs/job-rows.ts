@@ -23,7 +23,7 @@ export function withoutRuns({ runs: _runs, ...row }: JobHistory): JobRow {
   return row;
 }
 
-/** Explains why the run with this number has not started yet. */
+/** Returns the progress message that explains why a requested job run has not started yet. */
 export function waitingMessage(
   { name, runs }: Pick<JobHistory, 'name' | 'runs'>,
   number: number,

@@ -35,13 +35,14 @@ export function jobStatus(
   }: { readonly runs: readonly RunRecord[]; readonly hosts: ReadonlyMap<string, string> },
 ): ServiceStatus {
   const { row, judged } = status;
-  // Report a container that cannot be created right away, before the next run needs it.
+  // If the job's container cannot be created, report that now and do not wait for the next run to fail.
   const isRefused = judged.cannotStart === true;
   if (!row.enabled || !ofRuns.includes(judged.state) || isRefused) return status;
   const verdict = verdictOn(job, runs, hosts);
   const { state: condition, cause, todo } = verdict;
   const isFine = condition === 'done' || condition === 'running';
-  // Take the instance counts from the last run, because an idle container says nothing about it.
+  // Derive the running and healthy counts from the last run's result, because the container is idle between runs
+  // whether or not they succeed.
   const count = isFine || runInProgress(runs) !== null ? row.desired : 0;
   const counts = { running: count, healthy: count };
   return {
@@ -111,7 +112,10 @@ export function isWithoutResult({
   return condition === 'done' && cause !== null;
 }
 
-/** Ignores the failures of earlier runs, which should not fail a command that is waiting for a new deployment. */
+/**
+ * Returns a job's status without the failures of earlier runs, so that they do not fail a command that is waiting for a
+ * new deployment.
+ */
 export function withoutPastRuns(status: ServiceStatus): ServiceStatus {
   const { row, judged } = status;
   if (judged.isOfPast !== true) return status;

@@ -1,11 +1,14 @@
-/** Explains why no host has taken over a dead host's services, using the reason that each candidate reported. */
+/**
+ * Explains why no host has taken over a dead host's exclusive services, using the reason that each possible successor
+ * reported.
+ */
 import { withMore } from '../../../crdt/listed.ts';
 import type { CandidateReason } from './lease-answers.ts';
 import { candidateRows } from './lease-rows.ts';
 import type { LeaseWorld } from './lease-view.ts';
 import type { ServiceStatus } from '../services/service-status.ts';
 
-/** Maximum number of hosts named in the explanation, in candidate order. */
+/** The maximum number of hosts named in the explanation, most preferred successor first. */
 const hostsNamedMax = 5;
 
 export function withFailoverBlockers(
@@ -14,7 +17,8 @@ export function withFailoverBlockers(
 ): readonly ServiceStatus[] {
   return statuses.map((status) => {
     const { row, judged, slots } = status;
-    // If an instance is waiting for its files, that is already its reported cause.
+    // Add nothing if an instance is waiting for data on the dead host, because its status already gives that as the
+    // cause.
     const isUntaken = judged.state === 'down' && judged.awaits !== undefined;
     if (!isUntaken || slots.some(({ files }) => files !== undefined)) return status;
     const why = formatBlockers(row.name, judged.awaits ?? '', world);
@@ -25,8 +29,8 @@ export function withFailoverBlockers(
 }
 
 /**
- * Lists why each candidate is not taking over, such as 'h1: the host is frozen; h3: it is drained'. Returns '' if there
- * are no reasons.
+ * Lists why each possible successor is not taking over a service, such as 'h1: the host is frozen; h3: it is drained'.
+ * Returns '' if there are no reasons.
  */
 function formatBlockers(service: string, gone: string, world: LeaseWorld): string {
   const subject = world.subjects.find(
@@ -43,7 +47,8 @@ function formatBlockers(service: string, gone: string, world: LeaseWorld): strin
 }
 
 /**
- * Formats a reason without the replication lag, because the lag changes constantly and the message must stay stable.
+ * Formats the reason why a host is not taking over. The replication lag is left out, because it changes constantly and
+ * the message must stay stable.
  */
 function formatReason({ code, text }: CandidateReason): string {
   return code === 'not-in-sync' ? 'its replica is not in sync' : text;

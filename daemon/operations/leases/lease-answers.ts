@@ -12,17 +12,20 @@ export interface LeaseRow {
   readonly services: readonly string[];
   /** The host that holds the lease, or null if this host knows of none. */
   readonly holder: string | null;
-  /** The holder's fencing epoch, or the newest known epoch. 0 if the lease has never been held. */
+  /**
+   * The lease's epoch, a number that increases with every new holder. Without a holder, this is the latest known epoch,
+   * or 0 if the lease has never been held.
+   */
   readonly epoch: number;
   /**
-   * The holder's state: 'opening', 'active', 'frozen', 'handing-over' or 'parked'. Without a holder, 'acquiring' or
-   * 'waiting' if this host is trying to get the lease, and otherwise 'free'.
+   * The holder's state: 'opening', 'active', 'frozen', 'handing-over' or 'parked' (held without renewal across a
+   * restart). Without a holder, 'acquiring' or 'waiting' if this host is trying to get the lease, and otherwise 'free'.
    */
   readonly state: string;
   readonly voters: readonly string[];
   /**
-   * Time until the holder's lease expires, as known on this host. The holder renews it long before then. Null if the
-   * time is unknown, or the lease is not held or is parked.
+   * Time until the lease expires, as known on this host. The holder renews it long before then. Null if the time is
+   * unknown, no host holds the lease, or it is parked (held indefinitely without renewal).
    */
   readonly expiresInMs: number | null;
   /** The hosts that may hold the lease, in order of preference. */
@@ -37,7 +40,10 @@ export interface LeaseRow {
 
 export interface CandidateRow {
   readonly host: string;
-  /** The host's rank among the candidates, starting at 1. Null if the host has the role but is not a candidate. */
+  /**
+   * The host's position in the order of preference for the lease, starting at 1. Null if the host has the required role
+   * but is not eligible.
+   */
   readonly place: number | null;
   readonly isHolder: boolean;
   /** Whether the host would acquire the lease if the holder failed now. */
@@ -75,7 +81,10 @@ export interface LeaseDetails extends Omit<LeaseRow, 'candidates'> {
     readonly to: string | null;
     readonly step: 'preparing' | 'stopping' | 'clearing' | 'settling';
   } | null;
-  /** The state of the holder's cgroup gate, or null if the holder could not be queried. */
+  /**
+   * The state of the cgroup that freezes the holder's containers if the lease is lost. Null if the holder could not be
+   * queried.
+   */
   readonly gate: {
     readonly host: string;
     readonly state: string;
@@ -86,14 +95,15 @@ export interface LeaseDetails extends Omit<LeaseRow, 'candidates'> {
   readonly history: readonly LeaseHistoryRow[];
   readonly quorum: QuorumAnswer;
   /**
-   * How many more host failures, of any hosts, the lease tolerates without intervention. See `QuorumAnswer.survives`.
+   * How many more hosts can fail, whichever they are, before the lease needs operator action. See
+   * `QuorumAnswer.survives`.
    */
   readonly survives: number;
   /** The host that produced this response, which is the holder if it could be reached. */
   readonly seenFrom: string;
 }
 
-/** The durations defined by the lease's timing profile. */
+/** The lease's renewal interval and timeouts, as defined by its timing profile. */
 export interface LeaseTiming {
   readonly exclusionMs: number;
   readonly authorityMs: number;
@@ -125,8 +135,8 @@ export interface VoterRow {
 
 export interface QuorumAnswer {
   /**
-   * The sequence number of the voter configuration. This and `generation` are null if this host knows of no
-   * configuration.
+   * The sequence number of the current set of voters. This and `generation` are null if this host does not know the
+   * voters yet.
    */
   readonly n: number | null;
   readonly generation: number | null;
@@ -139,7 +149,10 @@ export interface QuorumAnswer {
   readonly survives: number;
   /** A description of what happens if one more voter fails. */
   readonly ifOneMoreGoes: string;
-  /** Explains why this information comes from other hosts. '' if this host's guard process is responding. */
+  /**
+   * A notice that this information comes from other hosts, because this host's guard process is not responding. Empty
+   * otherwise.
+   */
   readonly note: string;
 }
 
@@ -155,7 +168,7 @@ export interface ExclusiveRow {
    * and -1 that it is not running or no host can take it over.
    */
   readonly survives: number;
-  /** Why the service cannot tolerate more failures than `survives`. */
+  /** A description of what keeps the service from tolerating more host failures than the number in `survives`. */
   readonly limit: string;
 }
 

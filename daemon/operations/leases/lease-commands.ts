@@ -1,6 +1,6 @@
 /**
- * Helpers shared by the lease operations: reaching the guard process, converting its replies to errors, and forwarding
- * a call to the lease's holder.
+ * Helpers shared by the lease operations: contacting the guard process (which manages this host's leases), converting
+ * its replies to errors, and forwarding a call to the host that holds a lease.
  */
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError, errorTable } from '../../errors.ts';
@@ -25,8 +25,8 @@ export const moveTimeLimitMs = 900_000;
 /** How long to wait for the guard process. A restarted guard or daemon reconnects within this time. */
 const guardMsMax = 5_000;
 /**
- * How long to retry a command while a new guard process restores the leases that its predecessor parked. This is longer
- * than guards defer such commands.
+ * How long to retry a command while a restarted guard process takes over the leases that the previous one left
+ * reserved. This is longer than the guard may postpone commands for that reason.
  */
 const guardRestoreMsMax = 15_000;
 const askAgainMs = 200;
@@ -72,7 +72,8 @@ export async function waitForGuard(context: OperationContext): Promise<void> {
   try {
     await until(context, { timeoutMs: guardMsMax, check: look, timedOut });
   } catch (error) {
-    // Ignore an unreachable guard here. The next request to it fails with the more specific connection error.
+    // Do not fail here if the guard process is unreachable. The next request to it fails with a more specific
+    // connection error.
     if (!(error instanceof ClusterError) || error.code !== 'GUARD_UNREACHABLE') throw error;
   }
 }
@@ -90,7 +91,8 @@ export async function command(
   await waitForGuard(context);
   const endMs = context.clock.monotonicMs() + guardRestoreMsMax;
   let reply = await sendCommand(context, what, endMs);
-  // A guard that has just started has not received its configuration yet and has done nothing, so it is safe to retry.
+  // Retry while the guard process is still starting. It has no configuration yet and has not acted on the command, so
+  // retrying is safe.
   while (
     reply === null ||
     (!reply.isOk && reply.code === 'GUARD_UNREACHABLE' && context.clock.monotonicMs() < endMs)
@@ -105,7 +107,10 @@ export async function command(
   throw guardError(reply, node, about);
 }
 
-/** Sends a command once. Returns null if the guard restarted before replying, after waiting for the new guard. */
+/**
+ * Sends a command to the guard process once. If the process restarts before replying to a lease handover request, waits
+ * for the new one and returns null.
+ */
 async function sendCommand(
   context: OperationContext,
   what: GuardCommand,
@@ -114,7 +119,8 @@ async function sendCommand(
   try {
     return await leasesOf(context).command(what, context.signal);
   } catch (error) {
-    // If the guard exited before replying, its switch is no longer in progress, so it is safe to request it again.
+    // If the guard process exited before replying, the requested lease handover is no longer in progress, so it is safe
+    // to request it again.
     const isLost = error instanceof ClusterError && error.code === 'GUARD_UNREACHABLE';
     if (!isLost || what.kind !== 'switch' || context.clock.monotonicMs() >= endMs) throw error;
   }
@@ -123,7 +129,7 @@ async function sendCommand(
   return null;
 }
 
-/** Converts the guard's rejection to an error, replacing the host and lease IDs that the guard uses with names. */
+/** Converts a rejection from the guard process to an error, replacing host and lease IDs with names. */
 export function guardError(
   reply: GuardReply & { readonly isOk: false },
   node: NodeApi,
@@ -192,8 +198,8 @@ function hostAt(world: LeaseWorld, holder: Holder): Pick<HostView, 'id' | 'name'
 }
 
 /**
- * Returns the lease state, waiting for the local guard unless another host is known to hold the lease. Without its
- * guard, this host cannot tell whether it is the holder. Throws GUARD_UNREACHABLE.
+ * Returns the current state of the leases. Unless another host is known to hold the given lease, first waits for the
+ * local guard process, which alone knows whether this host holds it. Throws GUARD_UNREACHABLE.
  */
 export async function worldWithHolder(
   context: OperationContext,

@@ -1,6 +1,6 @@
 /**
- * Operations that park leases so that they survive a complete shutdown, and that force a lease away from a host that an
- * operator declares dead.
+ * Operations that park leases (hold them without renewal, so that they survive a complete shutdown), and that force a
+ * lease away from a host that an operator declares dead.
  */
 import { z } from 'zod';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -50,7 +50,8 @@ export const parkOperations: readonly Operation[] = [
 ];
 
 /**
- * How long a host avoids acquiring leases after handing them over. By then it has shut down or is evidently staying up.
+ * How long a host refrains from acquiring leases after handing them over for a shutdown. After this time it has either
+ * shut down or is evidently not going to.
  */
 const abstainMs = 600_000;
 
@@ -61,7 +62,7 @@ async function yieldAll(
   const { signal } = context;
   await waitForGuard(context);
   const link = leasesOf(context);
-  // Refresh the guard's status, because its last report may predate a recent park.
+  // Refresh the guard process's status, because an operator may have parked (reserved) a lease since its last report.
   await link.look(signal);
   const world = leaseWorld(context, {});
   const { self } = world.node;
@@ -122,8 +123,8 @@ function parkOperation(kind: 'park' | 'unpark', summary: string): Operation {
 }
 
 /**
- * Returns the host to run the park on: the one that was named, otherwise the lease's holder, or this host if no lease
- * was given.
+ * Returns the host on which to run `lease park` or `lease unpark`: the host that was named, otherwise the lease's
+ * holder, or this host if no lease was given.
  */
 function whereToPark(
   world: LeaseWorld,
@@ -226,8 +227,8 @@ async function forceActive(
 }
 
 /**
- * Rejects forcing a lease whose holder is online but has lost its primary data. That holder keeps renewing the lease,
- * so it has to release it through a switch.
+ * Refuses to force a lease away from a holder that is online but has lost its storage data. That host keeps renewing
+ * the lease, so it must hand it over with `trellis lease switch`.
  */
 function assertNotLost(world: LeaseWorld, subject: LeaseSubject): void {
   const lost = lostPrimaryOfLease(world, subject);
@@ -252,8 +253,8 @@ function replicasOfLease(world: LeaseWorld, subject: LeaseSubject): readonly Hos
 }
 
 /**
- * The storage continues from the target host's files. If that host has none, or older ones than another host, the
- * operator must confirm the choice explicitly.
+ * Checks that the host to which a lease is being forced has the storage's data. If it has none, or an older copy than
+ * another host, throws CONFLICT unless the operator has explicitly chosen that.
  */
 function assertHasFiles(
   copies: readonly HostReplica[],
@@ -296,8 +297,8 @@ function copyLines(copies: readonly HostReplica[], target: string): string[] {
 }
 
 /**
- * Returns the host declared dead. Throws if the lease has since moved to another host, because the operator did not
- * declare that one dead.
+ * Returns the lease holder that the operator has declared dead. Throws if the lease has since moved to a different
+ * host, because the declaration does not cover that host.
  */
 function declaredDeadHost(
   world: LeaseWorld,

@@ -43,8 +43,8 @@ export function findLease(world: LeaseWorld, text: string): LeaseSubject {
 }
 
 /**
- * Returns the names that a lease can be given by, such as 'service db' and 'db'. Storage also matches the services that
- * follow it, and this environment's planner matches 'planner'.
+ * Returns the names by which a user can refer to a lease, such as 'service db' and 'db'. A storage's lease also goes by
+ * the names of the services that use it, and the lease of the planning host by 'planner'.
  */
 function namesOf({ title, name, services }: LeaseSubject): string[] {
   const short = title.slice(title.indexOf(' ') + 1);
