@@ -1,6 +1,6 @@
 /**
- * Builds the API responses for leases: list rows, candidates with the reasons against them, and how many host failures
- * each lease tolerates.
+ * Builds the API responses for leases: list rows, the hosts that could take over and why some cannot, and how many host
+ * failures each lease tolerates.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
@@ -127,8 +127,8 @@ function leaseProblems(
 }
 
 /**
- * Lists the lease's services that cannot be placed on any host. The lease may still be held, for its other services or
- * for the storage alone.
+ * Lists the services under a lease that cannot be placed on any host. A host may still hold the lease, for its other
+ * services or just for its storage.
  */
 function unplaceableLines({ node, view }: LeaseWorld, { services }: LeaseSubject): string[] {
   const found = node.committedPlan()?.plan.unplaceable ?? [];
@@ -139,7 +139,10 @@ function unplaceableLines({ node, view }: LeaseWorld, { services }: LeaseSubject
   });
 }
 
-/** Lists the candidates in order of preference, followed by the role's other hosts and why they are ineligible. */
+/**
+ * Lists the hosts that may hold a lease in order of preference, followed by the other hosts with the required role and
+ * why they are ineligible.
+ */
 export function candidateRows(world: LeaseWorld, subject: LeaseSubject): CandidateRow[] {
   const holder = holderOf(world, subject.name);
   const order = candidatesOfLease(world, subject);
@@ -147,7 +150,8 @@ export function candidateRows(world: LeaseWorld, subject: LeaseSubject): Candida
   return [
     ...orderedRows(world, subject),
     ...others.map(({ host, name, reason }): CandidateRow => {
-      // Drop the generic 'is no candidate' reason, because this row exists to explain why the host is not one.
+      // Drop the generic 'is no candidate' reason, so that the row shows the specific reason why the host is
+      // ineligible.
       const known = reasonsAgainst(world, subject, host).filter(
         (one) => !/\bis no candidate$/.test(one.text),
       );
@@ -228,14 +232,20 @@ function addStorage(
   add('not-in-sync', `its replica of ${storage} is not in sync: ${detail}`);
 }
 
-/** Adds the reason that the host's guard reported, unless it would only repeat a reason that was already found. */
+/**
+ * Adds the reason that a host's guard process gave for not acquiring a lease, unless it would only repeat a reason that
+ * was already found.
+ */
 function addGuardReason(reasons: CandidateReason[], why: string): void {
   if (/did not start/i.test(why)) reasons.push({ code: 'start-failed', text: why });
   else if (reasons.length === 0)
     reasons.push({ code: 'unfit', text: why === '' ? 'it is not eligible' : why });
 }
 
-/** Computes how many more host failures, of any hosts, a lease tolerates, and what the limiting factor is. */
+/**
+ * Computes how many more hosts can fail, whichever they are, before a lease needs operator action, and what limits that
+ * number.
+ */
 export function faultToleranceOf(
   world: LeaseWorld,
   subject: LeaseSubject,
@@ -281,8 +291,8 @@ export function leaseDetails(world: LeaseWorld, subject: LeaseSubject): LeaseDet
     return { epoch, host: hostName(world, entry.host), what, why, at: isoOf(atWallMs) };
   });
   const self = hostName(world, world.node.self.host);
-  // Use only this host's own entries, because entries about other hosts record when the event was learned of, not when
-  // it happened.
+  // Find when the lease was acquired, using only history entries about this host. Entries about other hosts record when
+  // this host learned of the event, not when it happened.
   const taken = history.findLast(
     ({ epoch, what, host }) => host === self && epoch === row.epoch && starts.has(what),
   );

@@ -1,7 +1,7 @@
 /**
- * This host's view of the leases, built from its own guard process and from the status facts of all hosts: who holds
- * each lease and who could. Status facts may be stale, so the highest epoch wins, and the local guard wins ties. This
- * view is informational and never decides who gets a lease.
+ * This host's view of who holds each lease and who could, built from its own guard process and from the status that all
+ * hosts publish. Published status may be stale, so if several hosts appear to hold a lease, the most recent acquisition
+ * (highest epoch) wins, and the local guard wins ties. This view is informational and never decides who gets a lease.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
@@ -29,15 +29,15 @@ export interface LeaseSubject {
   readonly name: LeaseName;
   /** The display name, such as 'service db', 'storage dbdata', 'planner prod' or 'lock backup'. */
   readonly title: string;
-  /** The role whose hosts are candidates. Null if every host is a candidate or the role is unknown. */
+  /** The role that a host must have to hold the lease. Null if any host may hold it or the role is unknown. */
   readonly role: string | null;
-  /** The storage that must be in sync on a candidate, or null if there is none. */
+  /** The storage of which a host needs an up-to-date replica to acquire the lease, or null if there is none. */
   readonly storage: string | null;
   /** The services that run under the lease. */
   readonly services: readonly string[];
   /**
-   * The configuration objects that contain the lease's settings, starting with the lease's own object. Empty if there
-   * are none.
+   * The IDs of the storage and services whose configuration contains the lease's settings, starting with the one that
+   * the lease is named after. Empty if there are none.
    */
   readonly objects: readonly ObjectId[];
   readonly settings: Pick<LeaseSettings, 'profile' | 'onLoss' | 'isFrozen'> | null;
@@ -55,7 +55,7 @@ export interface LeaseWorld {
   readonly hosts: ReadonlyMap<HostId, HostView>;
   readonly names: ReadonlyMap<string, string>;
   readonly subjects: readonly LeaseSubject[];
-  /** The status that this host's guard reports, by lease name. */
+  /** The status of each lease according to this host's guard process, by lease name. */
   readonly statuses: ReadonlyMap<LeaseName, LeaseStatus>;
   /** The hosts that claim to hold each lease, by lease name. */
   readonly claims: ReadonlyMap<LeaseName, readonly Claim[]>;
@@ -105,8 +105,8 @@ export function hostName(world: LeaseWorld, id: string): string {
 }
 
 /**
- * Returns a lease's holder, or null if none is known. A dead host's claim counts only if the lease is parked, because
- * parked leases never expire.
+ * Returns a lease's holder, or null if none is known. A dead host still counts as the holder only if it parked the
+ * lease, which reserves it without expiry.
  */
 export function holderOf(world: LeaseWorld, name: LeaseName): Holder | null {
   const claims: Holder[] = [];
@@ -122,11 +122,12 @@ export function holderOf(world: LeaseWorld, name: LeaseName): Holder | null {
     const { host } = received.owner;
     const remainMs =
       received.state === 'parked' || received.remainMs <= 0 ? null : received.remainMs;
-    // Prefer the epoch that the holder reports. The guard's epoch is the highest that any host has attempted.
+    // Prefer the epoch (acquisition number) that the holder itself reports. The local guard process knows only the
+    // highest epoch that any host has tried to acquire.
     const reported = claimOf(world, name, host);
     const { epoch = own?.epoch ?? 0, state = received.state } = reported ?? {};
-    // Trust the local voter about parking: it learns of a park immediately, whereas the holder's status fact arrives
-    // later or never.
+    // If this host, as a voter, knows that the lease is parked (reserved without renewal), trust that over the holder's
+    // published status, which arrives later or never.
     claims.push({ host, state: received.state === 'parked' ? 'parked' : state, epoch, remainMs });
   }
   for (const { host, epoch, state } of world.claims.get(name) ?? []) {
@@ -166,8 +167,8 @@ function claimsOf(facts: LeaseWorld['facts']): ReadonlyMap<LeaseName, readonly C
 }
 
 /**
- * Returns a lease's candidates in order of preference. It uses the list that the guards were given, otherwise the list
- * that planning would give them, and otherwise all hosts with the right role.
+ * Returns the hosts that may hold a lease, in order of preference. Uses the list that the local guard process has, or
+ * else computes the list from the plan, or else falls back to all hosts with the required role.
  */
 export function candidatesOfLease(world: LeaseWorld, subject: LeaseSubject): readonly HostId[] {
   const known = statusOfLease(world, subject.name);
@@ -181,12 +182,15 @@ export function candidatesOfLease(world: LeaseWorld, subject: LeaseSubject): rea
     .map((host) => host.id);
 }
 
-/** Returns the hosts that have the lease's role but are not candidates, with the reason for each. */
+/**
+ * Returns the hosts that have the role that a lease requires but are not eligible to hold it, with the reason for each.
+ */
 export function passedOverOf(world: LeaseWorld, subject: LeaseSubject): readonly PassedOver[] {
   const { role } = subject;
   const computed = computedCandidates(world, subject);
   const known = statusOfLease(world, subject.name)?.candidates ?? [];
-  // The guards' list also excludes hosts for temporary reasons, such as a stale replica or a drained or frozen host.
+  // The guard process's list of eligible hosts also omits hosts for temporary reasons, such as a stale replica or a
+  // drain. Report those hosts too.
   const dropped = (known.length === 0 ? [] : (computed?.hosts ?? []))
     .filter((host) => !known.includes(host))
     .map((host) => ({ host, name: hostName(world, host), reason: 'is not currently eligible' }));
@@ -195,7 +199,10 @@ export function passedOverOf(world: LeaseWorld, subject: LeaseSubject): readonly
   );
 }
 
-/** Caches the candidates for each LeaseWorld, which is immutable and is queried several times per lease. */
+/**
+ * Caches the eligible hosts of each lease for one LeaseWorld snapshot, which is immutable and is queried several times
+ * per lease.
+ */
 const candidatesIn = new WeakMap<LeaseWorld, Map<LeaseName, Candidates | null>>();
 
 function computedCandidates(world: LeaseWorld, subject: LeaseSubject): Candidates | null {
@@ -248,8 +255,8 @@ function subjectsOf(
 }
 
 /**
- * Returns the leases that the desired state requires: exclusive services, and exclusive storage with the services that
- * follow it.
+ * Returns the leases that the configuration requires: one for each exclusive service, and one for each exclusive
+ * storage together with the services that use it.
  */
 function desiredSubjects(view: EnvView): LeaseSubject[] {
   const { env, services, storage } = view;

@@ -63,7 +63,10 @@ export const leaseOperations: readonly Operation[] = [
     params: params({
       ...moveShape,
       to: hostParam.optional(),
-      /** With `here`, the host that lost its primary data. This host continues from its own replica. */
+      /**
+       * The host that lost the storage's primary data. Set in a forwarded call (`here`) to make this host's replica the
+       * new primary.
+       */
       lost: hostParam.optional(),
     }),
     run: switchOver,
@@ -86,8 +89,8 @@ export const leaseOperations: readonly Operation[] = [
 ];
 
 /**
- * Gets the details from the holder if it is reachable, because only the holder knows its remaining time, gate state and
- * complete history.
+ * Returns a lease's details. Asks the host that holds it if possible, because only that host knows the remaining time,
+ * whether its containers are frozen, and the complete history.
  */
 async function show(
   context: OperationContext,
@@ -125,7 +128,8 @@ async function switchOver(
   const subject = findLease(asked, given.name);
   if (given.here && given.lost !== undefined)
     return await promoteLocalReplica(context, subject, { lost: given.lost, dryRun: given.dryRun });
-  // Skip this for forwarded calls: the holder has no login with which to call a third host.
+  // Check whether lost data must be recovered from a replica, unless the call was forwarded: this host then has no
+  // login with which to call the replica's host.
   if (!given.here && !isFrozen(asked, subject)) {
     const found = rescueOf(asked, subject, given.to);
     if (found !== null && given.dryRun) {
@@ -165,7 +169,7 @@ function isFrozen({ view }: LeaseWorld, { settings }: LeaseSubject): boolean {
   return view.isFrozen || settings?.isFrozen === true;
 }
 
-/** Rejects a switch that the guard would reject, with a more helpful message than the guard can give. */
+/** Rejects a lease handover that the guard process would also reject, in order to give a more helpful error message. */
 function assertCanSwitch(
   world: LeaseWorld,
   subject: LeaseSubject,
@@ -202,8 +206,8 @@ function assertCanSwitch(
 }
 
 /**
- * Whether the reasons against a candidate may be outdated, for example because its guard has restarted or a missing
- * container has been created. The holder then asks the candidate directly and soon gets a definite result.
+ * Whether the reasons why a host cannot take a lease may be outdated, for example because its guard process has since
+ * restarted. If so, the handover is attempted anyway, and the current holder asks that host directly.
  */
 function mayBeOutdated({ place, reasons }: CandidateRow): boolean {
   if (place === null || reasons.length === 0) return false;
@@ -254,9 +258,9 @@ async function release(
 }
 
 /**
- * Releases a lease and returns its new holder, if there already is one. Replicated storage is handed over instead when
- * a candidate is ready, because a host that acquires a released lease starts from its current replica, without the
- * latest writes.
+ * Releases a lease and returns its new holder, if there already is one. The lease of a replicated storage is instead
+ * handed over if another host is ready. A handover copies the latest writes, whereas a host that acquires a released
+ * lease would start without them.
  */
 async function releaseOrHandOver(
   context: OperationContext,
@@ -281,7 +285,7 @@ async function releaseOrHandOver(
   return {};
 }
 
-/** Errors after which the workload keeps running on the current holder. */
+/** Error codes of a failed lease handover after which the services keep running on the current host. */
 const notHandedOver: ReadonlySet<string> = new Set(['HANDOVER_ABORTED', 'LEASE_FROZEN']);
 
 function planned(
@@ -327,7 +331,8 @@ function freezeOperation(
           reason: `${subject.title} cannot be frozen individually; freeze the whole environment with \`trellis env set frozen on\``,
         });
       }
-      // Any frozen object freezes the lease, so unfreezing must clear the flag on all of them.
+      // A lease is frozen if its storage or any of its services has the flag, so unfreezing must clear the flag on all
+      // of them.
       const objects = isFrozen ? [own] : [own, ...followers];
       return editAndPlan(context, given, {
         message: `${name} ${subject.title}`,

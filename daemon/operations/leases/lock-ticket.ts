@@ -1,6 +1,6 @@
 /**
- * What the daemon returns to a command that runs under a lease. From then on, the command talks to the guard process
- * directly.
+ * What the daemon returns to `trellis lock`, which runs a command while holding a lease. With this information, the CLI
+ * requests the lease directly from the guard process.
  */
 import type { LeaseDesired } from '../../lease/guard-api.ts';
 

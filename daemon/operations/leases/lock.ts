@@ -69,7 +69,8 @@ export function lockLease(
     profile: given.profile,
     self: node.self.host,
     hosts,
-    // Object IDs contain only hex digits, so the 'l' prefix keeps lock gates from colliding with them.
+    // Service and storage IDs contain only hex digits, so the 'l' prefix keeps a lock's cgroup name from colliding with
+    // theirs.
     gate: gateOf(
       node.clusterId.slice(0, 8),
       `l${digest.slice(0, gateDigits)}` as ObjectId,

@@ -1,6 +1,7 @@
 /**
- * Marks exclusive services as unknown while this host has no quorum. The other hosts may be down, or may be running the
- * service without this host, so neither the known instances nor the plan show whether it is running.
+ * Shows the status of exclusive services as unknown while this host cannot reach a majority of the voters. The other
+ * hosts may be down, or may be running the service without this host, so this host cannot tell whether the service is
+ * running.
  */
 import type { ServiceRow } from '../services/service-answers.ts';
 import { exclusiveServices } from '../hosts/host-rows.ts';
@@ -47,5 +48,8 @@ export function markUnknownWithoutQuorum(
   });
 }
 
-/** Service conditions that are inferred from which hosts this host can reach. */
+/**
+ * Service conditions that this host infers from not reaching other hosts, and that may therefore be wrong without a
+ * quorum.
+ */
 const inferredConditions: ReadonlySet<string> = new Set(['starting', 'unknown', 'down']);

@@ -24,7 +24,8 @@ export interface Rescue {
 }
 
 /**
- * Returns the lost primary of the lease's storage. Null if the primary is intact or another host now holds the lease.
+ * Returns details of the missing primary data of the lease's storage. Null if the data is intact or another host now
+ * holds the lease.
  */
 export function lostPrimaryOfLease(world: LeaseWorld, subject: LeaseSubject): LostPrimary | null {
   const storage = world.view.storage.get(subject.storage ?? '');
@@ -69,8 +70,8 @@ export function rescueOf(
 }
 
 /**
- * Whether an operator can override this reason. A stale replica, or a host where the service failed to start, may be
- * better than nothing.
+ * Whether an operator can recover storage on a host despite this reason against it. A stale replica, or a host where
+ * the service failed to start, may be better than nothing.
  */
 function isOverridable({ code }: CandidateRow['reasons'][number]): boolean {
   return code === 'not-in-sync' || code === 'start-failed';
@@ -81,7 +82,10 @@ function whyNot(rows: readonly CandidateRow[], name: string): string {
   return reasons.map(({ text }) => text).join(', ') || 'it is no candidate';
 }
 
-/** Describes the steps of the switch, one line each. The first line says which changes are lost. */
+/**
+ * Describes the steps of recovering storage from a replica, one line each. The first line says how old the replica is,
+ * and so which writes are lost.
+ */
 export function rescuePlan({ lost, copy, isHeld }: Rescue, work: string): readonly string[] {
   const [newest = copy] = lost.copies;
   const which = newest === copy ? 'the newest replica' : 'the replica';
@@ -125,8 +129,8 @@ export async function rescue(
 }
 
 /**
- * Promotes this host's replica. The lease is taken only from the host `lost`, and only if that host itself reports its
- * primary data as missing.
+ * Makes this host's replica the primary. The lease is taken only from the host named in `lost`, and only if that host
+ * itself reports its primary data as missing.
  */
 export async function promoteLocalReplica(
   context: OperationContext,

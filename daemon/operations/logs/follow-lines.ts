@@ -51,7 +51,8 @@ class LineFollower {
       ...(tail === undefined ? {} : { tail }),
       ...(since === '' ? {} : { since }),
     })) {
-      // Exits before the first line belong to output that was not requested.
+      // Skip lines that were already sent. Also skip container exits from before the first line, because they belong to
+      // output that was not requested.
       if ((isAgain || isResuming) && line.at <= since) continue;
       if (this.#isFirst && !isResuming && !hasOutput) this.#sentUntil = line.at;
       hasOutput = true;
@@ -103,7 +104,10 @@ class LineFollower {
     return endsOf(runtime.runs(fact.instance)).filter(({ endedAt }) => endedAt > this.#sentUntil);
   }
 
-  /** Waits for the exit of the attempt that was being followed. Returns null if it is not reported in time. */
+  /**
+   * Waits until the exit of the container that was being followed is reported. Returns null if it is not reported in
+   * time.
+   */
   async #end(): Promise<EndedRun | null> {
     const { clock, signal } = this.#context;
     const untilMs = clock.monotonicMs() + endMsMax;

@@ -14,7 +14,7 @@ import { selfHost } from '../find-host.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** Polling interval. Status facts lag slightly behind the container engine. */
+/** The polling interval. The status that a host publishes lags slightly behind its container engine. */
 const pollMs = 250;
 /** Initial delay before retrying an unreachable host. The delay grows with each failure. */
 const retryMsMin = 2_000;
@@ -30,8 +30,8 @@ export interface LogRun {
 }
 
 /**
- * Reads the consecutive runs of a local instance. Resolves when the instance has finished, was stopped or has left this
- * host, or when the client disconnects.
+ * Calls `read` for each run of a local instance's container, including the runs after restarts. Resolves when the
+ * instance has finished, was stopped or has left this host, or when the client disconnects.
  */
 export async function followRuns(
   context: OperationContext,
@@ -67,8 +67,9 @@ async function nextRun(
     // Check even if the container is not running, because it may have started and exited since the last poll.
     const startedAt = containerId === '' ? null : await runtime.startedAt(containerId);
     const isAgain = containerId === last.containerId;
-    // If the start time was unknown, the output up to the last read has still been read. This does not hold for a job's
-    // container, which is created some time before it starts.
+    // Determine whether this run's output was already read. If its start time was unknown when it was read, assume so
+    // if it started before that read ended. Jobs are excluded, because their container is created some time before it
+    // starts.
     const isRead =
       startedAt === last.startedAt ||
       (last.startedAt === null &&
@@ -83,7 +84,8 @@ async function nextRun(
 
 /** Whether an instance will produce no more output, because its job finished or its service was stopped or removed. */
 function isOver(node: NodeApi, { service, serviceId, isDone, run }: InstanceFact): boolean {
-  // The previous run's container is marked as done while the container for a new run is still being created.
+  // Keep waiting if a job run is in progress: the previous run's container is still marked as done while the new one is
+  // being created.
   const isAwaited = run !== undefined && runInProgress(knownRuns(node).get(serviceId)) !== null;
   return (isDone === true && !isAwaited) || isStopped(node, service);
 }
@@ -98,7 +100,7 @@ export interface LogSource {
   readonly fact: InstanceFact;
 }
 
-/** The part of the output that has not been read yet, when following continues on another host. */
+/** Where to resume reading an instance's output, for example after the instance has moved to another host. */
 export interface LogSince {
   /** How far back to read. If omitted, all output is read. */
   readonly sinceMs?: number;

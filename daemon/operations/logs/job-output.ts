@@ -11,13 +11,19 @@ import type { LineOptions } from './log-lines.ts';
 
 export interface SelectedRun {
   readonly run: RunRecord;
-  /** Number of later runs on the same host, which is this run's attempt number there. */
+  /**
+   * The number of later runs on the same host. That host identifies the run by this number, counting back from 0 for
+   * its latest run.
+   */
   readonly attempt: number;
 }
 
-/** Selects the run for an attempt number from `runs` (newest first), or returns null if there is no such run. */
+/**
+ * Selects a job run by counting back `attempt` runs from the latest one. `runs` is sorted newest first. Returns null if
+ * there is no such run.
+ */
 export function selectRun(runs: readonly RunRecord[], attempt = 0): SelectedRun | null {
-  // A skipped run is recorded as lost at its start time and has no output.
+  // Ignore skipped runs, which have no output. They are recorded as 'lost', with the same start and end time.
   const begun = runs.filter(
     ({ state, startedMs, endedMs }) => state !== 'lost' || endedMs !== startedMs,
   );
@@ -31,7 +37,7 @@ export function holdsRun({ host, fact }: LogSource, run: RunRecord): boolean {
   return host.id === run.host && fact.run === run.number && fact.state !== 'created';
 }
 
-/** Filters out standby instances of exclusive services, which have no attempts to show. */
+/** Filters out standby instances of exclusive services, which have not run and so have no output. */
 export function withoutStandbys(places: readonly LogSource[]): readonly LogSource[] {
   const tried = places.filter(
     ({ fact }) => typeof fact.lease !== 'string' || !['created', 'waiting'].includes(fact.state),
@@ -39,7 +45,10 @@ export function withoutStandbys(places: readonly LogSource[]): readonly LogSourc
   return tried.length === 0 ? places : tried;
 }
 
-/** Sends the lines saved in a run's record, and returns an explanation of why the rest is unavailable. */
+/**
+ * Sends the last output lines that were saved with a job run's result, and returns an explanation of why the rest of
+ * the output is unavailable.
+ */
 export async function sendSavedOutput(
   { output = [] }: RunRecord,
   to: {

@@ -12,7 +12,9 @@ import type { OutputChunk } from '../wire.ts';
 const linesMax = 10;
 const lineCharsMax = 400;
 const bytesMax = 1 << 20;
-/** The timeout is generous because the instance's host may be busy. The caller waits for the lines. */
+/**
+ * How long the caller waits for the last output lines. The timeout is generous because the instance's host may be busy.
+ */
 const waitMsMax = 10_000;
 
 /** Returns the last lines of output. It never rejects, because the caller's response is still useful without them. */

@@ -1,6 +1,6 @@
 /**
- * Reads a local instance's output line by line across its attempts, optionally limited to a time range or one attempt,
- * and reports each exit. Following new output is in `follow-lines.ts`.
+ * Reads a local instance's past output line by line across container restarts, optionally limited to a time range or
+ * one run, and reports each exit. Following new output is in `follow-lines.ts`.
  */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type {
@@ -56,11 +56,14 @@ export function assertFollowable({ follow, before, attempt = 0 }: LineOptions): 
 interface Span {
   readonly after: string | null;
   readonly before: string | null;
-  /** When the requested attempt exited. The exit is reported along with its output. */
+  /** When the requested run of the container exited. The exit is reported along with its output. */
   readonly endedAt: string | null;
 }
 
-/** Computes the time range to read. Throws CONFLICT if the requested attempt does not exist. */
+/**
+ * Computes the time range of the output to read. Throws CONFLICT if the requested run of the container (`attempt`) does
+ * not exist.
+ */
 export function spanOf(
   context: OperationContext,
   { runtime, fact, host, options }: LinesJob,
