@@ -1,6 +1,6 @@
 /**
- * The agents of all leases that this host holds or may hold. Each is created on demand, reevaluated after an event or
- * deadline, and removed when idle.
+ * Keeps one agent (the object that manages a lease on this host) for each lease that this host holds or may hold. An
+ * agent is created on demand, reevaluated after an event or deadline, and removed when idle.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { LeaseAgent } from './agent.ts';
@@ -12,11 +12,12 @@ import type { Shared } from '../shared.ts';
 import type { EventContext } from '../event-context.ts';
 
 /**
- * Minimum interval between deadline sweeps, which prevents a busy loop if a component reports a deadline in the past.
+ * The minimum interval between checks of all lease deadlines. It prevents a busy loop if a component reports a deadline
+ * in the past.
  */
 export const sweepMsMin = 1;
 
-/** The messages that a lease agent receives from voters and other candidates. */
+/** The messages about a single lease that this host receives from voters and from other hosts that could hold it. */
 export type AgentMessage = Extract<
   Message,
   { kind: 'promise' | 'accepted' | 'reject' | 'learn' | 'expired' | 'handover' }
@@ -43,7 +44,10 @@ export class Agents {
     for (const { lease } of this.#byName.values()) yield lease;
   }
 
-  /** Returns the lease's agent, creating it if necessary. Returns null if the lease limit is reached. */
+  /**
+   * Returns the object that manages the lease on this host, creating it if necessary. Returns null if the lease limit
+   * is reached.
+   */
   add(name: LeaseName): LeaseAgent | null {
     const known = this.#byName.get(name);
     if (known) return known;
@@ -79,8 +83,8 @@ export class Agents {
   }
 
   /**
-   * Ends all parked leases, because forced voters will not know about them. Returns true once none of their workloads
-   * is running.
+   * Gives up all parked leases (held without renewal), because the voters are being forcibly replaced and the new ones
+   * will not know about them. Returns true once none of their workloads is running.
    */
   endParks(turn: EventContext): boolean {
     let isDone = true;
@@ -101,7 +105,8 @@ export class Agents {
   onMessage(from: HostId, message: AgentMessage, turn: EventContext): void {
     const isOwnPark =
       message.kind === 'learn' && message.state === 'parked' && message.owner.host === turn.self;
-    // Voters may store a lease that this host parked but no longer needs or knows about. Create an agent to release it.
+    // Voters may still reserve a lease for this host that it no longer needs or knows about. Start managing that lease,
+    // so that it can be released.
     const agent = isOwnPark ? this.add(message.name) : this.#byName.get(message.name);
     if (!agent) return;
     if (message.kind === 'learn') agent.onLearn(from, message, turn);
@@ -112,8 +117,8 @@ export class Agents {
   }
 
   /**
-   * Reevaluates every lease that is due, along with those that are renewed in the same batch. Returns the next
-   * deadline.
+   * Reevaluates every lease whose deadline has passed, and any others that can be renewed along with them. Returns the
+   * next deadline.
    */
   settleDue(turn: EventContext): number {
     for (const agent of this.#byName.values()) {
@@ -131,7 +136,7 @@ export class Agents {
     return dueMs;
   }
 
-  /** Reevaluates the leases marked by `touch`, and returns their next deadline. */
+  /** Reevaluates the leases that the current event has affected (see `touch`), and returns their next deadline. */
   settleTouched(turn: EventContext): number {
     let dueMs = Infinity;
     while (this.#touched.length > 0) {
@@ -147,11 +152,14 @@ export class Agents {
   #forgetIdle(agent: LeaseAgent): void {
     if (agent.lease.desired !== null || !agent.lease.isIdle) return;
     this.#byName.delete(agent.lease.name);
-    // Free the lease's place in the attempt window, since an attempt may still be in progress.
+    // Stop counting this lease toward the limit on concurrent acquisition attempts, in case an attempt was still in
+    // progress.
     this.#shared.attempts.leave(agent.lease.name);
   }
 
-  /** Wakes queued leases if finished attempts have freed places in the attempt window. */
+  /**
+   * Lets queued leases start their acquisition attempts if the number of running attempts has dropped below the limit.
+   */
   #callWaiting(): void {
     const isTrying = (name: LeaseName): boolean =>
       this.#byName.get(name)?.lease.proposer.purpose === 'acquire';

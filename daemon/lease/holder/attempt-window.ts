@@ -1,13 +1,13 @@
 /**
- * Limits how many leases a guard tries to acquire concurrently.
+ * Limits how many leases a guard process tries to acquire concurrently.
  *
  * Each attempt sends several messages to every voter and is repeated if the responses are late. Guards that try
  * hundreds of leases at once overload each other and the voters, so that attempts and even renewals keep timing out,
  * and the system never recovers. Additional leases therefore wait in a FIFO queue. As in TCP congestion control, the
- * window is halved when an attempt needed retransmissions, and grows by one when it did not.
+ * limit (the window) is halved when an attempt needed retransmissions, and grows by one when it did not.
  *
- * This does not affect safety, because a queued lease has not contacted any voter yet. Renewals, parks, commands,
- * handovers and forced takeovers are never queued.
+ * This does not affect safety, because a queued lease has not contacted any voter yet. Only automatic acquisitions are
+ * queued, never renewals, client requests, handovers or forced takeovers.
  */
 import type { LeaseName } from '../model.ts';
 
@@ -15,7 +15,10 @@ export const windowLimits = Object.freeze({
   /** The bounds on the number of concurrent acquisition attempts. */
   windowMin: 4,
   windowMax: 32,
-  /** The window is halved at most once in this interval, because concurrent attempts tend to be late together. */
+  /**
+   * The limit on concurrent acquisition attempts is halved at most once in this interval, because concurrent attempts
+   * tend to be late together.
+   */
   halvedMsMin: 300,
 });
 
@@ -23,7 +26,7 @@ export class AttemptWindow {
   readonly #windowMax: number;
   #window: number;
   #halvedMs = -Infinity;
-  /** The leases with an attempt that has started and is not known to have finished. */
+  /** The leases that this host has started trying to acquire, and whose attempt is not known to have finished. */
   readonly #trying = new Set<LeaseName>();
   /** The queued leases in FIFO order, each at most once. */
   readonly #waiting = new Set<LeaseName>();
@@ -43,8 +46,8 @@ export class AttemptWindow {
   }
 
   /**
-   * Requests permission to start an attempt. Returns false and queues the lease if the window is full; `call` returns
-   * it once there is capacity.
+   * Requests permission to try to acquire a lease. Returns false and queues the lease if too many attempts are in
+   * progress; `call` returns the lease once its turn has come.
    */
   enter(name: LeaseName, isUrgent: boolean): boolean {
     const hasRoom = this.#waiting.size === 0 && this.#trying.size < this.#window;
@@ -57,7 +60,7 @@ export class AttemptWindow {
     return true;
   }
 
-  /** Removes the lease from the window and from the queue. */
+  /** Removes the lease from both the running and the queued acquisition attempts. */
   leave(name: LeaseName): void {
     this.#trying.delete(name);
     this.#waiting.delete(name);
@@ -65,8 +68,8 @@ export class AttemptWindow {
   }
 
   /**
-   * Returns the queued leases that now fit in the window. A lease loses its place unless it calls `enter` before the
-   * next call.
+   * Returns the queued leases whose acquisition attempts may start now. A lease loses its turn unless `enter` is called
+   * for it before this method runs again.
    */
   call(isTrying: (name: LeaseName) => boolean): readonly LeaseName[] {
     this.#called.clear();
@@ -80,7 +83,10 @@ export class AttemptWindow {
     return this.#called.size === 0 ? none : [...this.#called];
   }
 
-  /** Adjusts the window after an attempt has finished. `isLate` means that its messages had to be retransmitted. */
+  /**
+   * Adjusts the limit on concurrent acquisition attempts after one has finished. `isLate` means that its messages had
+   * to be retransmitted.
+   */
   onEnd(name: LeaseName, isLate: boolean, nowMs: number): void {
     this.#trying.delete(name);
     if (!isLate) {

@@ -1,4 +1,7 @@
-/** The state of one attempt by a proposer. The voters' responses are tracked as bit masks indexed by voter position. */
+/**
+ * The state of one attempt to acquire or renew a lease. The voters' responses are tracked as bit masks indexed by voter
+ * position.
+ */
 import type { Accepted, PromiseReply, Reject } from '../wire/messages.ts';
 import { leaseLimits, majorityOf } from '../model.ts';
 import type { Ballot, Epoch, Owner } from '../model.ts';
@@ -30,27 +33,31 @@ export interface Attempt {
   isFull: boolean;
   isUninterrupted: boolean;
   /**
-   * Every voter that promised has granted this session at least this epoch, and hides no later holder. 0 if that is not
-   * true of all of them.
+   * The lowest epoch among the responding voters' last grants, provided that all of those grants went to this run of
+   * the guard process and no voter may have lost track of a later holder. Otherwise 0.
    */
   ownLeast: Epoch;
   epochSeen: Epoch;
   /**
-   * The owners of the epoch `epochSeen`. There can be several if competing attempts left grants with the same epoch.
+   * The holders that the voters report for the highest epoch, `epochSeen`. There can be several if competing hosts were
+   * each granted that epoch by some voters.
    */
   lasts: readonly LastOwner[];
-  /** The hosts that must be fenced before the workload may run. */
+  /** Previous holders that must be confirmed to be off, by running the fence command, before the workload may start. */
   unfenced: readonly HostId[];
   isGranted: boolean;
   other: Owner | null;
   why: Reject['why'] | 'timeout';
-  /** For each voter that rejected the attempt, the time until which it will keep rejecting, on the authority clock. */
+  /** For each voter that rejected the attempt, the time until which it will keep rejecting. */
   readonly waits: number[];
 }
 
 /** An operator's permission to take a lease from a host that was declared dead. */
 export interface Force {
-  /** The owner whose parked lease may be overridden, or null if this attempt only finds out who parked it. */
+  /**
+   * The holder from which a parked (never expiring) lease may be taken, or null if this attempt only finds out who that
+   * holder is.
+   */
   readonly victim: Owner | null;
   /** The host that was declared dead, or null if no holder was known. The lease is never taken from any other host. */
   readonly of: HostId | null;
@@ -60,13 +67,13 @@ export interface LastOwner {
   readonly owner: Owner;
   /** True if at least one voter knows that the owner released the lease voluntarily. */
   readonly isReleased: boolean;
-  /** The hosts that this owner still had to fence, or null if no voter knows. */
+  /** Earlier holders that this holder had not yet confirmed to be off, or null if no voter knows. */
   readonly unfenced: readonly HostId[] | null;
 }
 
 /**
- * Records the highest epoch that a voter reports in its promise. A voter that names no owner learned that epoch only
- * indirectly.
+ * Records the highest epoch of the lease that a voter reports, and who held it. A voter that reports no holder did not
+ * grant that epoch itself.
  */
 export function recordLastOwner(attempt: Attempt, promise: PromiseReply): void {
   if (promise.maxEpoch < attempt.epochSeen) return;
@@ -89,8 +96,8 @@ export function victimOf({ lasts }: Pick<Attempt, 'lasts'>): Owner | null {
 }
 
 /**
- * Returns the hosts to fence: previous owners that did not release the lease, and hosts that any previous owner still
- * had to fence.
+ * Returns the hosts that must be confirmed to be off before the workload starts: the last holder if it did not release
+ * the lease, and any earlier holders that it had not yet confirmed.
  */
 export function unfencedBefore({ lasts }: Pick<Attempt, 'lasts'>, self: HostId): readonly HostId[] {
   const all = lasts.flatMap(({ owner, isReleased, unfenced }) => [
@@ -100,7 +107,10 @@ export function unfencedBefore({ lasts }: Pick<Attempt, 'lasts'>, self: HostId):
   return [...new Set(all)].filter((host) => host !== self).slice(0, leaseLimits.unfencedMax);
 }
 
-/** Intersects two voters' lists of unfenced hosts. A host counts as fenced if either voter knows that it was. */
+/**
+ * Combines two voters' lists of previous holders that may still be running. A host stays listed only if neither voter
+ * knows that it was shut down.
+ */
 function intersect(
   a: readonly HostId[] | null,
   b: readonly HostId[] | null,
@@ -109,7 +119,9 @@ function intersect(
   return a.filter((host) => b.includes(host));
 }
 
-/** Whether the message responds to this attempt's ballot under the same voter configuration. */
+/**
+ * Whether the message is a response to this attempt: it has the same ballot (attempt number) and voter configuration.
+ */
 export function isAnswerTo(
   { ballot, electorate: { ref } }: Attempt,
   message: PromiseReply | Accepted | Reject,
@@ -129,13 +141,13 @@ export function isQuorumImpossible(attempt: Attempt): boolean {
 }
 
 /**
- * Returns how long until a majority could accept, based on the waits that rejecting voters reported, or 0 if it could
- * now.
+ * Returns how long it will be until a majority of voters could grant the lease, based on the waiting times that the
+ * rejecting voters reported, or 0 if a majority could now.
  */
 export function waitMsOf(attempt: Attempt, nowMs: number): number {
   const count = attempt.electorate.voters.length;
   const lost = attempt.waits.length;
-  // The number of rejecting voters that must become available for a majority to be possible.
+  // The voters that did not reject are short of a majority by this many, so this many rejections must expire first.
   const needed = majorityOf(count) - (count - lost);
   if (needed <= 0) return 0;
   attempt.waits.sort((a, b) => a - b);

@@ -1,10 +1,10 @@
 /**
- * Schedules a candidate's attempts to acquire a lease.
+ * Schedules this host's attempts to acquire a lease.
  *
- * Voters notify candidates when a grant expires or is released, so failover waits for neither gossip nor a timer. Each
- * candidate then waits `rank * 60 ms` plus jitter, so the preferred one usually meets no competition. Without a
- * notification, a candidate tries shortly after the reported expiry time, which also covers lost messages. Dueling
- * proposers and unresponsive voters cause exponential backoff.
+ * Voters notify the eligible hosts when a lease expires or is released, so failover waits for neither gossip nor a
+ * timer. Each host then waits 60 ms for every host ahead of it in the order of preference, plus jitter, so the
+ * preferred host usually meets no competition. Without a notification, a host tries shortly after the reported expiry
+ * time, which also covers lost messages. Competing attempts and unresponsive voters cause exponential backoff.
  */
 import type { Random } from '../../ports.ts';
 import type { Epoch } from '../model.ts';
@@ -19,23 +19,28 @@ export const candidacyLimits = Object.freeze({
   duelMsMax: 150,
   duelDoublingsMax: 4,
   /**
-   * How long after the reported expiry a candidate waits for a voter's notification. Doubles while the lease keeps
-   * being renewed.
+   * How long past another host's reported lease expiry to wait for a voter's notification before trying to acquire the
+   * lease anyway. Doubles while the holder keeps renewing.
    */
   pushGraceMs: 300,
   pushGraceMsMax: 2_000,
-  /** Notifications for the same epoch within this time are treated as duplicates, since every voter sends one. */
+  /**
+   * Every voter sends a notification when a lease ends. Those for the same epoch that arrive within this time are
+   * treated as duplicates.
+   */
   pushesMs: 500,
   /**
-   * If some voters lag behind by up to this long, a candidate retries as soon as they catch up, without the delay for
-   * its rank.
+   * Voters see a lease expire at slightly different times. If the remaining ones will do so within this time, this host
+   * retries right then, without first giving preferred hosts a head start.
    */
   lagMs: 500,
   lagChanceMs: 10,
   parkRetryMs: 5_000,
 });
 
-/** Decides when this host next tries to acquire a lease. All times are on the authority clock. */
+/**
+ * Decides when this host next tries to acquire a lease. All times are on the clock that includes time spent suspended.
+ */
 export class Candidacy {
   readonly #random: Random;
   readonly #rank: () => number;
@@ -70,8 +75,8 @@ export class Candidacy {
   }
 
   /**
-   * Sets whether attempts are allowed. When they become allowed, for example after a freeze, candidates are staggered
-   * by rank.
+   * Sets whether this host may try to acquire the lease. When that becomes allowed, for example after an operator
+   * unfreezes the lease, preferred hosts get a head start.
    */
   allow(isAllowed: boolean, nowMs: number): void {
     if (isAllowed && !this.#wasAllowed) this.deferByRank(nowMs);
@@ -86,18 +91,24 @@ export class Candidacy {
     this.#tries = 0;
   }
 
-  /** Postpones the next attempt until at least this host's rank delay has passed. */
+  /** Postpones the next acquisition attempt, if necessary, so that preferred hosts can try first. */
   deferByRank(nowMs: number): void {
     this.dueMs = Math.max(this.dueMs, nowMs + this.#stagger());
   }
 
-  /** Reschedules the next attempt to this host's rank delay from now, because the reason for waiting has changed. */
+  /**
+   * Restarts the wait before the next acquisition attempt, because the reason for waiting has changed. The new delay
+   * depends only on how many hosts are preferred over this one.
+   */
   turn(nowMs: number): void {
     this.#tries = 0;
     this.dueMs = nowMs + this.#stagger();
   }
 
-  /** Moves the next attempt forward to this host's rank delay from now, unless it is due sooner. */
+  /**
+   * Brings the next acquisition attempt forward, so that it waits no longer than the head start that preferred hosts
+   * get.
+   */
   turnAtLatest(nowMs: number): void {
     this.dueMs = Math.min(this.dueMs, nowMs + this.#stagger());
   }
@@ -108,7 +119,7 @@ export class Candidacy {
     this.#graceMs = candidacyLimits.pushGraceMs;
   }
 
-  /** Handles a voter's notification that the grant for `epoch` expired or was released. */
+  /** Handles a voter's notification that the lease held in `epoch` has expired or was released. */
   opened(epoch: Epoch, nowMs: number): void {
     this.#graceMs = candidacyLimits.pushGraceMs;
     if (epoch === this.#turnEpoch && nowMs - this.#turnMs < candidacyLimits.pushesMs) return;
@@ -133,7 +144,7 @@ export class Candidacy {
     else this.backOff(waitMs, nowMs);
   }
 
-  /** Backs off exponentially after a conflict with another proposer or a lack of responses. */
+  /** Backs off exponentially after competing with another host for the lease, or after getting too few responses. */
   backOff(waitMs: number, nowMs: number): void {
     const { duelMsMin, duelMsMax, duelDoublingsMax } = candidacyLimits;
     const spanMs = duelMsMin + (duelMsMax - duelMsMin) * this.#random.next();
@@ -143,11 +154,13 @@ export class Candidacy {
 
   #waitForEnd(waitMs: number, nowMs: number): void {
     if (waitMs <= 0) {
-      // The lease is reserved for a handover target, or a competitor won this round.
+      // The voters gave no time to wait for: the lease is reserved for the target of a handover, or a competing host
+      // won this round.
       this.backOff(0, nowMs);
       return;
     }
-    // The rank delay has already passed, but some voters lag behind the one that sent the notification.
+    // One voter has reported that the lease ended, but others have not seen it expire yet. Preferred hosts have had
+    // their head start, so retry as soon as those voters catch up.
     if (nowMs - this.#turnMs < 2 * candidacyLimits.lagMs && waitMs < candidacyLimits.lagMs) {
       this.dueMs = nowMs + waitMs + candidacyLimits.lagChanceMs * this.#random.next();
       return;

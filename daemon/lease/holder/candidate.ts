@@ -62,8 +62,8 @@ export class Candidate {
   // -----------------------------------------------------------------------------------------------------------
 
   /**
-   * Starts an attempt if one is due. Called while the lease is neither held nor parked. No attempt is made while it is
-   * frozen or backing off.
+   * Starts an attempt to acquire the lease if one is due. Called while this host does not hold the lease. No attempt is
+   * made while an operator has frozen the lease or this host is in backoff.
    */
   settle(turn: EventContext): void {
     const { name, proposer, eligibility } = this.#host;
@@ -95,7 +95,7 @@ export class Candidate {
     this.candidacy.allow(isAllowed, turn.authorityMs);
     if (turn.authorityMs < this.candidacy.dueMs) return false;
     if (this.#forcing.isOn ? turn.authorityMs < this.#forcing.atMs : !isAllowed) return false;
-    // Wait while the gate's state is unknown, because emptying it may still fail.
+    // Do not acquire the lease while its cgroup may contain unknown processes, because killing them could still fail.
     return !gate.hasGate || gate.onLoss === 'keep' || gate.state !== 'unknown';
   }
 
@@ -118,8 +118,9 @@ export class Candidate {
     this.#forcing.onFailed(outcome);
     const { electorate } = this.#shared;
     const { gate, proposer } = this.#host;
-    // If the lease has a gate, let partial grants expire instead of releasing them, because the gate has not been
-    // verified empty.
+    // The attempt failed, but some voters granted the lease. Release those grants only if the lease has no workload.
+    // Otherwise let them expire, because a release would assert that no processes are left, which has not been
+    // verified.
     if (outcome.isGrantOut && electorate && !gate.hasGate) proposer.giveBack(electorate, turn);
     if (mustRefuse) this.#refuse(other, turn);
     else if (this.#forcing.isMistaken(outcome)) this.#forcing.onMistaken(outcome, turn);
@@ -136,28 +137,31 @@ export class Candidate {
     return wasForced;
   }
 
-  /** Reports the duration of a finished attempt to the attempt window, as a measure of load. */
+  /**
+   * Reports whether a finished acquisition attempt was slow, so that the limit on concurrent attempts can adapt to the
+   * load.
+   */
   #noteEnd(turn: EventContext): void {
     const tookMs = turn.authorityMs - this.#beganMs;
     const isLate = tookMs >= this.#host.proposer.profile.resendMs;
     this.#shared.attempts.onEnd(this.#host.name, isLate, turn.authorityMs);
   }
 
-  /** Replies to the commands that were waiting for the lease to be held and its gate to open. */
+  /** Replies to the commands that were waiting for the lease to be held and its workload to be allowed to run. */
   onOpen(epoch: Epoch, turn: EventContext): void {
     this.#acquiring.onOpen(epoch, turn);
     this.#forcing.onOpen(epoch, turn);
   }
 
-  // ---- Hints --------------------------------------------------------------------------------------------------------------
+  // ---- Notifications from other hosts ----
 
-  /** Handles a notification that the grant for `epoch` expired or was released. */
+  /** Handles a notification that the lease held in `epoch` has expired or was released. */
   onOpening(epoch: Epoch, turn: EventContext): void {
     if (this.#isWaiting && !this.#host.hints.isPast(epoch))
       this.candidacy.opened(epoch, turn.authorityMs);
   }
 
-  /** Handles a hint that another host holds the lease. */
+  /** Handles an announcement that another host holds the lease. */
   onLearn({ state, remainMs }: Learn, turn: EventContext): void {
     if (this.#isWaiting && state === 'active') this.candidacy.held(remainMs, turn.authorityMs);
   }
@@ -176,8 +180,8 @@ export class Candidate {
   }
 
   /**
-   * Cancels a pending `acquire` command and releases any grants, unless the gate may still contain processes. Returns
-   * false if no command is pending.
+   * Cancels a pending `acquire` command, and tells the voters to release the lease unless its cgroup may still contain
+   * processes. Returns false if no command is pending.
    */
   cancel(turn: EventContext): boolean {
     if (!this.#acquiring.cancel(turn)) return false;
@@ -202,8 +206,8 @@ export class Candidate {
   }
 
   /**
-   * Takes the lease from a holder that an operator has declared dead. Its park is overridden after the maximum lease
-   * duration has passed.
+   * Takes the lease from a holder that an operator has declared dead. A parked lease, which never expires by itself, is
+   * taken after waiting for the longest lease duration.
    */
   force(command: number, of: HostId | null, waitMs: number, turn: EventContext): void {
     this.#forcing.begin(command, of, waitMs, turn);

@@ -21,16 +21,16 @@ export interface EligibilityHost {
   readonly desired: LeaseDesired | null;
   readonly isByCommand: boolean;
   readonly gate: Gate;
-  /** Whether the gate is closed and contains no processes. */
+  /** Whether the lease's cgroup is frozen and contains no processes. */
   readonly isGateEmpty: boolean;
-  /** Whether the gate still contains processes that are no longer allowed to run. */
+  /** Whether the lease's cgroup still contains processes that are no longer allowed to run. */
   readonly isOusted: boolean;
 }
 
 export class Eligibility {
   readonly #host: EligibilityHost;
   readonly #shared: Shared;
-  /** True if the configured profile needs a longer exclusion period than the voters allow. */
+  /** True if the configured timing profile needs a longer lease duration than the voters allow. */
   #isTooLong = false;
   #untilMs = 0;
   #why = '';
@@ -58,9 +58,9 @@ export class Eligibility {
   }
 
   /**
-   * Whether acquiring the lease would be pointless because the daemon is down. On its own, a guard can thaw a frozen
-   * workload but cannot start one, and a workload that is being killed cannot be thawed. A lease without a workload is
-   * used only by the daemon.
+   * Whether acquiring the lease would be pointless because the daemon is down. Without the daemon, the guard process
+   * can only thaw a frozen workload; it cannot start one or bring back one that is being killed. A lease without a
+   * workload is used only by the daemon.
    */
   #isUseless({ gate, onDaemonDown }: LeaseDesired): boolean {
     if (this.#shared.isDaemonHere || this.#host.isByCommand) return false;
@@ -70,8 +70,8 @@ export class Eligibility {
   }
 
   /**
-   * Whether the lease is frozen. Freezing an environment or host does not affect leases that a client requests
-   * explicitly.
+   * Whether an operator has frozen the lease, its environment or this host, which blocks acquiring it. Freezing an
+   * environment or host does not affect leases that a client requests explicitly.
    */
   get isFrozen(): boolean {
     const { desired, isByCommand } = this.#host;
@@ -85,9 +85,9 @@ export class Eligibility {
   }
 
   /**
-   * Returns the configured profile if the voters allow its exclusion period, and otherwise the longest profile that
-   * fits. That fallback is used only for leases that are already held or have no gate (so that the planner can raise
-   * the limit). Other leases are not acquired until their profile fits.
+   * Returns the configured timing profile if the voters allow its lease duration, and otherwise the longest profile
+   * that they allow. That fallback is used only for leases that are already held or have no workload, such as the
+   * planner lease, whose holder can raise the limit. Other leases are not acquired until their profile is allowed.
    */
   profileOf(desired: LeaseDesired): Profile {
     const ttlMsMax = this.#shared.electorate?.ttlMsMax ?? Infinity;
@@ -108,7 +108,7 @@ export class Eligibility {
   onReleased(kind: ReleaseKind, why: string, turn: EventContext): void {
     if (kind === 'handover')
       this.#holdOff(holdOffMs.handover, 'this host recently handed the lease over', turn);
-    // A lease acquired by command needs no backoff, because it is only reacquired on request.
+    // A lease that a client requested needs no backoff, because this host never reacquires it automatically.
     if (kind === 'release' && !this.#host.isByCommand)
       this.#holdOff(holdOffMs.release, 'released', turn);
     if (kind === 'start-failed')

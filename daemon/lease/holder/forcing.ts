@@ -1,7 +1,8 @@
 /**
- * Takes a lease from a holder that an operator has declared dead. The first attempt finds out who parked the lease, if
- * anyone. After the maximum lease duration, that park is overridden, but never one created later. The lease is taken
- * only from the host that the operator named, because it may have moved since they checked.
+ * Takes a lease from a holder that an operator has declared dead. The first attempt finds out whether the lease is
+ * parked (held without ever expiring), and by whom. If so, it is taken after the longest lease duration has passed; a
+ * lease that was parked only after the takeover started is never taken. The lease is taken only from the host that the
+ * operator named, because it may have moved since they checked.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Candidacy } from './candidacy.ts';
@@ -11,7 +12,10 @@ import type { Outcome } from './outcome.ts';
 import { commandMsMax } from '../shared.ts';
 import type { EventContext, PendingCommand } from '../event-context.ts';
 
-/** A forced takeover applies only to a parked lease that is discovered within this time. */
+/**
+ * A forced takeover may override a parked (never expiring) lease only if it finds the lease parked within this time
+ * after starting.
+ */
 const forceLearnMs = 1_000;
 
 type Failed = Extract<Outcome, { kind: 'failed' }>;
@@ -47,12 +51,15 @@ export class Forcing {
     return this.#isOn;
   }
 
-  /** The earliest time of the next forced attempt, on the authority clock. */
+  /** The earliest time of the next attempt to take the lease by force. */
   get atMs(): number {
     return this.#atMs;
   }
 
-  /** The owner whose park is to be overridden: the one that had parked the lease when the forced takeover started. */
+  /**
+   * The holder that had parked the lease (made it never expire) when the forced takeover started. Only this holder's
+   * reservation may be overridden.
+   */
   get victim(): Owner | null {
     return this.#victim;
   }
@@ -73,7 +80,8 @@ export class Forcing {
     this.#renewer = null;
     this.#waitMs = waitMs;
     this.#learnMs = turn.authorityMs + forceLearnMs;
-    // Try immediately to find out who parked the lease, since a park created later must not be overridden.
+    // Make the first attempt immediately, to learn who holds the lease now. A lease that is parked (reserved
+    // indefinitely) only after this moment must not be taken.
     this.#atMs = turn.authorityMs;
     this.#waiting = { id: command, untilMs: turn.authorityMs + waitMs + 2 * commandMsMax };
     this.#candidacy.dueMs = turn.authorityMs;
@@ -85,7 +93,10 @@ export class Forcing {
     else if (why === 'timeout') this.#renewer = null;
   }
 
-  /** Whether a forced attempt found the lease held or parked by a host that was not declared dead. */
+  /**
+   * Whether a forced takeover found that the lease belongs to a host other than the one that the operator declared
+   * dead.
+   */
   isMistaken({ why, other }: Failed): boolean {
     if (!this.#isOn || other === null || other.host === this.#host.self) return false;
     return why === 'parked' ? other.host !== this.#of : why === 'busy' && this.#isOther(other);
@@ -103,9 +114,10 @@ export class Forcing {
     return this.#of !== null && host !== this.#of;
   }
 
-  /** Handles a forced attempt that found the lease parked. */
+  /** Handles a forced takeover that found the lease parked, that is, held without an expiry time. */
   onParked(owner: Owner, turn: EventContext): void {
-    // A park that is found later may belong to a host that was never declared dead.
+    // Override the reservation only if it is found right at the start. A host that parks the lease later is evidently
+    // not dead.
     if (this.#victim === null && turn.authorityMs <= this.#learnMs) {
       this.#victim = owner;
       this.#atMs = turn.authorityMs + this.#waitMs;
@@ -119,7 +131,7 @@ export class Forcing {
     if (waiting) turn.refuse(waiting.id, 'LEASE_BUSY', { name: this.#host.name, reason });
   }
 
-  /** Ends the forced takeover. The reply is sent later, when the gate opens. */
+  /** Ends the forced takeover. The reply is sent later, once the workload is allowed to run. */
   onAcquired(): void {
     this.#isOn = false;
     this.#atMs = Infinity;

@@ -1,6 +1,6 @@
 /**
- * Tracks which session the processes in a lease's gate belong to, and decides whether they may run, must be frozen or
- * must be killed.
+ * Tracks under which acquisition of a lease the processes in its cgroup were started, and decides whether they may run,
+ * must be frozen or must be killed.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Gate, DesiredGateState } from './gate.ts';
@@ -27,15 +27,22 @@ export interface ContentsHost {
 export class GateContents {
   readonly #host: ContentsHost;
   readonly #gate: Gate;
-  /** The session that last acquired the lease, or '' if the gate's processes belong to no valid session. */
+  /**
+   * The id of the guard session (one run of the guard process) that last acquired the lease, or '' if the workload's
+   * processes belong to no valid session.
+   */
   #session = '';
-  /** True if the gate's processes ran under a lease that has ended, and another host may have held the lease since. */
+  /**
+   * True if the workload's processes must be killed, because they ran under a lease that has ended and another host may
+   * have held it since.
+   */
   #mustEmpty = false;
   /**
-   * True if the same session reacquired the lease with no other holder in between, so that frozen processes may resume.
+   * True if this guard process reacquired the lease with no other holder in between, so that frozen processes may
+   * resume.
    */
   #isResumable = false;
-  /** True after a wall clock step. The gate then stays closed until a renewal succeeds. */
+  /** True after a jump of the wall clock. The workload then stays frozen until a lease renewal succeeds. */
   #isWallHold = false;
   /** The host that the fence command is running against, or null if it is not running. */
   #fenced: HostId | null = null;
@@ -59,17 +66,17 @@ export class GateContents {
     return this.#mustEmpty;
   }
 
-  /** Whether the gate is closed and contains no processes. */
+  /** Whether the lease's cgroup is frozen and contains no processes. */
   get isGone(): boolean {
     return this.#gate.isEmpty && this.#gate.state === 'closed';
   }
 
-  /** Whether the gate may still contain processes from an earlier period of holding the lease. */
+  /** Whether the lease's cgroup may still contain processes from an earlier period of holding the lease. */
   get hasRemains(): boolean {
     return this.#mayBeUsed && !this.#gate.isEmpty;
   }
 
-  /** Whether processes have run in the gate, or may have before this guard lost its state. */
+  /** Whether processes have run in the lease's cgroup, or may have done so before the guard process lost its state. */
   get #mayBeUsed(): boolean {
     const { hasGate, epoch, state } = this.#gate;
     return hasGate && (epoch > 0 || state === 'unknown');
@@ -80,12 +87,15 @@ export class GateContents {
     return this.#host.isHolding && this.#host.proposer.tenure.unfenced.length > 0;
   }
 
-  /** Whether the gate still contains processes that are no longer allowed to run. */
+  /** Whether the lease's cgroup still contains processes that are no longer allowed to run. */
   get isOusted(): boolean {
     return this.#mustEmpty && this.#gate.hasGate && !this.isGone;
   }
 
-  /** Brings the gate into the required state. Invariant: the gate is open only while the lease is valid. */
+  /**
+   * Freezes, thaws or empties the lease's cgroup as required. Invariant: the cgroup is thawed only while the lease is
+   * valid.
+   */
   settle(turn: EventContext): void {
     this.#fence(turn);
     const { isHolding, epoch, proposer } = this.#host;
@@ -98,7 +108,8 @@ export class GateContents {
       this.#isResumable,
     );
     if (this.#mustEmpty && this.isGone) this.#mustEmpty = false;
-    // The gate is open for the current epoch, so everything that runs in it from now on belongs to that epoch.
+    // The cgroup is now thawed under the current lease epoch, so no processes from an earlier epoch remain to be
+    // resumed or killed.
     if (isHolding && gate.isOpen && gate.epoch === epoch) {
       this.#isResumable = false;
       this.#mustEmpty = false;
@@ -121,8 +132,8 @@ export class GateContents {
   // ---------------------------------------------------------------------------------------------------------
 
   /**
-   * Records an acquisition. `isUninterrupted` means that no other host held the lease in between. Must be called before
-   * `isParked` is cleared.
+   * Records that this host has acquired the lease. `isUninterrupted` means that no other host has held it since this
+   * host last did. Must be called before `isParked` is cleared.
    */
   onAcquired(session: string, isUninterrupted: boolean): void {
     const isOurs = isUninterrupted && this.#session === session;
@@ -137,7 +148,7 @@ export class GateContents {
     this.#isWallHold = false;
   }
 
-  /** Keeps the gate closed until the next renewal, because the wall clock stepped while the lease was held. */
+  /** Keeps the workload frozen until the next lease renewal, because the wall clock jumped while the lease was held. */
   onWall(): void {
     this.#isWallHold = true;
   }
@@ -151,7 +162,7 @@ export class GateContents {
     this.#isWallHold = false;
   }
 
-  /** Marks the gate's processes to be killed because another host has acquired the lease. */
+  /** Schedules the workload's processes to be killed because another host has acquired the lease. */
   onTaken(): void {
     if (this.#mayBeUsed && !this.isGone) this.#mustEmpty = true;
   }
@@ -174,15 +185,16 @@ export class GateContents {
   // ---- Fence command ------------------------------------------------------------------------------------------------------
 
   /**
-   * Runs the fence command against each previous holder that may still be running. The gate stays closed until all are
-   * known to be off. The voters store the list, so the next holder inherits any that remain.
+   * Runs the operator's fence command, which makes sure that a host is off, against each previous holder that may still
+   * be running. The workload does not start until all are known to be off. The voters store the list, so the next
+   * holder inherits any that remain.
    */
   #fence(turn: EventContext): void {
     const { name, desired, epoch, isHolding, proposer } = this.#host;
     const victim = proposer.tenure.unfenced[0];
     if (victim === undefined || !isHolding || desired === null) return;
-    // An operator removed the fence command and so takes responsibility. Proceed regardless of any command that is
-    // still running.
+    // No fence command is configured any more, so the operator has accepted the risk that a previous holder is still
+    // running. Proceed without waiting for a command that is already in progress.
     if (desired.fence !== 'command') {
       proposer.tenure.unfenced = [];
       this.#fenced = null;

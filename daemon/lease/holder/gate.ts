@@ -1,19 +1,19 @@
 /**
- * The state machine for a lease's cgroup gate, which lets the kernel enforce that the workload runs only while the
- * lease is valid.
+ * The state machine for a lease's gate: the cgroup that contains the workload, and is frozen (closed) unless the lease
+ * is valid.
  *
- * The gate is closed by default. It opens only if it was verified empty after the lease was acquired (or contains
- * exactly what this session ran before, with no other holder in between), and only while more than the freeze margin
- * remains before expiry. Every decision compares stored deadlines with the time of the current event, so none depends
- * on a timer firing.
+ * The gate is closed by default. It opens only if it was verified empty after the lease was acquired, or still contains
+ * this host's own workload and no other host has held the lease in between. It stays open only while the lease has more
+ * than `freezeBeforeMs` left. Every decision compares stored deadlines with the time of the current event, so none
+ * depends on a timer firing.
  *
  * What happens as the lease expires depends on `onLoss`:
- * - stop: the workload is frozen `freezeBeforeMs` before expiry and killed `killBeforeMs` before it. The host is fenced
- *   if the gate is not empty `verifiedBeforeMs` before it.
+ * - stop: the workload is frozen `freezeBeforeMs` before expiry and killed `killBeforeMs` before expiry. If processes
+ *   remain `verifiedBeforeMs` before expiry, the whole host is fenced.
  * - freeze: the workload is frozen at the same time and stays frozen. It resumes if no other host held the lease in
  *   between, and is killed otherwise.
- * - keep: the workload keeps running, which is not exclusive. An alarm is raised, and a higher epoch on another host
- *   stops it immediately.
+ * - keep: the workload keeps running, which is not exclusive. An alarm is raised, and the workload is stopped as soon
+ *   as another host is known to have acquired the lease.
  */
 import type { CoreEffect, GateResult } from '../core-api.ts';
 import type { LeaseDesired } from '../guard-api.ts';
@@ -22,23 +22,25 @@ import type { Profile } from '../profiles.ts';
 import type { EventContext } from '../event-context.ts';
 
 export type GateState =
-  /** The guard lost its state and has not checked the gate since, so anything may be running in it. */
+  /**
+   * The guard process lost its state and has not checked the lease's cgroup since, so anything may be running in it.
+   */
   | 'unknown'
   | 'closed'
   | 'opening'
   | 'open'
   | 'freezing'
   | 'clearing'
-  /** The gate could not be closed or emptied. */
+  /** The lease's cgroup could not be frozen, or its processes could not be killed. */
   | 'failed';
 
 /**
- * The desired state of a gate. `parked` means open with no deadline, and `empty` means that all processes must be
- * killed.
+ * The desired state of a lease's cgroup: thawed (`open`), frozen (`closed`), thawed with no deadline (`parked`), or
+ * with all processes killed (`empty`).
  */
 export type DesiredGateState = 'open' | 'closed' | 'empty' | 'parked';
 
-/** The gate state that `volatile()` returns, from which a restarted guard resumes. */
+/** The saved state of a lease's cgroup, from which a restarted guard process resumes. */
 export interface GateMemory {
   readonly state: GateState;
   readonly isEmpty: boolean;
@@ -55,18 +57,19 @@ export const pauseMsMax = 4_000;
  * could be paused.
  */
 export const pauseEveryMs = (maxMs: number): number => Math.max(2_000, 2 * maxMs);
-/** The delay before retrying a gate that could not be emptied. */
+/** The delay before trying again to kill the processes in a lease's cgroup. */
 const retryMs = 5_000;
 /** Represents "no deadline". Unlike Infinity, it can be serialized as JSON. */
 export const foreverMs = 1e15;
 
-/** Maps each stage of a pause to the gate state that is saved for a restart. */
+/** For each stage of pausing a workload, the cgroup state to save in case the guard process restarts. */
 const savedPauseStates = { freezing: 'freezing', frozen: 'freezing', thawing: 'opening' } as const;
 
 type Act = Extract<CoreEffect, { kind: 'gate' }>['act'];
 
 /**
- * A brief freeze on request. The gate still counts as open, so anything that closes an open gate also ends the pause.
+ * A brief freeze of the workload on request, for example for a snapshot. The workload still counts as running, so
+ * losing the lease stops it as usual and ends the pause.
  */
 interface Pause {
   /** The command to reply to once all processes are frozen, or null if the reply was sent. */
@@ -80,38 +83,38 @@ export class Gate {
   #profile: Profile;
   onLoss: LeaseDesired['onLoss'] = 'stop';
   fence: LeaseDesired['fence'] = 'none';
-  /** False if the lease has no workload, and therefore no cgroup to close. */
+  /** False if the lease has no workload, and therefore no cgroup to freeze. */
   hasGate = false;
   hasTraffic = false;
   state: GateState = 'unknown';
-  /** Whether the gate has been verified empty since it was last opened. */
+  /** Whether the lease's cgroup has been verified empty since it was last thawed. */
   isEmpty = false;
-  /** The epoch in which the gate's processes were started. */
+  /** The lease epoch in which the workload's processes were started. */
   epoch: Epoch = 0;
-  /** The expiry time of the lease under which the gate is, or was last, open. */
+  /** The expiry time of the lease under which the workload is running, or last ran. */
   untilMs = 0;
   #token = 0;
   /**
-   * Whether a gate operation is pending. If this is false in a transitional state, the guard has restarted and must
-   * repeat the operation.
+   * Whether a freeze, thaw or kill is in progress. If this is false although `state` shows such an operation, the guard
+   * process has restarted and must repeat it.
    */
   #isPending = false;
   #isFenced = false;
   #isAlarmed = false;
   /**
-   * True if the lease file and traffic rules may be outdated, because the guard was killed between saving state and
-   * acting, or the margins changed.
+   * True if the lease file and packet filter rules must be rewritten, because the guard process was killed before
+   * updating them or the lease's timing profile changed.
    */
   #isFileStale = false;
   #isResuming = false;
   #retryMs = 0;
   /**
-   * The epoch for which the gate is being emptied (or, below, was emptied) after that epoch began, or 0 if there is
-   * none.
+   * The newly acquired lease epoch for which the cgroup is being emptied, or 0 if there is none. `#clearedFor` is the
+   * epoch for which that has finished.
    */
   #clearingFor: Epoch = 0;
   #clearedFor: Epoch = 0;
-  /** The time at which freezing or emptying began. */
+  /** The time at which freezing or killing the workload began. */
   #endingMs = -foreverMs;
   #why = '';
   #pause: Pause | null = null;
@@ -122,7 +125,7 @@ export class Gate {
     this.#profile = profile;
   }
 
-  /** The timing profile whose safety margins apply to the gate. */
+  /** The timing profile that determines how long before the lease expires the workload is frozen and killed. */
   get profile(): Profile {
     return this.#profile;
   }
@@ -142,8 +145,8 @@ export class Gate {
 
   volatile(): GateMemory {
     const { isEmpty, epoch, untilMs } = this;
-    // Save a pause as a transitional state, so that a restarted guard completes the freeze and then reopens the gate if
-    // the lease is held.
+    // Save a paused workload as if it were being frozen or thawed. A restarted guard process then completes that step,
+    // and thaws the workload if the lease is still held.
     const state = this.#pause === null ? this.state : savedPauseStates[this.#pause.stage];
     return { state, isEmpty, epoch, untilMs };
   }
@@ -152,7 +155,7 @@ export class Gate {
     return this.state === 'open';
   }
 
-  /** Whether the gate is closed and was verified empty, so that any process in it now is unauthorized. */
+  /** Whether the lease's cgroup is frozen and was verified empty, so that any process in it now is unauthorized. */
   get isVacant(): boolean {
     return this.hasGate && this.state === 'closed' && this.isEmpty;
   }
@@ -164,12 +167,12 @@ export class Gate {
     return this.untilMs > 0 && authorityMs < this.untilMs - this.profile.verifiedBeforeMs;
   }
 
-  /** Returns the gate's next deadline, on the authority clock. */
+  /** Returns the next time at which the workload may have to be frozen, thawed or killed. */
   nextMs(): number {
     return Math.min(this.pauseEndMs(), this.#nextEndMs());
   }
 
-  /** Returns the end of the current pause on the authority clock, or Infinity if there is none. */
+  /** Returns the time at which the workload's current pause ends, or Infinity if it is not paused. */
   pauseEndMs(): number {
     return this.#pause === null || this.#pause.stage === 'thawing' ? Infinity : this.#pause.untilMs;
   }
@@ -188,8 +191,9 @@ export class Gate {
   }
 
   /**
-   * Moves the gate toward the desired state. `untilMs` and `epoch` describe the lease to open it for. `isResumable`
-   * means that no other host has held the lease since the processes were frozen, so they may resume in a new epoch.
+   * Freezes, thaws or empties the lease's cgroup to reach the desired state. `untilMs` and `epoch` are the expiry time
+   * and epoch of the lease under which to thaw it. `isResumable` means that no other host has held the lease since the
+   * processes were frozen, so they may resume in a new epoch.
    */
   settle(
     turn: EventContext,
@@ -199,7 +203,7 @@ export class Gate {
     isResumable: boolean,
   ): void {
     this.#follow(turn, desired, epoch, untilMs, isResumable);
-    // Thaw last, so that a gate that must close in this same event is never thawed.
+    // Thaw only after all other checks, so that a workload that must be stopped during this same event never runs.
     if (this.state === 'opening' && !this.#isPending) this.#act(turn, 'thaw');
     if (turn.authorityMs >= this.pauseEndMs())
       this.#thawPaused(turn, 'the workload did not freeze in time');
@@ -214,7 +218,8 @@ export class Gate {
   ): void {
     if (!this.#isPending) this.#closeAgain(turn);
     if (desired === 'parked') {
-      // A parked lease has no deadline. The gate stays open until the lease is ended, unparked or taken by force.
+      // A parked lease is held without renewal and has no deadline. The workload keeps running until the lease is
+      // ended, renewed normally again or taken by force.
       this.#towardsOpen(turn, epoch, foreverMs, isResumable);
       return;
     }
@@ -222,7 +227,8 @@ export class Gate {
       this.#towardsOpen(turn, epoch, untilMs, isResumable);
       return;
     }
-    // The gate is closed deliberately while the lease is still held, so extend the deadline for the processes inside.
+    // The workload is frozen on purpose while the lease is still being renewed, so postpone the deadline at which its
+    // processes would be killed.
     if (!this.isEmpty && epoch === this.epoch && untilMs > this.untilMs) this.untilMs = untilMs;
     if (this.state === 'open' || this.state === 'opening') {
       if (this.onLoss === 'keep' && desired !== 'empty') {
@@ -267,8 +273,8 @@ export class Gate {
   }
 
   /**
-   * Freezes an open gate until `resumePaused` or for at most `maxMs`, and replies to command `id` once it is frozen.
-   * Returns null, or the reason for refusing.
+   * Freezes a running workload until `resumePaused` or for at most `maxMs`, and replies to command `id` once it is
+   * frozen. Returns null, or the reason for refusing.
    */
   pause(turn: EventContext, maxMs: number, id: number): string | null {
     if (!this.hasGate) return 'it has no workload to pause';
@@ -289,7 +295,10 @@ export class Gate {
     return stayedFrozen;
   }
 
-  /** Thaws a paused workload only while the lease is valid. Otherwise the next `settle` closes the gate. */
+  /**
+   * Thaws a paused workload, but only if the lease is still valid. Otherwise it stays frozen, and the next `settle`
+   * call treats the lease as lost.
+   */
   #thawPaused(turn: EventContext, why: string): void {
     const isCovered = turn.authorityMs < this.untilMs - this.profile.freezeBeforeMs;
     if (this.#pause === null || (!isCovered && this.onLoss !== 'keep')) return;
@@ -313,13 +322,13 @@ export class Gate {
     pause.id = null;
   }
 
-  /** Cancels a pause because the gate is closing for another reason. */
+  /** Cancels a temporary pause because the workload is being stopped for another reason. */
   #endPause(turn: EventContext): void {
     if (this.#pause !== null) this.#refusePause(turn, this.#pause, 'its gate was closed');
     this.#pause = null;
   }
 
-  /** Kills all processes in the gate, verifies that it is empty, and leaves it closed. */
+  /** Kills all processes in the lease's cgroup, verifies that it is empty, and leaves it frozen. */
   clear(turn: EventContext, why: string): void {
     this.#endPause(turn);
     if (this.state === 'open' || this.state === 'opening') this.#cut(turn);
@@ -355,8 +364,8 @@ export class Gate {
           this.#open(turn, epoch, untilMs);
           return;
         }
-        // Empty the gate again for each new epoch, because the container engine may have completed a late start in the
-        // closed gate.
+        // Empty the cgroup again each time the lease is newly acquired, because the container engine may have finished
+        // starting a container in it after it was frozen.
         if (epoch === this.epoch || epoch === this.#clearedFor || (isResumable && !this.isEmpty))
           this.#open(turn, epoch, untilMs);
         else {
@@ -393,8 +402,8 @@ export class Gate {
   }
 
   /**
-   * Fences this host as a last resort if the workload could not be stopped in time. Happens at most once each time the
-   * gate was opened.
+   * Raises an alarm, and reboots this host if so configured, when the workload could not be stopped in time. Happens at
+   * most once each time the workload is allowed to run.
    */
   #fenceIfLate(turn: EventContext): void {
     if (this.isEmpty || this.#isFenced || this.untilMs <= 0) return;
@@ -404,8 +413,8 @@ export class Gate {
   }
 
   /**
-   * Returns the time at which to fence this host. After a system-wide stall, a late freeze and kill still get their
-   * normal time to finish first.
+   * Returns the time at which a workload that has not stopped triggers the last resort of an alarm or a reboot. If the
+   * whole system stalled and stopping began late, freezing and killing still get their normal time to finish.
    */
   #fenceMs(): number {
     const { killBeforeMs, verifiedBeforeMs } = this.profile;
@@ -432,7 +441,8 @@ export class Gate {
       this.name,
       `cannot kill the processes in the lease's cgroup: its state is ${result}`,
     );
-    // If the gate was never opened on this host, a kernel panic would stop nothing sooner than the lease's expiry does.
+    // Consider rebooting the host only if the workload was ever allowed to run here. Otherwise a reboot would stop
+    // nothing sooner than the lease's expiry does.
     if (this.epoch > 0)
       this.#fenceNow(turn, "the processes in the lease's cgroup could not be killed");
   }
@@ -506,8 +516,8 @@ export class Gate {
   }
 
   /**
-   * Repeats an interrupted freeze or kill after a guard restart. An interrupted opening is not repeated until the lease
-   * is confirmed valid.
+   * Repeats a freeze or kill that a restart of the guard process interrupted. An interrupted thaw is not repeated until
+   * the lease is confirmed valid.
    */
   #closeAgain(turn: EventContext): void {
     const isClearing = this.state === 'clearing';

@@ -6,7 +6,10 @@ import type { Epoch, LeaseName } from '../model.ts';
 import type { EventContext } from '../event-context.ts';
 import type { Handover } from '../wire/messages.ts';
 
-/** Timeouts for the other host and for the daemons. The handover is aborted when one expires. */
+/**
+ * How long each step of a lease handover may wait for the other host or for a daemon. The handover is aborted when a
+ * timeout expires.
+ */
 export const handoverLimits = Object.freeze({
   prepareMsMax: 180_000,
   stopMsMax: 600_000,
@@ -14,11 +17,17 @@ export const handoverLimits = Object.freeze({
   clearMsMax: 5_000,
   doneMsMax: 10_000,
   resendMs: 500,
-  /** A target that is polled every `resendMs` counts as unreachable after this long without a response. */
+  /**
+   * The host that is to receive the lease counts as unreachable after this long without a response. It is polled every
+   * `resendMs`.
+   */
   silentMsMax: 3_000,
   /** The interval for repeating an unanswered request to the daemon. These requests are idempotent. */
   askAgainMs: 10_000,
-  /** With several targets, how long to wait for a preferred one after the first becomes ready. */
+  /**
+   * If several hosts were asked to take over the lease, how long to wait for a preferred one after the first becomes
+   * ready.
+   */
   chooseMs: 300,
 });
 
@@ -29,7 +38,7 @@ export interface HandoverHost {
   readonly epoch: Epoch;
   readonly isHolding: boolean;
   readonly desired: LeaseDesired | null;
-  /** Whether the lease is frozen, which prevents it from moving. */
+  /** Whether an operator has frozen the lease, which prevents it from moving to another host. */
   readonly isFrozen: boolean;
   /** False if the lease has no workload, in which case the daemons have nothing to stop or prepare. */
   readonly hasGate: boolean;
@@ -40,9 +49,11 @@ export interface HandoverHost {
   others(): readonly HostId[];
   /** Returns the reason why this host may not acquire the lease, or '' if it may. */
   whyNotHere(): string;
-  /** Releases the lease. Called once the gate is empty and the handover or release is ready to complete. */
+  /**
+   * Releases the lease. Called once the workload's processes are gone and the handover or release is ready to complete.
+   */
   released(kind: ReleaseKind, successor: HostId | null, why: string, turn: EventContext): void;
-  /** Makes the handover target, for which the lease is reserved, try to acquire it immediately. */
+  /** Makes this host try to acquire the lease immediately, because the previous holder has released it to this host. */
   tryNow(turn: EventContext): void;
 }
 

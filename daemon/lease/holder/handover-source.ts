@@ -1,6 +1,6 @@
 /**
- * The source side of a lease handover. It keeps renewing the lease until the target has all data and the local gate is
- * verified empty. It then releases the lease, which is the only irreversible step.
+ * The current holder's side of a lease handover. The holder keeps renewing the lease until the target host has all data
+ * and the local processes are verified to be gone. It then releases the lease, which is the only irreversible step.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseMoving } from '../guard-api.ts';
@@ -43,7 +43,7 @@ export class HandoverSource {
     return this.#awaiting !== null;
   }
 
-  /** Whether the gate must be closed and emptied now. */
+  /** Whether the workload must be frozen and its processes killed now. */
   get wantsEmpty(): boolean {
     return this.#giving?.step === 'clearing' || this.#giving?.step === 'settling';
   }
@@ -91,8 +91,8 @@ export class HandoverSource {
   }
 
   /**
-   * Gives up the lease without a target: stops the workload (gracefully if the daemon can), empties the gate and
-   * releases the lease.
+   * Gives up the lease without choosing a successor: stops the workload (gracefully if the daemon can), kills any
+   * remaining processes and releases the lease.
    */
   giveUp(
     kind: ReleaseKind,
@@ -143,7 +143,7 @@ export class HandoverSource {
     return true;
   }
 
-  /** Advances the handover if the gate has become empty or a deadline has passed. */
+  /** Advances the lease handover if the workload's processes are gone or a deadline has passed. */
   settle(turn: EventContext): void {
     this.#settleGiving(turn);
     this.#settleAwaiting(turn);
@@ -186,7 +186,10 @@ export class HandoverSource {
         if (!giving.ready.includes(target)) this.#send(target, 'prepare', turn);
   }
 
-  /** Drops unresponsive targets. Aborts the handover and returns true if none are left. */
+  /**
+   * Stops considering unresponsive hosts as the lease's next holder. Aborts the handover and returns true if none are
+   * left.
+   */
   #dropUnresponsiveTargets(giving: OutgoingHandover, turn: EventContext): boolean {
     const { silentMsMax } = handoverLimits;
     const isReady = (target: HostId): boolean =>
@@ -221,7 +224,7 @@ export class HandoverSource {
   #toClearing(turn: EventContext): void {
     const giving = this.#giving!;
     giving.step = 'clearing';
-    // Unlike a handover, a release never times out. If emptying the gate takes too long, the lease simply expires.
+    // Unlike a handover, a release never times out. If killing the workload takes too long, the lease simply expires.
     giving.untilMs =
       giving.kind === 'handover' ? turn.authorityMs + handoverLimits.clearMsMax : Infinity;
     giving.resendMs = Infinity;
@@ -268,7 +271,10 @@ export class HandoverSource {
     }
   }
 
-  /** Completes a pending handover once some host is known to hold the lease in a later epoch. */
+  /**
+   * Completes a pending handover once another host is known to have acquired the lease. The command fails if that host
+   * is not the intended one.
+   */
   onHolder(host: HostId, epoch: Epoch, turn: EventContext): void {
     const awaiting = this.#awaiting;
     if (!awaiting || epoch <= awaiting.epoch) return;

@@ -38,7 +38,10 @@ export interface IncomingHandover {
   untilMs: number;
 }
 
-/** The source's state after releasing the lease, while it waits for the target to confirm that it is active. */
+/**
+ * The previous holder's state after releasing the lease in a handover, while it waits for the new holder to confirm
+ * that it has taken over.
+ */
 export interface PendingConfirmation {
   readonly id: string;
   readonly to: HostId;
