@@ -1,7 +1,8 @@
 /**
- * Determines who holds a lease and whether its services may run, from the local guard process and the status facts of
- * all hosts. Both sources may be stale. If several hosts claim a lease, the highest epoch wins, regardless of that
- * host's state. Only guards enforce exclusivity; this code does not.
+ * Determines who holds a lease and whether its services may run, from this host's guard process (which manages its
+ * leases) and the status that all hosts publish. Both sources may be stale. If several hosts claim a lease, the most
+ * recent grant (highest epoch) wins, even if that host is dead. The result is informational: only the guard processes
+ * ensure that there is a single holder.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { GuardStatus, LeaseState, LeaseStatus } from '../lease/guard-api.ts';
@@ -16,7 +17,7 @@ const heldStates: ReadonlySet<string> = new Set<LeaseState>([
   'parked',
 ]);
 
-/** Whether a lease is held, given its state as reported by a guard or in a host's status fact. */
+/** Whether a lease state, as reported by any host, means that the lease is held. */
 export function isHeld({ state }: { readonly state: string }): boolean {
   return heldStates.has(state);
 }
@@ -29,13 +30,13 @@ export function runsWithoutLease(lease: Pick<LeaseStatus, 'state' | 'onLoss' | '
   return lease.onLoss === 'keep' && lease.gate === 'open' && !isHeld(lease);
 }
 
-/** Whether the services under the lease may currently run on the guard's host. */
+/** Whether the services under a lease may currently run on the host that reported this lease status. */
 export function isOpenHere(lease: Pick<LeaseStatus, 'state' | 'onLoss' | 'gate'>): boolean {
   if (lease.gate !== 'open' || lease.state === 'frozen') return false;
   return isHeld(lease) || runsWithoutLease(lease);
 }
 
-/** Returns the holder of each lease according to the status facts of all hosts. */
+/** Returns the holder of each lease according to the status that the hosts last published. */
 export function holdersOf(
   reported: readonly {
     readonly host: HostId;
@@ -58,7 +59,7 @@ export interface KnownHolders {
   readonly self: HostId;
   /** The leases whose services may currently run on this host. */
   readonly held: ReadonlyMap<LeaseName, Epoch>;
-  /** See `holdersOf`. */
+  /** The holder of each lease according to the status that the hosts last published. */
   readonly holders: ReadonlyMap<LeaseName, Holder>;
 }
 
@@ -78,9 +79,9 @@ export function holderOf(
 }
 
 /**
- * Whether the holder known to the local guard should still be trusted. A non-voting host receives holder updates at
- * most every 6 s, and its guard forgets the holder after 10 s without one. When the holder's daemon is dead, this is
- * the only information available.
+ * Whether to trust the lease holder that this host's guard process last saw. Normally it is trusted only until the
+ * lease expires. A host that does not vote hears about the holder at most every 6 s and forgets it after 10 s without
+ * news. It trusts even an expired entry if the holder's daemon is dead, because no other information is then available.
  */
 export function isHolderCurrent(
   { owner, state, remainMs }: NonNullable<LeaseStatus['holder']>,

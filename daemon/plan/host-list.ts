@@ -8,7 +8,7 @@ import { isBetter } from './order.ts';
 import type { Seeker } from './order.ts';
 
 export interface Wanted extends Seeker {
-  /** Whether the service already has placed instances. */
+  /** Whether the planner has already assigned any instance of the service to a host. */
   readonly isPlaced: boolean;
   fits(load: Load): boolean;
   /** Whether another service on the host might use one of the same ports. Other hosts are preferred if so. */
@@ -114,8 +114,8 @@ function pick({ quiet, crowded }: Found): Load | null {
 }
 
 /**
- * Finds the best host that fits. The search stops once `mayBeBetter` shows that the remaining hosts cannot beat the
- * best one, even on the hash tiebreak.
+ * Finds the best host that fits an instance, in a list sorted by load. The search stops once `mayBeBetter` shows that
+ * no remaining host can beat or tie with the best one so far.
  */
 function first(
   hosts: readonly Load[],

@@ -1,6 +1,6 @@
 /**
- * Tracks, for the planner, the ports and names that only one service per host can use, and detects conflicts between
- * services.
+ * Tracks, for the planner, the ports and similar resources that only one service per host can use, and detects
+ * conflicts between services.
  */
 import { clusterPortClashes } from '../../crdt/addresses/cluster-ports.ts';
 import {
@@ -14,7 +14,7 @@ import type { Claimed, ClaimsOf, HostClaim } from '../../crdt/addresses/host-cla
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 
-/** The claims on one host, grouped by claim key. */
+/** The ports and similar resources in use on one host, each with the services that use it. */
 export type HostClaims = Map<string, readonly Claimed[]>;
 
 export class HostPorts {
@@ -33,7 +33,10 @@ export class HostPorts {
     );
   }
 
-  /** Explains why the service conflicts with a host's existing claims, or returns null if there is no conflict. */
+  /**
+   * Explains which port or other resource the service needs that is already in use on a host, or returns null if there
+   * is no conflict.
+   */
   clash(service: Service, taken: HostClaims): string | null {
     for (const claim of this.#claimsOf(service)) {
       const own = { ...claim, service };
@@ -54,7 +57,7 @@ export class HostPorts {
     );
   }
 
-  /** Releases the claims of one instance of the service. */
+  /** Marks the ports and similar resources used by one instance of the service as free again. */
   release(service: Service, taken: HostClaims): void {
     for (const { key } of this.#claimsOf(service)) {
       const left = [...(taken.get(key) ?? [])];

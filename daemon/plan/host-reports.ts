@@ -22,7 +22,7 @@ export interface ReportedInstance {
   readonly isDead: boolean;
 }
 
-/** Instances in these states will not recover automatically, so they do not count as filling a slot. */
+/** Instances in these states will not recover automatically, so failover treats them as missing. */
 const goneStates = new Set(['failed', 'unknown']);
 
 export class HostReports {
@@ -51,8 +51,8 @@ export class HostReports {
   }
 
   /**
-   * Returns a host's feature level from the committed plan. A host that has been offline for long no longer has a
-   * report, but that does not lower its level.
+   * Returns a host's feature level as recorded in the committed plan. This is the fallback for a host that has been
+   * offline so long that its published status was discarded.
    */
   #levelBefore(host: HostId): number {
     const committed = this.#options.committed()?.inputs.hosts.find(({ id }) => id === host);
@@ -78,7 +78,7 @@ export class HostReports {
     });
   }
 
-  /** Returns the instances that exist or will start automatically, by slot. */
+  /** Returns the instances on live hosts that exist or will start automatically, by `slotKey`. */
   seen(): ReadonlyMap<string, readonly SeenInstance[]> {
     const out = new Map<string, SeenInstance[]>();
     for (const { host, instance, isDead } of this.instances()) {
@@ -132,15 +132,15 @@ export class HostReports {
   }
 
   /**
-   * Returns, by service, a host that still has an instance from before the service became exclusive, with no lease or a
-   * different one. Stopped instances count because they may be about to start. Dead hosts are not waited for, since
-   * their state is unknown.
+   * For each service that has become exclusive, finds another host that still has an instance created earlier, without
+   * the lease or under a different one. Stopped instances count because they may be about to start. Dead hosts are
+   * ignored, since their state is unknown.
    */
   heldBackBy({ inputs }: CommittedPlan): ReadonlyMap<ObjectId, string> {
     const found = new Map<ObjectId, string>();
     for (const { host, instance, isDead } of this.instances()) {
-      // Daemons of older releases do not report an instance's lease. Waiting for them would block all moves during an
-      // upgrade.
+      // Skip instances on older releases, which do not report their lease. Waiting for those instances would block all
+      // moves during an upgrade.
       if (isDead || host.id === this.#options.self || instance.lease === undefined) continue;
       const lease = leaseNameOfService(instance.serviceId, inputs);
       if (lease !== null && lease !== instance.lease) found.set(instance.serviceId, host.name);

@@ -1,7 +1,7 @@
 /**
- * Validates the host list in a plan that was signed by a host. Only operators decide which hosts exist and their roles,
- * drains and metadata. With a forged host list, a plan could remove all services from some or all hosts and still
- * recompute identically everywhere.
+ * Validates the host list in a plan that a host signed without an operator. Only operators decide which hosts exist and
+ * their roles, drains and metadata. Recomputing the plan is not a sufficient check: with a forged host list, a plan
+ * could remove all services from some or all hosts and still be consistent with its own inputs.
  */
 import { encode, equalBytes } from '../../crdt/codec.ts';
 import type { Liveness } from '../../crdt/model.ts';
@@ -33,8 +33,9 @@ export function matchesKnownHosts(
 }
 
 /**
- * Whether the plan was computed after a host joined but before it reported its feature level. That host rejects the
- * plan as inconsistent. Without a new plan it would have no storage, take no part in leases and never report its files.
+ * Whether a host has reported its feature level since the plan was computed without it, just after that host joined.
+ * The host rejects such a plan as inconsistent, so a new one is needed before it can get storage, take part in leases
+ * or report its files.
  */
 export function hasJoinedSince(planned: readonly PlanHost[], now: readonly PlanHost[]): boolean {
   const silent = new Set(planned.flatMap(({ id, level }) => (level === undefined ? [id] : [])));
@@ -51,8 +52,8 @@ export function isMissingHost(planned: readonly PlanHost[], now: readonly PlanHo
 }
 
 /**
- * Compares two records of a host. Drain state and feature level count only for live hosts, because hosts discard a dead
- * host's status facts at different times.
+ * Whether two records describe a host in the same way. Drain state and feature level are compared only for live hosts,
+ * because each host discards a dead host's published status at a different time.
  */
 function isSameHost(one: PlanHost, other: PlanHost, isHere: boolean): boolean {
   const declared = isHere ? [one.isDrained, one.level] : [];

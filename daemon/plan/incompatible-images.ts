@@ -14,7 +14,8 @@ export function incompatibleImageWarnings(
     processors === undefined ||
     platforms.every((platform) => matchesPlatform(platform, processors));
   if (inputs.hosts.every(isFit)) return [];
-  // Skip new services, because the command that applies them already reports this.
+  // Skip services that are new or have a new image, because the command that applies them already warns about
+  // incompatible hosts.
   const previous = new Map(before?.services.map(({ id, image }) => [id, image]));
   const unfitBefore = before === null ? () => [] : incompatibleImagesFor(before);
   const hostsBefore = new Map(before?.hosts.map((host) => [host.id, host]));

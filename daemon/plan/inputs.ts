@@ -40,8 +40,9 @@ export function decidedInputs(view: EnvView, committed: DecidedInputs | null): D
 }
 
 /**
- * The input lists that this release understands. A list missing from this set would be copied from the previous plan,
- * including everything that operators have since removed.
+ * The lists in a plan's inputs that this release knows. Any list not named here is assumed to come from a newer release
+ * and is copied unchanged from the previous plan, so forgetting one would bring back entries that operators have
+ * removed.
  */
 const lists = new Set([
   'numbers',
@@ -73,8 +74,8 @@ function withUnknownFields(
 }
 
 /**
- * Returns the assigned port numbers. A service that is currently unreadable keeps its numbers unless they have been
- * reassigned.
+ * Returns the cluster port number of each service port. A service whose stored configuration is currently invalid keeps
+ * the numbers from the committed plan, unless they have been reassigned.
  */
 function numbersOf(
   services: readonly Service[],
@@ -91,8 +92,9 @@ function numbersOf(
 }
 
 /**
- * Returns the objects to plan with, sorted by ID. An unreadable object keeps its committed version, because omitting it
- * would stop running containers, unless another object has taken its name.
+ * Returns the objects to plan with, sorted by ID. If an object's stored configuration is invalid, the version in the
+ * committed plan is used, because omitting it would stop running containers. It is omitted only if another object has
+ * taken its name.
  */
 function objectsToPlan<T extends Pick<ConfigObject, 'id' | 'name'>>(
   readable: ReadonlyMap<string, T>,
@@ -105,9 +107,9 @@ function objectsToPlan<T extends Pick<ConfigObject, 'id' | 'name'>>(
 }
 
 /**
- * Returns a consistent set of services and storage. If concurrent edits leave a service without the storage that it
- * follows, both keep their committed versions; a service with no such committed version is omitted until it is fixed.
- * Freezes are stripped because they take effect immediately, outside any plan.
+ * Returns a consistent set of services and storage to plan with. If concurrent changes leave a service without its
+ * storage, both keep their versions from the committed plan; a service with no such version is omitted until it is
+ * fixed. The `lease freeze` flag is removed, because it takes effect immediately and must not depend on a plan.
  */
 function leasesToPlan(
   view: EnvView,
@@ -125,8 +127,8 @@ function leasesToPlan(
     const was = previous.get(service.id);
     if (was === undefined || !hasItsStorage(was, before)) return [];
     const followed = was.follows === undefined ? undefined : before.get(was.follows);
-    // The storage with that name now belongs to a different role and may never have been used by this service, so keep
-    // the committed storage.
+    // Use the storage from the committed plan too. Any storage that now has the same name belongs to a different role,
+    // and this service may never have used it.
     if (followed !== undefined) storage.set(followed.name, followed);
     return [was];
   });

@@ -1,4 +1,4 @@
-/** Predicts which services are interrupted when a plan is applied. Pure. */
+/** Predicts which services are interrupted when a plan is applied. */
 import { compareText } from '../../crdt/codec.ts';
 import type { Plan } from '../../crdt/plan.ts';
 import { isRollingUpdate, maxUnavailableOf, orderOf } from './replacement.ts';
@@ -6,7 +6,7 @@ import type { InstanceAction, PlacedInstance, Planned } from './planned-actions.
 
 export interface Interruption {
   readonly service: string;
-  /** The number of instances that stop at about the same time, out of `of` that are running now. */
+  /** The number of instances that stop at about the same time. `of` is the number that are running now. */
   readonly stops: number;
   readonly of: number;
   /** Whether the service has no running instance during the interruption. */
@@ -67,14 +67,14 @@ function interruptionOf(
 }
 
 /**
- * Returns how many of the replaced instances are down at the same time. Start-first rollouts leave no gap; other
- * rollouts replace instances in steps.
+ * Returns how many of a service's replaced instances are down at the same time. None are if each new instance starts
+ * before the old one stops; other rolling updates replace a limited number at a time.
  */
 function missingAtOnce(name: string, replaced: number, { inputs, plan }: Planned): number {
-  // Fast path: this runs for every service, and few of them change.
+  // Return early if nothing is replaced, because this runs for every service and few of them change.
   if (replaced === 0) return 0;
   const service = inputs.services.find((one) => one.name === name);
-  // A job run that is in progress finishes with the spec that it started with.
+  // Changing a job causes no downtime, because a run in progress finishes with the spec that it started with.
   if (service?.run !== undefined) return 0;
   if (service === undefined || !isRollingUpdate(service, inputs)) return replaced;
   const { placements } = plan;
@@ -83,7 +83,7 @@ function missingAtOnce(name: string, replaced: number, { inputs, plan }: Planned
   return Math.min(replaced, maxUnavailableOf(service, all));
 }
 
-/** Returns the names of services that had a placement before and have none now. */
+/** Returns the names of services that the previous plan assigned to a host and that now fit on none. */
 export function displaced(before: Plan | null, after: Plan): readonly string[] {
   const placed = new Set(after.placements.map(({ serviceName }) => serviceName));
   const had = new Set(before?.placements.map(({ serviceName }) => serviceName));

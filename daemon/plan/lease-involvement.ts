@@ -21,11 +21,17 @@ import type { PlanningOptions } from './planning-options.ts';
 interface Involvement {
   /** The leases that this host holds or may hold. Their services are prepared here but run only on the holder. */
   readonly subjects: readonly LeaseSubject[];
-  /** Exclusive storage that this host has or may have later. A drain must not remove its replica. */
+  /**
+   * The exclusive storage that this host holds or may hold later. The host keeps its replica of such storage even while
+   * it is drained.
+   */
   readonly storage: ReadonlySet<ObjectId>;
 }
 
-/** The cached result and its inputs. It is requested on every change but rarely differs. */
+/**
+ * The cached list of leases that involve this host, with the inputs it was computed from. It is requested on every
+ * state change but rarely differs.
+ */
 interface KnownInvolvement extends Involvement {
   readonly inputs: PlanInputs;
   /** A cache key built from the current lease holders. */
@@ -44,7 +50,10 @@ export class LeaseInvolvement {
     this.#hosts = hosts;
   }
 
-  /** See `NodeApi.leaseInputs`. Returns the same object until the plan or host liveness changes. */
+  /**
+   * Returns the committed plan's inputs, updated with current host liveness, for choosing lease candidates. The same
+   * object is returned until the plan or liveness changes.
+   */
   inputs(): PlanInputs | null {
     const committed = this.#options.committed();
     if (committed === null) return null;
@@ -83,7 +92,8 @@ export class LeaseInvolvement {
     const subjects = all.filter((subject) => {
       if (held.has(subject.lease)) return true;
       const lastHolder = holderOf(subject.lease) ?? null;
-      // Ports are in use wherever a lease is actually held, which may differ from the plan.
+      // Pass the actual lease holders, so that port conflicts are checked where services really run, which may differ
+      // from the plan.
       return mayHold(subject, inputs, { ...emptyDynamics, lastHolder, holders }, self);
     });
     const later = all.filter((one) => one.storage !== null && mightHold(one, inputs, self));
@@ -106,8 +116,8 @@ export class LeaseInvolvement {
   }
 
   /**
-   * Returns the exclusive storage that may be active on this host now or later, plus the storage that every host of its
-   * roles has.
+   * Returns the storage that this host must prepare: exclusive storage that may be active here now or later, and
+   * non-exclusive storage of the host's roles.
    */
   storage(committed: CommittedPlan): readonly Storage[] {
     const own = committed.inputs.hosts.find(({ id }) => id === this.#options.self);
@@ -119,8 +129,8 @@ export class LeaseInvolvement {
   }
 
   /**
-   * Keeps a storage's lease in the view only if this host could acquire it, meaning that the services that follow the
-   * storage are prepared here or there are none.
+   * Removes from this host's desired state the storage leases that it is not ready to acquire. It is ready if the
+   * services that use the storage are prepared here, or if there are none.
    */
   withReadyLeases(view: DesiredView): DesiredView {
     if (view.storage === undefined) return view;

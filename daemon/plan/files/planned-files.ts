@@ -1,6 +1,6 @@
 /**
- * Describes the values and config files in a plan for display, with one line for each that is added, removed or
- * changed. Pure.
+ * Describes the configuration values and files in a plan for display, with one line for each that is added, removed or
+ * changed.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { mayRead } from '../../../crdt/compose/unreadable-files.ts';
@@ -50,14 +50,17 @@ export function unreadableIn({
   return (given?.files ?? []).flatMap((file) => {
     const [owner = 0, group = 0] = file.owner.split(':').map((part) => Number(part) || 0);
     const rights = { mode: Number.parseInt(file.mode, 8), uid: owner, gid: group };
-    // If no group is given, the user gets the image's group, which is often root.
+    // If `user` names no group, assume group 0. The real group comes from the image, and is often root.
     return mayRead(rights, Number(uid), [gid ?? '0', ...groupAdd].map(Number))
       ? []
       : `${name} runs as user ${uid}, which cannot read file ${file.name} with mode ${file.mode}: set \`owner: "${uid}"\` on the file`;
   });
 }
 
-/** Returns the services, and the host files (as 'file NAME'), whose resolved values and files match the predicate. */
+/**
+ * Lists the services, and the files installed on hosts (as 'file NAME'), whose configuration values and files match the
+ * predicate.
+ */
 export function usersOf(
   inputs: PlanInputs,
   has: (given: ResolvedInputs) => boolean,

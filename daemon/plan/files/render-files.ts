@@ -1,6 +1,6 @@
 /**
- * Renders the config files that one host's plugins receive: files mounted into its containers, and files installed for
- * its roles. Pure.
+ * Renders the config files for one host: those mounted into its containers, and those installed on the host itself
+ * because of its roles.
  */
 import { encode } from '../../../crdt/codec.ts';
 import type { ResolvedInputs, ResolvedFile } from '../../../crdt/files/model.ts';
@@ -30,8 +30,8 @@ function hashOf(value: unknown, input: Rendering): string {
 }
 
 /**
- * Caches content hashes. A file can be up to a megabyte, and its content object stays the same while the plan is
- * active.
+ * Caches the hashes of rendered files, which can be up to a megabyte each. The content objects used as keys stay the
+ * same while a plan is active.
  */
 const hashes = new WeakMap<Content, string>();
 
@@ -72,8 +72,9 @@ export function containerFiles(service: Service, input: Rendering): InstanceFile
 }
 
 /**
- * Returns the file settings that cannot change while a container runs, for the container hash. Returns an empty object
- * if there are no files, so that the hash of such containers is unaffected.
+ * Returns the settings of mounted config files that can only be changed by recreating the container, for inclusion in
+ * the container's spec hash. Returns an empty object if there are no files, so that the hash of such containers is
+ * unaffected.
  */
 export function immutableFileSettings(of: ContainerFiles | undefined): object {
   if (of === undefined) return {};

@@ -1,4 +1,7 @@
-/** Attaches to each service in a plan its own copy of the values and files that it uses; see `ResolvedInputs`. Pure. */
+/**
+ * Attaches to each service in a plan its own copy of the configuration values and files that it uses; see
+ * `ResolvedInputs`.
+ */
 import { compareText } from '../../../crdt/codec.ts';
 import { valuesIn } from '../../../crdt/file/templates.ts';
 import { bodiesOf, filesLevel, effectiveValue } from '../../../crdt/files/model.ts';
@@ -21,8 +24,8 @@ const lackingMax = 100;
 type Sources = Pick<PlanInputs, 'values' | 'configFiles' | 'services' | 'numbers'>;
 
 /**
- * The resolved values and files, or a message (`lack`) that explains what is missing. These messages become part of the
- * plan inputs that hosts compare, so their wording must not change.
+ * The configuration values and files that a service uses, or a message (`lack`) that explains which one is missing.
+ * These messages become part of the plan inputs that hosts compare, so their wording must not change.
  */
 export type Resolution = ResolvedInputs | { readonly lack: string };
 

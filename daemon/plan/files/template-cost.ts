@@ -28,7 +28,8 @@ export class MeteredContext extends Context {
   constructor(liquid: Liquid, scope: object) {
     super(scope, liquid.options, { sync: true }, { liquid });
     let steps = 0;
-    // Liquid checks its time limit before each step, so this hook can count steps.
+    // Liquid calls its time limit check before each rendering step. Replace that check with one that counts steps,
+    // which gives the same result on every host.
     this.renderLimit.check = () => {
       if (++steps > stepsMax) throw new Error(`rendering takes more than ${stepsMax} steps`);
       this.charge(itemCost);
@@ -54,7 +55,7 @@ export class MeteredContext extends Context {
   }
 }
 
-/** Charges work to the context that Liquid passes to filters and operators. */
+/** Adds to the rendering cost of a template, given the Liquid context that filters and operators receive. */
 export function charge(context: Context, units: number): void {
   (context as MeteredContext).charge(units);
 }
@@ -72,7 +73,7 @@ function isRecord(value: unknown): value is object {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** In the worst case, a string search compares the pattern at every position. */
+/** Estimates the cost of a substring search, which in the worst case compares the pattern at every position. */
 function searchCost(input: unknown, pattern: unknown): number {
   return sizeOf(input) * Math.floor(sizeOf(pattern) / 32);
 }
@@ -110,8 +111,8 @@ function toLiquidString(value: unknown): string {
 }
 
 /**
- * Returns the cost of a filter that looks up a property in every item. `where` evaluates the property as an expression
- * outside the metered context.
+ * Estimates the cost of a Liquid filter that looks up a property in every list item. `where` is charged extra, because
+ * it evaluates the property as an expression whose cost is not otherwise counted.
  */
 function propertyCost(name: string, input: unknown, [given, expected]: unknown[]): number {
   const property = toLiquidString(given);

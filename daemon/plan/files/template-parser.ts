@@ -1,5 +1,6 @@
 /**
- * Parses a template in linear time and instruments each tag to charge its cost when rendered; see `template-cost.ts`.
+ * Parses a Liquid template in linear time, and wraps each tag so that rendering it counts toward the template's cost
+ * limit; see `template-cost.ts`.
  */
 import {
   CaseTag,
@@ -15,7 +16,10 @@ import type { Liquid, RangeToken, TagToken, Template, TopLevelToken } from 'liqu
 import { itemCost, sizeOf } from './template-cost.ts';
 import type { MeteredContext } from './template-cost.ts';
 
-/** The nesting limit, far below the depth at which the stack overflows, because that depth differs between hosts. */
+/**
+ * The maximum nesting depth of a template. It is far below the depth at which the stack overflows, which differs
+ * between hosts, so that a template fails either on all hosts or on none.
+ */
 const depthMax = 50;
 export const tooDeep = `it is nested more than ${depthMax} levels deep`;
 const tagCharCost = 24;
@@ -56,20 +60,25 @@ export class MeteredParser extends Parser {
   }
 
   /**
-   * Instruments the ranges in an expression to charge for their size, and returns the cost of the expression itself.
+   * Returns the cost of evaluating a template expression, and wraps any ranges in it, such as `(1..n)`, so that their
+   * length is counted when they are evaluated.
    */
   #meter(node: Value | Token, depth: number): number {
     checkDepth(depth);
     let cost = itemCost + (TypeGuards.isQuotedToken(node) ? node.size() : 0);
     for (const part of partsOf(node))
       cost += part === undefined ? itemCost : this.#meter(part, depth + 1);
-    // Liquid reads a token's value from `content` if that property exists, so a getter intercepts the evaluation.
+    // To intercept the evaluation of a range, define a `content` getter on its token. Liquid uses that property as the
+    // value if it exists.
     if (TypeGuards.isRangeToken(node))
       Object.defineProperty(node, 'content', { get: () => this.#range(node) });
     return cost;
   }
 
-  /** Builds a range. Liquid's own loop never terminates above 2^53, where adding 1 has no effect. */
+  /**
+   * Builds the list of numbers for a Liquid range such as `(1..n)`. Liquid's own loop would never terminate above 2^53,
+   * where adding 1 has no effect.
+   */
   #range({ lhs, rhs }: RangeToken): number[] {
     const bound = (token: Token): number =>
       Math.trunc(Number(toValueSync(evalTokenValue(token, this.#context))));
@@ -79,7 +88,7 @@ export class MeteredParser extends Parser {
     return Array.from({ length }, (_, index) => low + index);
   }
 
-  /** Charges for a `case` tag, whose value is read once but compared with every `when`. */
+  /** Counts the cost of a Liquid `case` tag, whose value is read once but compared with every `when`. */
   #meterCase({ value, branches }: CaseTag): void {
     const comparisons = branches.flatMap(({ values }) => values).length;
     const evaluate = value.value.bind(value);
@@ -127,7 +136,8 @@ Token.prototype.getPosition = function (this: Token): number[] {
       input,
       lineStarts: [0, ...[...input.matchAll(/\n/g)].map(({ index }) => index + 1)],
     };
-  // Keep the identical string object, because equal but distinct strings would be compared character by character.
+  // Store this very string even if the cached one is equal. The next comparison is then a fast identity check instead
+  // of going character by character.
   indexed.input = input;
   const { lineStarts } = indexed;
   let [low, high] = [0, lineStarts.length - 1];

@@ -1,6 +1,6 @@
 /**
- * Determines which services may connect to a port, and which hosts count as running a service in the `potential` and
- * `actual` firewall modes. Pure.
+ * Determines, for the firewall, which services may connect to a port and which hosts count as running a service: all
+ * that could (`potential` mode) or only those that do (`actual` mode).
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
@@ -15,8 +15,9 @@ const knownCallers = new WeakMap<PlanInputs, ReadonlyMap<string, readonly string
 const knownHosts = new WeakMap<PlanInputs, ReadonlyMap<string, readonly HostId[]>>();
 
 /**
- * Returns the sorted callers of each port, keyed by '<service>/<port>': the service itself, services that list it in
- * `dependsOn`, and services that share a network with it (which can reach it on the same host anyway).
+ * Returns the services that may connect to each port, sorted and keyed by '<service>/<port>': the service itself,
+ * services that list it in `dependsOn`, and services that share a network with it (which can reach it on the same host
+ * anyway).
  */
 export function callersOf(inputs: PlanInputs): ReadonlyMap<string, readonly string[]> {
   const found = knownCallers.get(inputs);
@@ -55,8 +56,8 @@ function networksOf({ networks = {} }: Service): readonly string[] {
 }
 
 /**
- * Returns a lookup of each service's hosts. Hosts with an instance count in both modes, because a host may still be
- * running a service for which it is no longer eligible.
+ * Returns a function that lists the hosts that the firewall treats as running a service. Hosts that have an instance
+ * are always included, because a host may still be running a service for which it is no longer eligible.
  */
 export function hostsOfServices(world: FirewallInputs): (service: string) => readonly HostId[] {
   const actual = Map.groupBy(world.instances, ({ serviceName }) => serviceName);

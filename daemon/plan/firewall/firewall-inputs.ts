@@ -1,4 +1,4 @@
-/** The inputs for generating one host's firewall, and the service ports that they define. Pure. */
+/** The inputs for generating one host's firewall, and the service ports that they define. */
 import { imagePortsOf } from '../../../crdt/containers/image-ports.ts';
 import type { FirewallSettings } from '../../../crdt/firewall-settings.ts';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
@@ -14,7 +14,7 @@ export interface FirewallInputs {
   readonly advertise: string;
   readonly settings: FirewallSettings;
   readonly inputs: PlanInputs;
-  /** The index of each service's own address; see `EnvView`. */
+  /** Each service's index into the list of service IP addresses; see `EnvView`. */
   readonly addresses: ReadonlyMap<string, number> | undefined;
   /** All hosts in the cluster. */
   readonly hosts: readonly HostView[];
@@ -55,8 +55,8 @@ export function numberedPorts(inputs: PlanInputs): readonly NumberedPort[] {
 }
 
 /**
- * Whether the port's cluster-wide number is the fixed port that the service requested. External clients use that port,
- * so it is not restricted to cluster members.
+ * Whether a service publishes a port under the same number that hosts use to reach it within the cluster. External
+ * clients then use that number too, so the firewall must not restrict it to cluster members.
  */
 export function isChosen({ service, port, number }: NumberedPort): boolean {
   const reach = service.publish?.[port.name];

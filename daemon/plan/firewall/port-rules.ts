@@ -1,6 +1,6 @@
 /**
- * Generates a firewall rule for each port that Trellis opens on a host: fixed ports, site ports, and the cluster-wide
- * port numbers of services. Pure.
+ * Generates a firewall rule for each port that Trellis opens on a host: published ports, load balancer ports, and the
+ * cluster ports on which hosts reach each other's services.
  */
 import { firstOf } from '../../../crdt/listed.ts';
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
@@ -43,8 +43,8 @@ interface OthersPorts {
 }
 
 /**
- * Finds ports that another process is using on this host, according to its `names` status fact. Trellis must not close
- * those ports.
+ * Finds ports that a process not managed by Trellis is using on this host, according to the status that the host last
+ * published. The firewall must not close those ports.
  */
 function othersPorts({ self, hosts, facts }: FirewallInputs): OthersPorts {
   const node = hosts.find(({ id }) => id === self)?.node;
@@ -71,8 +71,8 @@ function siteRules({ inputs, self }: FirewallInputs): readonly DesiredRule[] {
     .filter(({ role }) => roles.includes(role))
     .flatMap((one) => listenPorts(one).map((port) => ({ ...one, listened: port })));
   return [...Map.groupBy(carried, ({ listened }) => listened)].map(([port, sites]) => {
-    // Only TCP sites are filtered by source address here. Domains share a port, so the load balancer filters their
-    // clients.
+    // The firewall applies a site's allowlist only to plain TCP sites. HTTP sites share ports 80 and 443, so the load
+    // balancer filters their clients instead.
     const networks = sites.find(({ place }) => place.kind === 'tcp')?.site.allow;
     const names = sites.map(({ site }) => site.name);
     return {
@@ -86,8 +86,8 @@ function siteRules({ inputs, self }: FirewallInputs): readonly DesiredRule[] {
 }
 
 /**
- * Returns the rules for fixed ports. As in port forwarding, a local service takes precedence over a service that
- * publishes the same port on every host.
+ * Returns the firewall rules for published ports. As in port forwarding, a service on this host takes precedence over a
+ * service that publishes the same port on every host.
  */
 function fixedRules(world: FirewallInputs, others: OthersPorts): readonly DesiredRule[] {
   const here = new Set(
@@ -146,8 +146,8 @@ function numberRules(
 }
 
 /**
- * Returns a lookup of the hosts that may connect to a port. The lookup returns null if any member may need to forward
- * traffic to it.
+ * Returns a function that lists the hosts that may connect to a service's cluster port. That function returns null if
+ * every host must be allowed, because any of them may forward outside traffic to the port.
  */
 function declaredClients(
   { inputs }: FirewallInputs,

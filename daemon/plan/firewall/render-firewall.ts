@@ -1,4 +1,4 @@
-/** Generates the desired firewall configuration for one host. Pure. */
+/** Generates the desired firewall configuration for one host. */
 import { serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
 import { virtualAddressOf } from '../../../crdt/addresses/virtual-address.ts';
 import { compareText } from '../../../crdt/codec.ts';
@@ -66,7 +66,10 @@ function ownAddressOf(
   return place === undefined ? undefined : serviceAddressOf(clusterId, place);
 }
 
-/** Includes dead hosts, because their containers may still be running. */
+/**
+ * Lists the cluster's hosts and their addresses for the firewall. Dead hosts are included, because their containers may
+ * still be running.
+ */
 function membersOf({ hosts, facts }: FirewallInputs): readonly FirewallMember[] {
   const declared = new Map(facts('host').map(({ owner, value }) => [owner, value]));
   return hosts
