@@ -1,6 +1,6 @@
 /**
- * Places all services that share a lease on one host, the lease's preferred candidate (`candidates.ts`). Votes decide
- * where the lease is actually held.
+ * Assigns all services that share a lease to one host, the best candidate for that lease (`candidates.ts`). This is
+ * only a preference: the voting hosts decide who actually holds the lease.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -19,7 +19,7 @@ import type { OpenSlot } from './order.ts';
 import { reasonsMax } from './plan-outcome.ts';
 import type { PlanOutcome } from './plan-outcome.ts';
 
-/** The only slot of an exclusive service. */
+/** The slot (instance number) of an exclusive service, which has only one instance. */
 const exclusiveSlot = '0';
 
 export class LeasePlacer {
@@ -32,8 +32,8 @@ export class LeasePlacer {
   }
 
   /**
-   * Keeps the services under a lease on their previous host, dead or alive, as long as it may hold the lease. Otherwise
-   * returns the slot that needs a new placement.
+   * Keeps the services under a lease on their previous host, dead or alive, as long as that host may hold the lease.
+   * Otherwise returns a request to assign them to a new host.
    */
   keep(subject: LeaseSubject): OpenSlot[] {
     const [service] = subject.services;
@@ -41,7 +41,8 @@ export class LeasePlacer {
     const from = this.#homeOf(subject.services);
     const load = from === null ? undefined : this.#hosts.get(from);
     const core = this.#coreOf(subject);
-    // The files are on another host, so the lease has moved and the old placement is irrelevant.
+    // The current files are on another host, so the services must have failed over since the last plan. Ignore their
+    // previous host.
     if (load !== undefined && !this.#hasFiles(core, load))
       return [{ service, slot: exclusiveSlot, host: null, from: null, subject }];
     const isKept =
@@ -53,15 +54,15 @@ export class LeasePlacer {
     return [];
   }
 
-  /** Whether the host has the current files. Also true if no host is known to have any. */
+  /** Whether a host has the current files of the services under a lease. Also true if no host is known to have any. */
   #hasFiles(subject: LeaseSubject, { host }: Load): boolean {
     const hosts = this.#hosts.files.under(subject)?.hosts;
     return hosts === undefined || hosts.size === 0 || hosts.has(host.id);
   }
 
   /**
-   * Narrows the lease to the services that already had a placement, so that newly added services cannot displace them.
-   * Keeps all services if none had one.
+   * Returns only those services under a lease that the previous plan had placed, so that newly added services cannot
+   * force them off their host. Returns all services if none was placed.
    */
   #coreOf(subject: LeaseSubject): LeaseSubject {
     const services = subject.services.filter(({ id }) => this.#hosts.previous.has(id));
@@ -84,8 +85,8 @@ export class LeasePlacer {
   }
 
   /**
-   * Places the lease on a host that can run all its services, or at least those that were already placed. If no other
-   * host can, they stay where they were.
+   * Assigns the services under a lease to a host that can run all of them, or at least those that the previous plan had
+   * placed. If no other host can, they stay where they were.
    */
   place(subject: LeaseSubject, from: HostId | null): void {
     const core = this.#coreOf(subject);
@@ -114,8 +115,8 @@ export class LeasePlacer {
   }
 
   /**
-   * Picks the best candidate, even if it is full. The services run wherever the lease goes, so a plan that left them
-   * unplaced would be wrong.
+   * Picks the best host for a lease, even if no candidate has enough free capacity. The services run wherever the lease
+   * is acquired, so a plan that listed them as unplaced would be wrong.
    */
   #best(subject: LeaseSubject, from: HostId | null): Load | null {
     const { hosts, leaving } = this.#candidatesOf(subject, from);
@@ -183,8 +184,8 @@ export class LeasePlacer {
   }
 
   /**
-   * Explains why a service cannot join the others under the lease. If together they exceeded a host of this size, none
-   * of them could fail over.
+   * Explains why a new service cannot be placed with the others that share its lease, or returns null if it can.
+   * Together they must fit on an empty host of this size, or none of them could fail over.
    */
   #whyNotJoin(service: Service, others: readonly Service[], load: Load): string | null {
     const { host } = load;

@@ -1,6 +1,6 @@
 /**
- * Evaluates one lease against every host and explains why a host may not acquire it. Each reason is a phrase that
- * follows the host name.
+ * Checks each host against the requirements of one lease, and explains why a host may not acquire it with a phrase such
+ * as 'is drained'.
  */
 import { mightConflict, mayShare } from '../../crdt/addresses/host-claims.ts';
 import type { Claimed } from '../../crdt/addresses/host-claims.ts';
@@ -21,7 +21,10 @@ import { soleVoterOf } from './sole-voter.ts';
 
 interface Refusal {
   readonly reason: string;
-  /** Whether the reason comes from the committed configuration instead of temporary state. */
+  /**
+   * Whether the host is ruled out by the committed configuration, such as a missing role, instead of a temporary
+   * condition.
+   */
   readonly isLasting: boolean;
 }
 
@@ -34,7 +37,7 @@ export class LeaseView {
   readonly #own: ReadonlySet<ObjectId>;
   readonly need: { readonly cpu: number; readonly memoryBytes: number };
   readonly hash: number;
-  /** The only voter of a two-host cluster, if any; see `sole-voter.ts`. */
+  /** In a two-host cluster, the one host that votes on leases; otherwise null. See `sole-voter.ts`. */
   readonly soleVoter: PlanHost | null;
   readonly #isRelocatable: boolean;
   /** The host that the services must stay on, or null if they may move. */
@@ -105,8 +108,8 @@ export class LeaseView {
     const missingFiles = this.#missingFilesReason(host);
     if (missingFiles !== null && this.dynamic.files?.isNamed === true) return missingFiles;
     const tooSmall = this.#tooSmallReason(host);
-    // A larger reservation or a smaller host never stops running services, and moves only those that are `relocatable:
-    // yes`.
+    // The current holder keeps the lease even if the services no longer fit on it, because a larger reservation or a
+    // smaller host must not stop running services. Only `relocatable: yes` services move for that reason.
     if (host.id === this.dynamic.lastHolder)
       return this.#holderConflictReason(host) ?? (this.#isRelocatable ? tooSmall : null);
     if (tooSmall !== null) return tooSmall;
@@ -130,7 +133,10 @@ export class LeaseView {
     return this.#isCrowdedOut ? null : files.why;
   }
 
-  /** Describes a service on the host that already uses a required port or name, or returns null if there is none. */
+  /**
+   * Describes a service on the host that already uses a port that this lease's services need, or runs the same image
+   * with host networking. Returns null if there is none.
+   */
   #conflictReason(host: PlanHost): string | null {
     for (const service of this.subject.services)
       for (const claim of this.board.claimsOf(service)) {
@@ -145,8 +151,9 @@ export class LeaseView {
   }
 
   /**
-   * Detects a port conflict between two leases on the same host, caused by simultaneous takeovers or a later port
-   * change. One lease moves as soon as another host can take it; until then, the port routes to the other.
+   * Explains why the holder must give up this lease because of a port conflict with a service under another lease on
+   * the same host, or returns null. This can result from simultaneous failovers or a later port change. One of the two
+   * leases moves as soon as another host can take it; until then, the port routes to the service that stays.
    */
   #holderConflictReason({ id }: PlanHost): string | null {
     const { holders } = this.dynamic;
@@ -162,8 +169,8 @@ export class LeaseView {
   }
 
   /**
-   * Whether `service` must move to resolve a conflict. The service that is planned on another host moves. Otherwise the
-   * IDs decide, so that all hosts agree.
+   * Whether `service`, and not `rival`, must leave a host on which their ports conflict. If the plan assigns only one
+   * of them to this host, that one stays. Otherwise the IDs decide, so that all hosts agree.
    */
   #mustYield(service: Service, rival: Service, host: HostId): boolean {
     const isPlanned = this.board.isOn(service.id, host);
@@ -184,7 +191,7 @@ export class LeaseView {
     );
   }
 
-  /** Yields the services on the host that conflict with this claim to a port or name. */
+  /** Yields the other services on the host that need the same port or other exclusive resource as `claim`. */
   *#conflictsOn(
     host: HostId,
     claim: Claimed,

@@ -1,9 +1,10 @@
 /**
- * Finds the objects in an environment that are protected by leases, and names each lease and its cgroup gate.
+ * Finds the objects in an environment that are protected by leases, and names each lease and its gate (the cgroup that
+ * is frozen when the lease is lost).
  *
- * A lease belongs to one object: an exclusive storage, or an exclusive service that follows none. Services that follow
- * exclusive storage share its lease and gate, and all run on the holder. Lease and placement settings that the storage
- * does not define come from the first of its services that defines them.
+ * A lease belongs to one object: an exclusive storage, or an exclusive service that uses no such storage. Services that
+ * use exclusive storage share its lease and gate, and all run on the lease holder. Lease and placement settings that
+ * the storage does not define come from the first of its services that defines them.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
@@ -20,15 +21,18 @@ export interface LeaseOwner {
   readonly id: ObjectId;
 }
 
-/** The reported holder of a lease. It is only a hint and must not be used to enforce exclusivity. */
+/**
+ * The holder of a lease as reported by hosts. It may be stale, so it must not be relied on to keep a service from
+ * running twice.
+ */
 export interface Holder {
   readonly host: HostId;
   readonly epoch: Epoch;
 }
 
-/** A lease as granted by a quorum of voters. */
+/** The state of a lease according to a majority of the voting hosts. */
 export interface Grant {
-  /** The highest epoch at which any host has held the lease. */
+  /** The lease's highest epoch so far. The epoch increases with every new holder. */
   readonly epoch: Epoch;
   /** The holder, or null if the voters do not agree on one. */
   readonly host: HostId | null;
@@ -48,13 +52,15 @@ export interface LeaseSubject extends LeaseOwner {
   readonly placement: Omit<Service['placement'], 'where'>;
   /** The host metadata constraints of the storage and services. A host must satisfy all of them. */
   readonly where: readonly Readonly<Record<string, string>>[];
-  /** The lease settings. The lease is frozen if any of its objects is frozen. */
+  /**
+   * The settings of the lease. It counts as frozen if `lease freeze` was run for the storage or any of the services.
+   */
   readonly settings: LeaseSettings;
 }
 
 /**
- * Returns the owner of the service's lease, or null if the service is not exclusive. `storage` is the storage that the
- * service follows, if it exists.
+ * Returns the object whose lease a service runs under: its storage, if that is exclusive, or else the service itself.
+ * Returns null if the service needs no lease.
  */
 export function leaseOf(
   service: Pick<Service, 'id' | 'isExclusive'>,
@@ -73,16 +79,17 @@ export function plannerLeaseOf(env: string): LeaseName {
 }
 
 /**
- * Names the lease whose epochs are the service's rollout numbers. The host that acquires an epoch performs that
- * rollout's one-time actions.
+ * Returns the name of the lease that coordinates a service's rollouts. It is acquired once per rollout number, and the
+ * host that acquires it performs that rollout's one-time actions.
  */
 export function rolloutLeaseOf(env: string, service: ObjectId): LeaseName {
   return `rollout/${env}/${service}`;
 }
 
 /**
- * Returns the name of the gate's cgroup, without driver-specific formatting. It includes the host ID because several
- * hosts on a test machine share one cgroup tree.
+ * Returns the name of the cgroup that contains the containers under a lease and is frozen when the lease is lost,
+ * without formatting for a cgroup driver. It includes the host ID because several hosts on a test machine share one
+ * cgroup tree.
  */
 export function gateOf(cluster8: string, object: ObjectId, host: HostId): string {
   return `trellis-x-${cluster8}-${object.slice(0, 12)}-${host.slice(0, 6)}`;
@@ -115,9 +122,9 @@ export function committedInputs(inputs: PlanInputs, placements: readonly Placeme
 }
 
 /**
- * Returns the host on which a service that has never run must first start. Plans place it there so that port conflicts
- * are detected before anything runs. Undefined if any host will do, or if a host on an older release, which ignores
- * this, may compute the plan.
+ * Returns the host that was chosen to initialize a lease's storage. The plan places its services there, so that port
+ * conflicts are detected before anything runs. Returns undefined if no host was chosen, or if a host on an older
+ * release, which ignores the choice, may compute the plan.
  */
 export function initialHostOf(
   subject: LeaseSubject,
@@ -127,8 +134,8 @@ export function initialHostOf(
 }
 
 /**
- * Whether plans honor the initial host of the lease's services. False if a host on an older release, which ignores it,
- * may compute the plan.
+ * Whether the planner places a lease's services on the host chosen to initialize their storage. False if a host on an
+ * older release, which ignores that choice, may compute the plan.
  */
 export function plansInitialHost(
   { services }: LeaseSubject,
@@ -140,7 +147,10 @@ export function plansInitialHost(
   );
 }
 
-/** Returns the names of the instances that should run under a lease. An exclusive service has only slot 0. */
+/**
+ * Returns the names of the instances that should run under a lease. An exclusive service has a single instance, named
+ * '<service>-0'.
+ */
 export function runsUnder(lease: LeaseName, inputs: LeaseInputs): readonly string[] {
   const services = indexOf(inputs).subjects.get(lease)?.services ?? [];
   return services.filter(({ isEnabled }) => isEnabled).map(({ name }) => `${name}-0`);
@@ -165,7 +175,7 @@ interface LeaseIndex {
   readonly storageByName: ReadonlyMap<string, Storage>;
 }
 
-/** Caches lease indexes. Plan inputs are immutable and are queried frequently. */
+/** Caches the lease lookup tables built from a plan's inputs, which are immutable and queried frequently. */
 const indexes = new WeakMap<LeaseInputs, LeaseIndex>();
 
 function indexOf(inputs: LeaseInputs): LeaseIndex {

@@ -4,7 +4,10 @@ import type { PlanHost, Slot } from '../../crdt/plan.ts';
 import type { HostClaims } from './host-ports.ts';
 import type { Amount } from './measure.ts';
 
-/** The load on one host. Amounts use the units of the plan's `Measure`. */
+/**
+ * The instances and resources that the planner has assigned to one host. Amounts use the planner's units; see
+ * `Measure`.
+ */
 export interface Load {
   readonly host: PlanHost;
   readonly hash: number;
@@ -19,7 +22,7 @@ export interface Load {
   instances: number;
   readonly placed: PlacedInstance[];
   readonly byService: Map<string, number>;
-  /** Ports and names that only one service per host can use; see `host-claims.ts`. */
+  /** The ports and similar resources in use on the host that only one service can have; see `host-claims.ts`. */
   readonly ports: HostClaims;
   /** The sorted host lists that contain this host. Each must be notified before and after its reservations change. */
   readonly lists: SortedLoads[];

@@ -46,8 +46,8 @@ export class LoadedHosts {
   readonly #platformOf: (service: Service) => string | undefined;
   readonly #lists = new Map<string, HostList>();
   /**
-   * Caches the last host list requested without a selector. Most services need the same list, and building a cache key
-   * is the most expensive part of the lookup.
+   * The last list of eligible hosts returned for a service without metadata constraints. Most services need the same
+   * list, and reusing it avoids building a cache key, the most expensive part of the lookup.
    */
   #last: {
     readonly role: string;
@@ -113,8 +113,8 @@ export class LoadedHosts {
   }
 
   /**
-   * Returns the eligible hosts for a service, cached by role, feature level and selector. A host with a dedicated role
-   * runs no services of its other roles.
+   * Returns the eligible hosts for a service, cached by role, feature level, platform and metadata constraints. A host
+   * with a dedicated role runs no services of its other roles.
    */
   eligible(service: Service): HostList {
     const { role, needs } = service;
@@ -174,7 +174,8 @@ export class LoadedHosts {
     const { host } = load;
     if (!host.roles.includes(service.role)) return missingRoleReason(service.role);
     const lasting = [this.obstacleTo(service, host), idleReason(host)];
-    // If the host has not reported its inventory, mention missing capacity only when there is no other reason.
+    // A host that has not reported its CPU and memory seems to have none. Mention its lack of capacity only if there is
+    // no other reason.
     const isSized = hasInventory(host) || lasting.every((reason) => reason === null);
     const reasons = [
       ...lasting,
@@ -195,8 +196,8 @@ export class LoadedHosts {
   }
 
   /**
-   * Returns a test for whether a host can start another instance. The per-service work is done once, since the test
-   * runs on many hosts.
+   * Returns a function that checks whether a host can start another instance of the service. Work that depends only on
+   * the service is done once, since many hosts are checked.
    */
   fitting(service: Service): (load: Load) => boolean {
     const need = this.needOf(service);
@@ -223,7 +224,8 @@ export class LoadedHosts {
     if (files === null) return null;
     const has = (host: HostId): boolean =>
       this.#loads.get(host)?.byService.has(service.id) === true;
-    // Only storage is shared. With image volumes, each instance has its own files, even on the same host.
+    // Two instances on one host would share the same storage directory, so refuse a second one. This does not apply to
+    // volumes declared by the image, which are separate for each instance.
     if (files.storage !== null && has(load.host.id) && service.count.perHost === undefined)
       return `already runs an instance of ${service.name} on these files`;
     const { hosts, why } = files.keepers;

@@ -1,4 +1,4 @@
-/** Converts between timestamps and local time in a time zone. Pure: the caller supplies the zone offsets. */
+/** Converts between timestamps and local time in a time zone. The caller supplies the zone offsets. */
 
 /** Returns a zone's UTC offset in milliseconds at the given time, or null if the zone is unknown. */
 export type ZoneOffset = (zone: string, wallMs: number) => number | null;
@@ -22,7 +22,8 @@ export function timestampOf(localMs: number, zone: string, offsetOf: ZoneOffset)
   const late = localMs - Math.min(before, after);
   if (offsetAt(early) === localMs - early) return early;
   if (offsetAt(late) === localMs - late) return late;
-  // The local time is skipped. Binary search for the transition between the two candidates.
+  // This local time does not exist, because the clocks were set forward. Binary search for the moment at which they
+  // changed.
   let [from, to] = [early, late];
   while (to - from > 1) {
     const middle = Math.floor((from + to) / 2);

@@ -1,7 +1,7 @@
 /**
  * Defines the units in which the planner measures capacity. Whole millicores and MiB keep sums independent of the order
- * in which instances are placed. If any host on an older release also computes plans, all hosts use its units instead:
- * cores and bytes, as declared. Pure.
+ * in which instances are placed. If any host runs an older release, all hosts use that release's units instead
+ * (fractional cores and bytes), so that they compute the same plan.
  */
 import { inMiB } from '../../crdt/mebibytes.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -84,8 +84,8 @@ export const integerUnits: Measure = {
 };
 
 /**
- * Returns the sum of the squared CPU and memory shares. No square root is taken, because its result could differ
- * between machines.
+ * Returns a measure of size for a reservation: the sum of its squared shares of total CPU and total memory. No square
+ * root is taken, because its result could differ between machines.
  */
 export function shareOf({ cpu = 0, memory = 0 }: Need, total: Amount): number {
   return (cpu / Math.max(1, total.cpu)) ** 2 + (memory / Math.max(1, total.memory)) ** 2;
@@ -131,7 +131,7 @@ export function fitsIn(
 }
 
 /**
- * Describes the capacity that a host is missing, as a phrase that follows the host name. Returns null if the
+ * Describes the capacity that a host is missing, as in 'needs 2 CPUs but has 1 available'. Returns null if the
  * reservation fits.
  */
 export function describeShortfall(

@@ -1,9 +1,10 @@
 /**
- * Tracks the monitoring period of new versions on this host, during which they must stay ready before other instances
- * are updated. In start-first rollouts, the new instance was already monitored before it received traffic.
+ * Tracks how long the instances on this host have been ready with a new version. They must stay ready for a monitoring
+ * period before other instances are updated. In a start-first rollout that period has already passed by the time the
+ * new instance receives traffic.
  */
 export interface ServingSlot {
-  /** The slot's key; see `slotKey`. */
+  /** Identifies the instance as '<service ID>/<slot>'. */
   readonly key: string;
   readonly revision: string;
   /** The length of the monitoring period, or 0 if the version has already passed it elsewhere. */
@@ -21,7 +22,10 @@ export class MonitoredSlots {
   /** When the next monitoring period ends. */
   dueMs = Number.POSITIVE_INFINITY;
 
-  /** Returns the keys of the slots that are still being monitored. `serving` lists all local slots that are ready. */
+  /**
+   * Returns the keys of the updated instances whose monitoring period has not ended yet. `serving` lists all instances
+   * on this host that are ready.
+   */
   look(serving: readonly ServingSlot[], nowMs: number): ReadonlySet<string> {
     const served = new Map<string, Served>();
     const watched = new Set<string>();

@@ -1,4 +1,7 @@
-/** Finds the freezes and maintenance windows that block a planned move. Pure. */
+/**
+ * Finds what keeps a planned move from happening: an operator has frozen the environment, host or lease, or a
+ * maintenance window is closed.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -17,7 +20,7 @@ export interface Move {
 export interface Freeze {
   /** The reason, such as 'the environment is frozen'. */
   readonly why: string;
-  /** The command that lifts the freeze. */
+  /** The command that unfreezes the environment, host or lease. */
   readonly command: string;
 }
 
@@ -31,8 +34,8 @@ export function subjectOf({
 }
 
 /**
- * Returns the freeze that blocks the move, or null if there is none. Freezes are not part of a plan, so they are read
- * from the desired state.
+ * Checks whether an operator has frozen the environment, the host or the lease, which blocks the move of an exclusive
+ * service. Returns null if not. These settings are not part of a plan, so they are read from the current configuration.
  */
 export function freezeOf(move: Move): Freeze | null {
   const { view, from } = move;

@@ -1,7 +1,7 @@
 /**
- * Computes the names by which a container reaches the other services of its project. The container engine resolves
- * services on the same host; a service on another host is reached at its own address. Names that the engine resolves
- * must stay out of the hosts file, which would take precedence. Pure.
+ * Computes the names by which a container reaches the other services of its project. The container engine resolves the
+ * names of services on the same host; a service on another host is reached at its service IP address. Names that the
+ * engine resolves must stay out of the container's hosts file, which would take precedence.
  */
 import type { Service } from '../../crdt/objects.ts';
 import type { Placement } from '../../crdt/plan.ts';

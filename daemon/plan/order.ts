@@ -11,7 +11,7 @@ export interface OpenSlot {
   /** The service to place. If several services share a lease, this is the first by name. */
   readonly service: Service;
   readonly slot: Slot;
-  /** The host that the slot is tied to, for per-host services, or null. */
+  /** For a service that runs on every host, the host that this instance belongs to. Null for other services. */
   readonly host: HostId | null;
   /** The instance's previous host, or null if the instance is new. */
   readonly from: HostId | null;
@@ -48,7 +48,10 @@ function ownOf(load: Load, service: string): number {
   return load.byService.get(service) ?? 0;
 }
 
-/** Compares slots numerically, so that '2' sorts before '10'. Per-host slots are compared as strings. */
+/**
+ * Compares slots (instance numbers) numerically, so that '2' sorts before '10'. The non-numeric slots of per-host
+ * services are compared as strings.
+ */
 export function compareSlots(a: Slot, b: Slot): number {
   const difference = Number(a) - Number(b);
   return Number.isNaN(difference) || difference === 0 ? compareText(a, b) : difference;

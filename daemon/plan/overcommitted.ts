@@ -1,6 +1,6 @@
 /**
- * Finds overcommitted hosts. This can happen because running instances stay in place when their reservation grows or
- * their host shrinks. Pure.
+ * Finds hosts on which more CPU or memory is reserved than they have. This can happen because running instances stay in
+ * place when their reservation grows or their host shrinks.
  */
 import type { Service } from '../../crdt/objects.ts';
 import type { Plan, PlanHost, PlanInputs } from '../../crdt/plan.ts';

@@ -1,4 +1,4 @@
-/** Computes the steps between two plans, each with a reason, for the output of `trellis plan`. Pure. */
+/** Computes the steps between two plans, each with a reason, for the output of `trellis plan`. */
 import { compareText } from '../../crdt/codec.ts';
 import { fieldTitles } from '../../crdt/kinds/object.ts';
 import { listed } from '../../crdt/listed.ts';
@@ -104,7 +104,10 @@ class Context {
     this.#hosts = new Map((inputs?.hosts ?? []).map((host) => [host.id as string, host]));
   }
 
-  /** Returns the manifest of an image that the cluster stores, or null if each host uses its own copy. */
+  /**
+   * Returns the manifest hash of an image that is stored in the cluster, or null if it is not, in which case each host
+   * uses its own copy.
+   */
   manifest(image: string): string | null {
     return this.#manifests.get(image) ?? null;
   }
@@ -161,7 +164,8 @@ function stepFor(was: Placement | null, is: Placement, contexts: Contexts): Plan
 
 function changesOf(service: Service, old: Service, contexts: Contexts): readonly string[] {
   const changed = isSameValue(service, old) ? [] : changedFields(old, service);
-  // These fields do not affect an instance that stays in place. Their effects are reported separately.
+  // Leave these service fields out of the 'changed: …' message. They either do not affect an instance that stays on its
+  // host, or have a message of their own.
   const apart = ['count', 'placement', 'isEnabled', 'restarts', 'source'];
   const fields = changed.filter((field) => !apart.includes(field));
   return [
@@ -204,8 +208,8 @@ function stopStep(was: Placement, { before, after }: Contexts): PlanStep {
 }
 
 /**
- * Returns the steps for storage. Storage has no placement because its lease decides where it is active, so the steps
- * show the lease's preferred host.
+ * Returns the plan steps for added, changed and removed storage. The plan does not assign storage to a host, because
+ * its lease decides where it is active, so the steps show the lease's preferred host.
  */
 function storageSteps(before: Planned | null, after: Planned): PlanStep[] {
   const old = new Map((before?.inputs.storage ?? []).map((one) => [one.id, one]));

@@ -1,4 +1,4 @@
-/** Converts a host to the form used in plan inputs. Pure. */
+/** Converts a host to the form used in plan inputs. */
 import { containerSettings } from '../../crdt/containers/container-settings.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
@@ -19,7 +19,8 @@ export function toPlanHost(
     readonly needs: number;
   },
 ): PlanHost {
-  // Include CPU architectures only at a level that supports them, since older releases would not compute the same plan.
+  // Include the host's CPU architectures only if the environment's feature level supports them. Older releases ignore
+  // them and would compute a different plan.
   const isAsked = needs >= containerSettings.platform.level;
   return {
     id: host.id,

@@ -1,12 +1,12 @@
-/** Summarizes the effect of a plan in one sentence. Pure. */
+/** Summarizes the effect of a plan in one sentence. */
 import type { PlanStep, StepEffect } from '../../crdt/plan.ts';
 import { listed } from '../../crdt/listed.ts';
 import type { Interruption } from './interruptions.ts';
 
 /**
  * Returns a summary such as '2 instances are recreated, 1 moves, 1 is new; db is down for at least 2 s, no other
- * downtime'. `displaced` lists services that lose all placements, including those whose host was already gone.
- * `objects` lists changed objects that cause no instance step.
+ * downtime'. `displaced` lists services that no longer fit on any host, even if they were already down. `objects` lists
+ * changed objects that affect no instance.
  */
 export function summaryOf(
   steps: readonly PlanStep[],
@@ -47,7 +47,9 @@ export function summaryOf(
 
 type Forms = readonly [one: string, more: string];
 
-/** Counts the steps by effect. Only the first count includes the noun. */
+/**
+ * Counts plan steps by effect, as in ['2 instances are recreated', '1 moves']. Only the first phrase includes the noun.
+ */
 function counted(
   steps: readonly PlanStep[],
   noun: Forms,

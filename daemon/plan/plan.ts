@@ -82,8 +82,8 @@ interface Filled extends PlanOutcome {
 }
 
 /**
- * Runs one planning pass, which keeps or assigns a host for every instance. `named` contains the same leases as
- * `inputs` and is used for lease lookups because its index is already cached.
+ * Runs one planning pass, which keeps or assigns a host for every instance. `named` is the original inputs object. It
+ * has the same leases as `inputs`, and is used to look them up because its lookup tables are already cached.
  */
 function fill(inputs: PlanInputs, named: PlanInputs): Filled {
   const hosts = new LoadedHosts(inputs);
@@ -123,7 +123,8 @@ function largestFirst(
     open.map((slot) => [slot, measure.sizeOf(slot.subject?.services ?? [slot.service], total)]),
   );
   const sizeOf = (slot: OpenSlot): number => sizes.get(slot) ?? 0;
-  // Existing instances go before new ones, because they may find no other host and have to stay where they were.
+  // Place instances that must move before new ones. An instance that finds no other host has to stay where it was, and
+  // new ones must not have taken that capacity.
   return open.toSorted(
     (a, b) =>
       compareNamespaceJoiners(a.service, b.service) ||
@@ -136,7 +137,8 @@ function largestFirst(
 }
 
 /**
- * Whether the slot is a new, unconstrained instance under the `pack` policy, which may go on any host with capacity.
+ * Whether an instance is new, uses the `pack` policy and is not tied to a host, a lease or another container, so that
+ * it may go on any host with capacity.
  */
 function isPacked({ service, host, from, subject }: OpenSlot): boolean {
   return (
