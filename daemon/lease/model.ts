@@ -1,9 +1,10 @@
 /**
- * The basic types and limits of the lease protocol: owners, ballots, epochs and voter configurations.
+ * The basic types and limits of the lease protocol.
  *
  * Durations are in milliseconds, and messages carry only durations, never timestamps. Each host deliberately uses two
- * clocks (`Instant`). A holder's authority is measured on a clock that keeps running during a suspend, and an
- * acceptor's exclusion period on one that does not, so both err on the safe side.
+ * clocks (`Instant`). A holder measures its lease on a clock that keeps running during a suspend, so it never acts too
+ * long. A voter measures how long it refuses other hosts on a clock that stops during a suspend, so it never grants the
+ * lease again too early.
  */
 import type { HostId } from '../../crdt/ids.ts';
 
@@ -14,12 +15,15 @@ import type { HostId } from '../../crdt/ids.ts';
 export type LeaseName = string;
 
 /**
- * A guard's session id, as 24 hex digits. A guard creates a new one whenever it cannot resume the state saved during
- * this boot.
+ * Identifies one session of a guard process, as 24 hex digits. A restarted guard keeps the id if it can resume the
+ * state saved during this boot, and otherwise creates a new one.
  */
 export type LeaseSession = string;
 
-/** A lease owner is a guard session, not just a host. A host that has lost its state counts as a different owner. */
+/**
+ * The holder of a lease, identified by both the host and the session of its guard process. A host that has lost its
+ * state therefore counts as a different holder.
+ */
 export interface Owner {
   readonly host: HostId;
   readonly session: LeaseSession;
@@ -31,8 +35,8 @@ export interface Ballot extends Owner {
 }
 
 /**
- * The last ballot counter that a guard used, shared by all of its leases. It lives as long as the session, so no ballot
- * is reused even if a lease is removed and added again.
+ * The last Paxos ballot number that a guard process used. All of its leases share the counter, so no number is reused
+ * even if a lease is removed and added again.
  */
 export interface Ballots {
   last: number;
@@ -49,7 +53,7 @@ export type ProfileName = 'fast' | 'wan' | 'fenced';
 /** What happens to the workload when its lease expires. See `daemon/docs/internals/leases.md`. */
 export type OnLoss = 'stop' | 'freeze' | 'keep';
 
-/** The fencing method to use as a last resort when freezing and killing cannot empty a gate in time. */
+/** The last-resort method for stopping a host whose workload cannot be frozen and killed before its lease expires. */
 export type Fence = 'none' | 'panic' | 'watchdog' | 'command';
 
 /**
@@ -57,34 +61,40 @@ export type Fence = 'none' | 'panic' | 'watchdog' | 'command';
  * changes with each boot.
  */
 export interface Instant {
-  /** CLOCK_MONOTONIC, which acceptors use for exclusion and abstention periods. */
+  /**
+   * CLOCK_MONOTONIC, on which voters measure how long they refuse other hosts and how long they must not vote after
+   * losing their state.
+   */
   readonly monoMs: number;
   /** The authority clock: the larger of CLOCK_MONOTONIC and CLOCK_BOOTTIME. Holders use it for lease expiry. */
   readonly authorityMs: number;
 }
 
 /**
- * One configuration in an environment's chain of voter configurations, identified by the hash of its canonical
- * encoding.
+ * One version of an environment's set of voters. It is identified by the hash of its canonical encoding, and refers to
+ * the previous version.
  */
 export interface VoterConfig {
   readonly env: string;
-  /** The configuration's position in the chain. The founding host's configuration is 0. */
+  /** The configuration's sequence number. The environment's first voter configuration is 0. */
   readonly n: number;
   /** The hash of the previous configuration, or '' for the first one. */
   readonly prevHash: string;
   /**
-   * Starts at 0 and increases only with a forced reconfiguration. A higher generation supersedes all lower ones,
-   * regardless of n.
+   * Starts at 0 and increases only when an operator forcibly replaces the voters. A configuration with a higher
+   * generation supersedes all lower ones, regardless of `n`.
    */
   readonly generation: number;
   /** The voting hosts, sorted and without duplicates. Never empty. */
   readonly voters: readonly HostId[];
-  /** The maximum exclusion period that an acceptor grants, called `M` in the protocol description. */
+  /** The longest lease duration that a voter grants, called `M` in the protocol description. */
   readonly ttlMsMax: number;
-  /** The epochs accepted under earlier voters, sorted by lease name. No new grant may start below them. */
+  /**
+   * The highest epoch that earlier voters granted for each lease, sorted by lease name. A new holder must get a higher
+   * one.
+   */
   readonly floors: readonly LeaseFloor[];
-  /** The epoch floor for all leases that are not listed in `floors`. */
+  /** The epoch that a new holder must exceed for any lease that is not listed in `floors`. */
   readonly floorRest: Epoch;
 }
 
@@ -98,8 +108,8 @@ export interface LeaseFloor {
 export interface ChosenConfig {
   readonly config: VoterConfig;
   /**
-   * The hosts that could vote: the previous voters, or the survivors in a forced reconfiguration. Empty for the first
-   * configuration.
+   * The hosts that could vote on this configuration: the previous voters, or the surviving hosts if the voters were
+   * forcibly replaced. Empty for the first configuration.
    */
   readonly electorate: readonly HostId[];
   /** The majority of the electorate that accepted the configuration. Empty for the first configuration. */
@@ -112,7 +122,10 @@ export const leaseLimits = Object.freeze({
   nameCharsMax: 160,
   candidatesMax: 64,
   votersMax: 7,
-  /** Maximum number of hosts that a lease with a fence command tracks as still to be fenced. */
+  /**
+   * The maximum number of previous holders that a lease tracks as possibly still running, until its fence command has
+   * succeeded for them.
+   */
   unfencedMax: 16,
   /** Maximum size of a frame sent between guards. */
   frameBytesMax: 512 << 10,

@@ -1,29 +1,39 @@
 /**
  * The timing profiles for leases, and the safety constraints between their values, which are asserted at import.
  *
- * A holder's authority `D_P` starts before its first message, and an acceptor's exclusion period `D_A` starts later, on
- * acceptance. If clock rates are off by at most ρ in either direction, `D_P (1 + ρ) / (1 - ρ) + g <= D_A` ensures that
- * the authority ends within the exclusion period.
+ * The time for which a holder may act (`D_P`) starts before its first message. The time for which a voter refuses other
+ * hosts (`D_A`) starts later, when the voter grants the lease. If clock rates are off by at most ρ in either direction,
+ * and `g` is a margin for timer granularity, `D_P (1 + ρ) / (1 - ρ) + g <= D_A` ensures that the holder stops before
+ * any voter accepts another host.
  */
 import { invariant } from '../errors.ts';
 import type { ProfileName } from './model.ts';
 
 export interface Profile {
   readonly name: ProfileName;
-  /** The exclusion period `D_A`, during which an acceptor rejects other hosts. It is sent with each request. */
+  /**
+   * How long a voter rejects other hosts after granting the lease (`D_A` in the protocol). It is sent with each
+   * request.
+   */
   readonly exclusionMs: number;
-  /** The upper bound of the holder's authority `D_P`, which is how long a grant lets it run the workload. */
+  /**
+   * The longest time for which the holder may run the workload after requesting or renewing the lease (`D_P` in the
+   * protocol).
+   */
   readonly authorityMs: number;
   readonly renewMs: number;
   /** The interval after which a request is retransmitted to a voter that has not responded. */
   readonly resendMs: number;
-  /** The timeout for an acquisition attempt, unless a majority has promised and only its disk writes remain. */
+  /**
+   * The timeout for an attempt to acquire the lease. It is extended once a majority has agreed and only the voters'
+   * disk writes remain.
+   */
   readonly attemptMs: number;
   /** How long before the lease expires the workload is frozen, killed, and must be verified gone. */
   readonly freezeBeforeMs: number;
   readonly killBeforeMs: number;
   readonly verifiedBeforeMs: number;
-  /** A grant that arrives at least this long before its expiry can still be renewed before the workload is frozen. */
+  /** The least time that a lease must have left for a renewal to complete before the workload is frozen. */
   readonly lastChanceMs: number;
 }
 
@@ -72,24 +82,25 @@ export const profiles: Readonly<Record<ProfileName, Profile>> = Object.freeze({
 });
 
 /**
- * Looks up the profile that a guard reports. A guard newer than its daemon may report an unknown one, in which case the
- * longest is assumed.
+ * Looks up the timing profile that a guard process reports. A guard that is newer than the daemon may report an unknown
+ * one, in which case the profile with the longest lease is assumed.
  */
 export function resolveProfile(name: string): Profile {
   return Object.hasOwn(profiles, name) ? profiles[name as ProfileName] : profiles.fenced;
 }
 
 /**
- * Returns the longest authority that safely fits within the exclusion period. Deriving it from the value in the message
- * keeps the protocol safe even if hosts disagree about a lease's profile.
+ * Returns how long a holder may safely act if voters refuse other hosts for `exclusionMs`, allowing for clock error.
+ * Deriving this from the value sent to the voters keeps the protocol safe even if hosts disagree about a lease's timing
+ * profile.
  */
 export function authorityWithin(exclusionMs: number): number {
   return Math.floor(((exclusionMs - clockMarginMs) * (1 - clockRateError)) / (1 + clockRateError));
 }
 
 /**
- * Returns how long an acceptor that lost its grants must abstain (`D_Q`), given that grants of up to `ttlMsMax` may
- * still be live.
+ * Returns how long a voter that has forgotten which leases it granted must not vote (`D_Q` in the protocol), given that
+ * leases of up to `ttlMsMax` may still be valid.
  */
 export function silenceMs(ttlMsMax: number): number {
   return ttlMsMax;

@@ -1,13 +1,13 @@
 /**
- * A guard's periodic messages that do not belong to a single lease: watch requests to voters, requests to peers for the
- * current voter configuration, and the alarm that the daemon is down. All times are on the authority clock.
+ * A guard process's periodic messages that do not belong to a single lease: asking voters for notifications when leases
+ * become free, asking peers for the current voter configuration, and raising the alarm that the daemon is down.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { ConfigRef, Watch } from './wire/messages.ts';
 import type { LeaseName } from './model.ts';
 import type { EventContext } from './event-context.ts';
 
-/** How often candidates repeat their watch requests to the voters. */
+/** How often a host that is waiting for leases asks the voters again to notify it when they become free. */
 const watchIntervalMs = 3_000;
 /**
  * The interval and number of requests for the voter configuration that a guard sends to all peers after starting
@@ -26,12 +26,15 @@ export interface ReminderPorts {
     readonly needsWatch: boolean;
     readonly isHolding: boolean;
     readonly hasGate: boolean;
-    /** Whether the lease may be free, because the latest hint reports no holder or there is no recent hint. */
+    /**
+     * Whether the lease may be free, because no other host has announced holding it or the last announcement has
+     * expired.
+     */
     isDoubtful(turn: EventContext): boolean;
   }>;
   /**
-   * Returns any lease that is configured in the environment. The voters know it too, so they respond to a query about
-   * it.
+   * Returns an arbitrary lease of this environment, for checking that the voters are up. They know that lease too, so
+   * they respond to a query about it.
    */
   firstListed(): LeaseName | undefined;
   isListed(name: LeaseName): boolean;
@@ -40,8 +43,8 @@ export interface ReminderPorts {
   /** Returns the active voters, or null if they are unknown. */
   voters(): readonly HostId[] | null;
   /**
-   * Whether the local voter currently grants the lease to another host. It then sees every renewal and release, and
-   * reports the expiry itself.
+   * Whether this host, as a voter, has currently granted the lease to another host. If so, it sees every renewal and
+   * release, and need not ask other voters when the lease ends.
    */
   isTrackedLocally(name: LeaseName, turn: EventContext): boolean;
 }
@@ -78,7 +81,10 @@ export class Reminders {
     this.#asksLeft = asksMax;
   }
 
-  /** Makes watch and configuration requests due, because the peers or leases may have changed. */
+  /**
+   * Schedules an immediate query of the voters about awaited leases, and of peers about the voter configuration if
+   * needed, because the peers or leases may have changed.
+   */
   onDesired(turn: EventContext): void {
     this.#watchMs = turn.authorityMs;
     if (this.#asksLeft > 0 || this.#ports.voters() === null)
@@ -111,13 +117,13 @@ export class Reminders {
   }
 
   /**
-   * Queries the voters about a lease in every second round if this host would otherwise have no contact with them and
-   * could not tell whether they are up. A holder hears from them with every renewal. A host that cannot acquire
-   * anything (frozen, drained, a witness or not a candidate) sends no requests otherwise, and neither does one whose
-   * local voter tracks all its leases.
+   * Sends the voters a query about some lease, just to learn whether they are up, if this host would otherwise have no
+   * contact with them. A lease holder does not need this, because it hears from them with every renewal. A host that
+   * cannot acquire any lease does, and so does a voter that follows all its leases through its own votes. Called every
+   * second polling interval.
    *
-   * A non-voter also queries leases that it is not waiting for, because it is told only who acquired them, not whether
-   * they were renewed or ended.
+   * A host that is not a voter also asks about leases that it is not waiting for, because it is told only who acquired
+   * them, not whether they were renewed or ended.
    */
   #probeVoters(
     own: { readonly names: readonly LeaseName[]; readonly isHolding: boolean },
@@ -134,7 +140,8 @@ export class Reminders {
   }
 
   /**
-   * Returns the next round-robin batch of leases whose holder is uncertain, excluding those that are already watched.
+   * Returns the next round-robin batch of leases whose holder is uncertain, excluding those in `names`, which the
+   * voters were already asked about.
    */
   #someDoubtful(names: readonly LeaseName[], turn: EventContext): LeaseName[] {
     const waiting = new Set(names);
@@ -151,9 +158,9 @@ export class Reminders {
   }
 
   /**
-   * Asks the voters to report on these leases. Voters respond once per lease, so do not resend all watches when one
-   * lease is lost: losing hundreds at once would cause a hundred thousand responses. Remote voters are not asked about
-   * leases that the local voter tracks.
+   * Asks the voters to report the state of these leases. Pass only the leases that need it: voters respond once per
+   * lease, so asking about all leases each time one is lost could cause a hundred thousand responses. Remote voters are
+   * not asked about leases that this host follows as a voter itself.
    */
   sendWatch(names: readonly LeaseName[], turn: EventContext): void {
     const voters = this.#ports.voters();

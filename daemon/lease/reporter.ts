@@ -1,4 +1,7 @@
-/** Reports changes to a lease: events and history entries for users, and hints for the other guards. */
+/**
+ * Reports changes to a lease: as events and history entries for users, and as notifications to the guard processes on
+ * other hosts.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { ReceivedHandover, ReleaseKind } from './holder/handover-state.ts';
 import type { Hints } from './hints.ts';
@@ -67,7 +70,7 @@ export class LeaseReporter {
     this.history.add('acquired', epoch, host, 'reported by another host', turn.authorityMs);
   }
 
-  /** Notifies every host in the environment, because routes depend on the holder. */
+  /** Announces the lease's state to every host in the environment, because all of them route traffic to the holder. */
   tellAll(state: 'active' | 'parked', turn: EventContext): void {
     const peers = this.#shared.desired?.peers.map((peer) => peer.host) ?? [];
     this.#host.hints.tell(state, peers, turn);
@@ -96,8 +99,8 @@ export class LeaseReporter {
   }
 
   /**
-   * Reports the end of a park to all hosts. The park is removed from the history, which records changes of holder, and
-   * there was none.
+   * Reports to all hosts that a parked lease is being renewed normally again. The 'parked' entry is removed from the
+   * history, because the history records changes of holder and there was none.
    */
   unparked(turn: EventContext): void {
     const { name, epoch } = this.#host;
@@ -106,7 +109,10 @@ export class LeaseReporter {
     this.tellAll('active', turn);
   }
 
-  /** Raises an alarm that another host took this host's parked lease by force. `epoch` is the new holder's epoch. */
+  /**
+   * Raises an alarm that another host has forcibly taken a lease that was reserved for this host. `epoch` is the new
+   * holder's epoch.
+   */
   taken(owner: Owner, epoch: Epoch, turn: EventContext): void {
     const text = `${owner.host} took the lease by force (epoch ${epoch})`;
     turn.event('lease.taken', 'alarm', this.#host.name, text);

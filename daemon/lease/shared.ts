@@ -1,4 +1,4 @@
-/** The state shared by all leases on a host. The lease core updates it. */
+/** The state shared by all leases on a host. It is updated by `GuardCore`. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Random } from '../ports.ts';
 import { AttemptWindow } from './holder/attempt-window.ts';
@@ -22,12 +22,11 @@ export interface Shared {
   electorate: Electorate | null;
   desired: GuardDesired | null;
   isDaemonHere: boolean;
-  /**
-   * The time at which the daemon disconnected without announcing a shutdown, on the authority clock, or Infinity if it
-   * has not.
-   */
+  /** The time at which the daemon disconnected without announcing a shutdown, or Infinity if it has not. */
   daemonGoneMs: number;
-  /** Like `daemonGoneMs`, but also set after a clean daemon shutdown. */
+  /**
+   * The time at which the daemon disconnected, whether or not it shut down cleanly, or Infinity while it is connected.
+   */
   daemonAwayMs: number;
   /**
    * The time of the most recent renewal of any lease, and the jittered fraction of the renewal period until the next
@@ -36,7 +35,8 @@ export interface Shared {
   renewedAtMs: number;
   renewFactor: number;
   /**
-   * The leases that this host has just started waiting for, and for which it must send watch requests to the voters.
+   * The leases that this host has just started waiting for. The voters must still be asked to notify it when they
+   * become free.
    */
   watchDue: LeaseName[];
 }

@@ -4,22 +4,25 @@ import type { LeaseDesired, LeaseMoving, LeaseState, LeaseStatus } from './guard
 import type { History } from './history.ts';
 import type { Epoch, Instant, LeaseName, Owner } from './model.ts';
 
-/** A hint is ignored this long after its lease would have expired, because holders send one every few seconds. */
+/**
+ * Another host's announcement that it holds a lease is ignored this long after the announced expiry. A host that still
+ * held the lease would have sent a new one by then.
+ */
 const hintMsMax = 10_000;
 
 /**
- * Another host's report about a lease. Hints only affect when and where attempts are made; they never allow a workload
- * to start.
+ * Another host's report about a lease. Such reports only affect when this host tries to acquire the lease; they never
+ * allow a workload to start.
  */
 export interface Hint {
   readonly owner: Owner;
   readonly epoch: Epoch;
   readonly state: 'active' | 'parked' | 'released';
-  /** The time at which the reported lease expires, on the authority clock. */
+  /** The time at which the reported lease expires, on this host's clock. */
   readonly untilMs: number;
 }
 
-/** The grant or parked lease stored by the local acceptor. */
+/** The holder of a lease as recorded by this host in its role as a voter. */
 export interface LocalGrant {
   readonly owner: Owner;
   readonly epoch: Epoch;
@@ -40,7 +43,7 @@ export interface StatusView {
   /** This host, with the session in which it last held the lease. */
   readonly owner: Owner;
   readonly epoch: Epoch;
-  /** The time at which this host's lease expires, on the authority clock, or null if it is not held. */
+  /** The time at which this host's lease expires, or null if it is not held. */
   readonly untilMs: number | null;
   readonly gate: Gate;
   readonly hint: Hint | null;
@@ -93,7 +96,8 @@ function holderOf(view: StatusView): LeaseStatus['holder'] {
   if (view.untilMs !== null)
     return { owner, state: 'active', remainMs: Math.max(0, view.untilMs - now.authorityMs) };
   if (view.isParked) return { owner, state: 'parked', remainMs: 0 };
-  // A voter that was offline still has its last grant, so prefer a hint with a later epoch.
+  // This host's own voting record may be outdated if it was offline, so use it only if no other host has announced a
+  // later epoch.
   if (view.seen && view.seen.epoch >= (hint?.epoch ?? 0)) {
     const { owner: by, state, remainMs } = view.seen;
     return { owner: by, state, remainMs };

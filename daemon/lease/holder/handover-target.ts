@@ -1,6 +1,6 @@
 /**
- * The target side of a lease handover. It prepares the workload, receives the final storage changes, and acquires the
- * lease on `go`.
+ * The receiving host's side of a lease handover. It prepares the workload, receives the final storage changes, and
+ * acquires the lease when the previous holder sends `go`.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { ReceivedHandover, IncomingHandover } from './handover-state.ts';
@@ -112,8 +112,8 @@ export class HandoverTarget {
   }
 
   /**
-   * Tells the holder that this host is still working. Nothing is sent while the daemon is down, because the host would
-   * never become ready.
+   * Tells the lease holder that this host is still preparing to take over. Nothing is sent while the daemon is down,
+   * because the host would never become ready.
    */
   #sendHeartbeat(taking: IncomingHandover, turn: EventContext): void {
     if (this.#host.isDaemonHere) this.#answer(taking.from, 'here', taking.id, turn);

@@ -1,18 +1,18 @@
 /**
- * The protocol for gracefully handing a lease over from its holder to another candidate.
+ * The protocol for gracefully handing a lease over from its holder to another host, the target.
  *
- * Only the holder can hand a lease over. It keeps renewing until the target has all data and its own gate is verified
- * empty. It then releases the lease, which is the only irreversible step. Until then either side can abort, and the
- * holder continues without interruption of its lease. The same code path, without a target, gives up a lease (on
- * `release`, after a failed start, or when the lease is no longer needed).
+ * Only the holder can hand a lease over. It keeps renewing until the target has all data and the holder's own processes
+ * are verified to be gone. It then releases the lease, which is the only irreversible step. Until then either side can
+ * abort, and the holder keeps its lease without interruption. The same code path, without a target, gives up a lease
+ * (on `release`, after a failed start, or when the lease is no longer needed).
  *
  * 1. The holder sends `prepare`. The target's daemon pulls the image, creates the container and catches up on storage.
  *    The target responds with `here` until it can send `ready`.
- * 2. The holder's daemon stops the workload, and the guard empties the gate.
+ * 2. The holder's daemon stops the workload, and the guard process kills anything left in its cgroup.
  * 3. The holder sends `stopped`. The target's daemon receives the final storage changes. The target responds with
  *    `here` until it can send `settled`.
- * 4. The holder releases the lease at the voters and sends `go`. The target acquires the lease immediately and sends
- *    `done`.
+ * 4. The holder tells the voters to release the lease and sends `go`. The target acquires the lease immediately and
+ *    sends `done`.
  *
  * A target may take a long time in steps 1 and 3, but must respond to every poll. One that does not is assumed to be
  * dead, unreachable or without its daemon, and is dropped.
@@ -62,7 +62,7 @@ export class Handovers {
     this.target.notifyDaemon(turn);
   }
 
-  /** Notifies both sides of a handover that this host now holds the lease. */
+  /** Completes any handover in which this host is the sender or the receiver, now that it holds the lease. */
   active(epoch: Epoch, turn: EventContext): void {
     // If this host reacquired a lease that it had handed over, the target will never confirm the handover.
     this.source.onHolder(turn.self, epoch, turn);

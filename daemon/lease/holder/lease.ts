@@ -1,9 +1,9 @@
 /**
- * The state of one lease on this host (desired, held or parked), its components, and all the ways in which it can end.
+ * The state of one lease on this host, its components, and all the ways in which the host can lose it.
  *
- * Each component declares the view of the lease that it needs and has one responsibility. The candidate acquires the
- * lease, the proposer talks to the voters, the contents decide what may run, and parking, handovers and moves give it
- * up. `agent.ts` drives them.
+ * Each component declares the properties of the lease that it needs, and has one responsibility. `Candidate` acquires
+ * the lease, `Proposer` talks to the voters, `GateContents` decides whether the workload may run, `Parking` keeps the
+ * lease across a shutdown, and `Handovers` and `Moves` pass it to another host. `agent.ts` drives them.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Candidacy } from './candidacy.ts';
@@ -82,7 +82,10 @@ export class Lease
   readonly renewal: Renewal;
   /** The lease's desired state, or null if the lease is no longer needed. */
   desired: LeaseDesired | null = null;
-  /** True if a client acquired the lease by command (for a lock or job). It is released when the client disconnects. */
+  /**
+   * True if a client acquired the lease directly (for a lock or job), outside the desired state. It is released when
+   * the client disconnects.
+   */
   isByCommand = false;
   isHolding = false;
   isParked = false;
@@ -151,8 +154,8 @@ export class Lease
   }
 
   /**
-   * Updates the gate's safety margins. A held lease keeps those of the profile it was granted with until it ends or is
-   * renewed.
+   * Updates how long before lease expiry the workload is frozen and killed. After a change of timing profile, a held
+   * lease keeps the old values until it is renewed or ends.
    */
   takeMargins(): void {
     const { profile, granted } = this.proposer;
@@ -198,12 +201,12 @@ export class Lease
     return this.gate.state === 'failed';
   }
 
-  /** Whether the gate still contains processes that are no longer allowed to run. */
+  /** Whether the lease's cgroup still contains processes that are no longer allowed to run. */
   get isOusted(): boolean {
     return this.contents.isOusted;
   }
 
-  /** Whether the workload must wait until the previous holder has been fenced. */
+  /** Whether the workload must wait until the fence command has confirmed that the previous holder is off. */
   get isFencing(): boolean {
     return this.contents.isFencing;
   }
@@ -228,19 +231,19 @@ export class Lease
   }
 
   /**
-   * Whether this host needs updates from the voters, either to acquire the lease or to learn whether processes left in
-   * its gate must be killed.
+   * Whether this host needs updates from the voters, either to acquire the lease or to learn whether processes left
+   * over from holding it earlier must be killed.
    */
   get needsWatch(): boolean {
     if (this.isHolding || this.isParked) return false;
     if (this.contents.hasRemains) return true;
-    // A lease queued in the attempt window needs no notification, because it is tried as soon as there is capacity.
+    // If the lease is already queued for an acquisition attempt, no notification from the voters is needed, because the
+    // attempt starts as soon as its turn comes.
     return !this.#shared.attempts.isWaiting(this.name) && this.whyNotHere() === '';
   }
 
   /**
-   * Whether the lease may be free: there is no hint, the last hint reports no holder, or it is so old that a holder
-   * would have sent another.
+   * Whether the lease may be free, because no other host has announced holding it or the last announcement has expired.
    */
   isDoubtful(turn: EventContext): boolean {
     const { last } = this.hints;
@@ -262,7 +265,7 @@ export class Lease
     return id;
   }
 
-  /** Returns the lease's status. `seen` is what the local acceptor knows about the lease. */
+  /** Returns the lease's status. `seen` is what this host knows about the lease from voting on it. */
   status(now: Instant, wallMs: number, seen: LocalGrant | null): LeaseStatus {
     return leaseStatus({
       name: this.name,
@@ -334,7 +337,10 @@ export class Lease
     if (!this.isParked) this.contents.onSlept();
   }
 
-  /** Drops the lease, even if it is parked, because this host was declared dead in a forced reconfiguration. */
+  /**
+   * Drops the lease, even one held without renewal, because an operator declared this host dead when forcibly replacing
+   * the voters.
+   */
   forcedOut(turn: EventContext): void {
     this.isParked = false;
     this.parking.onForcedOut(turn);

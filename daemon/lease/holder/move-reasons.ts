@@ -1,7 +1,7 @@
 /**
- * Identifies the automatic moves in a lease's history, which indicate flapping: those caused by a problem on the holder
- * or by a better candidate. Moves requested by an operator do not count. Neither do failed first starts, which point to
- * the workload and already make each host back off. These are pure functions.
+ * Identifies the automatic moves in a lease's history, in order to detect flapping. A move is automatic if a problem on
+ * the holder or a better host caused it. Moves requested by an operator do not count. Neither do failed first starts,
+ * which suggest a problem with the workload itself and already make each host back off. These are pure functions.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseHistory } from '../guard-api.ts';
@@ -27,8 +27,8 @@ export function handedOverBy(from: HostId, why: string): string {
 }
 
 /**
- * Returns the history entries for automatic moves to another host, oldest first. Only the two hosts involved in a move
- * count it, because other guards do not know its reason.
+ * Returns the history entries for automatic moves of the lease to another host, oldest first. A move is recognized only
+ * on the two hosts involved, because other hosts do not know its reason.
  */
 export function automaticMoves<Entry extends Pick<LeaseHistory, 'host' | 'what' | 'why'>>(
   history: readonly Entry[],

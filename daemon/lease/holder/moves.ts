@@ -79,8 +79,8 @@ export class Moves {
   }
 
   /**
-   * Returns the time since which the daemon has been down, or Infinity if it is running or the lease does not move for
-   * that reason.
+   * Returns the time since which the daemon has been down, or Infinity if it is running or the lease is configured to
+   * stay on this host without it.
    */
   #goneMs(desired: LeaseDesired): number {
     if (desired.onDaemonDown !== 'move') return Infinity;
@@ -99,7 +99,7 @@ export class Moves {
     this.#dueMs = turn.authorityMs + moveLimits.everyMs;
     const sinceMs = Math.max(this.#changedMs, turn.authorityMs - hourMs);
     const moves = automaticMoves(this.#host.history.entries).filter(({ atMs }) => atMs > sinceMs);
-    // Leases without a workload are exempt from the limit, because moving them interrupts nothing.
+    // Leases without a workload are exempt from the hourly limit on moves, because moving them interrupts nothing.
     if (desired.gate !== null && moves.length >= moveLimits.perHourMax) {
       const text = `the lease moved ${moves.length} times within an hour, so it will stay on this host for now`;
       turn.event('lease.flapping', 'alarm', this.#host.name, text);

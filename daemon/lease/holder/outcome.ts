@@ -1,4 +1,4 @@
-/** The outcome of a proposer's attempt: its purpose, and whether the voters granted it. */
+/** The outcome of an attempt to acquire or renew a lease: its purpose, and whether the voters granted it. */
 import type { Owner } from '../model.ts';
 import type { Accept, Reject } from '../wire/messages.ts';
 
@@ -9,11 +9,13 @@ export type Outcome =
       readonly kind: 'granted';
       readonly purpose: Purpose;
       /**
-       * True if every voter in the promising quorum had this session as the last owner, so no other host held the lease
-       * in between.
+       * True if every voter in the responding majority reported this guard process as the last holder, so no other host
+       * held the lease in between.
        */
       readonly isUninterrupted: boolean;
-      /** The previous owner if it is not known to have released the lease, or null if no host needs to be fenced. */
+      /**
+       * The previous holder if it is not known to have released the lease and so may still be running, or else null.
+       */
       readonly victim: Owner | null;
     }
   | {
@@ -22,8 +24,11 @@ export type Outcome =
       readonly why: Reject['why'] | 'timeout' | 'config' | 'late';
       /** How long until another attempt can succeed, according to the voters. */
       readonly waitMs: number;
-      /** Another owner that, according to a voter, holds the lease or held it after this host. */
+      /** Another host that, according to a voter, holds the lease or held it after this host. */
       readonly other: Owner | null;
-      /** True if some voters may have granted this attempt. Releasing those grants unblocks other candidates. */
+      /**
+       * True if some voters may have granted the lease although the attempt failed. Releasing it lets other hosts
+       * acquire it sooner.
+       */
       readonly isGrantOut: boolean;
     };

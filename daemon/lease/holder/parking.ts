@@ -1,7 +1,7 @@
 /**
- * Implements the park and unpark commands, which keep a lease through a shutdown of all hosts and resume it afterward.
- * Each replies once a majority of voters has stored the change durably. The lease is held as usual while a park is
- * pending. The outcome is applied by the lease, not by this module.
+ * Implements the park and unpark commands. Parking makes a lease permanent, so that it survives a shutdown of all
+ * hosts, and unparking resumes normal renewals. Each command replies once a majority of voters has stored the change
+ * durably. The lease is held as usual until then. The resulting state change is made in `agent.ts`, not here.
  */
 import type { Candidacy } from './candidacy.ts';
 import type { Ballot, Epoch, LeaseName } from '../model.ts';
@@ -17,7 +17,7 @@ export interface ParkingHost {
   readonly env: string;
   readonly epoch: Epoch;
   readonly isHolding: boolean;
-  /** The session that last acquired the lease. */
+  /** The id of the guard session (one run of the guard process) that last acquired the lease. */
   readonly heldBySession: string;
   renewNow(turn: EventContext): void;
 }
@@ -29,9 +29,11 @@ export class Parking {
   readonly #candidacy: Candidacy;
   #parking: PendingCommand | null = null;
   #unparking: PendingCommand | null = null;
-  /** The ballot that was current when parking was requested. The attempt waits for a renewal to replace it. */
+  /**
+   * Identifies the last renewal before parking was requested. Parking starts only once a newer renewal has succeeded.
+   */
   #before: Ballot | null = null;
-  /** True if the voters rejected a simple unpark, so the lease must be acquired from scratch. */
+  /** True if the voters refused to simply resume renewals of the parked lease, so it must be acquired from scratch. */
   #isUnparkFull = false;
 
   constructor(host: ParkingHost, shared: Shared, proposer: Proposer, candidacy: Candidacy) {
@@ -60,15 +62,18 @@ export class Parking {
   }
 
   /**
-   * Renews the lease before parking it. Renewals are suspended during the attempt, and the voters' disk writes may take
-   * the whole remaining lease time.
+   * Renews the lease before parking it (making it permanent). No renewals are sent while the voters write that change
+   * to disk, which may take all of the lease's remaining time.
    */
   #renewFirst(turn: EventContext): void {
     this.#before = this.#proposer.tenure.ballot;
     this.#host.renewNow(turn);
   }
 
-  /** Returns the time of the next attempt to park, or Infinity while a response is pending. */
+  /**
+   * Returns the time of the next attempt to park the lease (hold it without renewal), or Infinity while a response is
+   * pending.
+   */
   nextParkMs(): number {
     return this.#mayPark ? this.#candidacy.dueMs : Infinity;
   }
@@ -118,7 +123,7 @@ export class Parking {
   // ---- Outcomes
   // -----------------------------------------------------------------------------------------------------------
 
-  /** Replies to the park command once the voters have stored the parked lease. */
+  /** Replies to the `park` command once the voters have stored that the lease no longer expires. */
   onParked(turn: EventContext): void {
     if (this.#parking) turn.reply(this.#parking.id, { isOk: true, epoch: this.#host.epoch });
     this.#parking = null;
@@ -162,7 +167,8 @@ export class Parking {
   }
 
   /**
-   * Fails the unpark command after a forced reconfiguration, because the new voters do not know about parked leases.
+   * Fails the pending `unpark` command because the voters were forcibly replaced, and the new ones do not know that the
+   * lease was reserved for this host.
    */
   onForcedOut(turn: EventContext): void {
     if (!this.#unparking) return;

@@ -1,20 +1,22 @@
 /**
- * The Paxos proposer for one lease. It acquires, renews, parks and releases the lease.
+ * The Paxos proposer for one lease. It acquires, renews and releases the lease, and parks it (makes it permanent).
  *
- * The holder's authority `D_P` is measured from before an attempt's first message is sent, and a voter's exclusion
- * period `D_A` from the later time at which it grants the lease. The authority therefore always ends within the
- * exclusion period, regardless of network behavior. `D_P` is derived from the same duration that is sent to the voters.
+ * The time for which the holder may act (its authority, `D_P`) is measured from before an attempt's first message is
+ * sent. The time for which a voter refuses other hosts (the exclusion period, `D_A`) is measured from the later moment
+ * at which it grants the lease. The authority therefore always ends within the exclusion period, regardless of network
+ * behavior. `D_P` is derived from the same duration that is sent to the voters.
  *
  * Based on M. Trencseni, "PaxosLease Revisited" (2026), with these changes:
  * - A renewal is a single round, an `accept` with a higher ballot, because mutual exclusion depends only on grants. It
  *   counts only if a majority granted it AND the lease being extended has not expired in the meantime. Without the
  *   second condition, two-voter mode is unsafe.
- * - With two voters, one grant is enough to renew, because a competitor needs both and our voter refuses it while our
- *   grant is live. This applies only after both voters have granted the lease under this configuration, and not once a
- *   voter reports that it intends to reconfigure. Without the first restriction, the simulator found that the sole
- *   voter of the previous configuration, unaware of the new one, could grant the lease to a second holder.
- * - Every grant carries an epoch. If a competitor's incomplete attempt left a higher epoch at some voter, renewals
- *   continue with a higher one, while the workload keeps the epoch that it was started with.
+ * - With two voters, one grant is enough to renew, because a competitor needs both, and the voter that granted the
+ *   renewal refuses it. This applies only after both voters have granted the lease under this configuration, and not
+ *   once a voter reports that the voters are about to change. Without the first restriction, the simulator found that
+ *   the sole voter of the previous configuration, unaware of the new one, could grant the lease to a second holder.
+ * - Every grant carries an epoch, a counter that increases with each new holder. If a competitor's incomplete attempt
+ *   left a higher epoch at some voter, renewals continue with a higher one, while the workload keeps the epoch that it
+ *   was started with.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { bitCount, voterBit } from '../chain/electorate.ts';
@@ -39,7 +41,10 @@ import { authorityWithin } from '../profiles.ts';
 import type { Profile } from '../profiles.ts';
 import type { EventContext } from '../event-context.ts';
 
-/** Maximum number of immediate retries per renewal period when a renewal is rejected because of a higher ballot. */
+/**
+ * The maximum number of immediate retries of one lease renewal when a voter rejects it for having seen a higher Paxos
+ * ballot or epoch.
+ */
 const raisesMax = 8;
 
 export class Proposer {
@@ -47,15 +52,15 @@ export class Proposer {
   /** The configured timing profile, which the next attempt will use. */
   profile: Profile;
   readonly tenure = new Tenure();
-  /** Whether this lease has a fence command. */
+  /** Whether the lease is configured with a fence command, which makes sure that a previous holder is off. */
   hasFence = false;
   readonly #ballots: Ballots;
   #attempt: Attempt | null = null;
   #force: Force | null = null;
   #raises = 0;
-  /** The ballot of the last failed attempt that may have left grants at some voters. */
+  /** The Paxos ballot of the last failed attempt, if some voters may have granted the lease in it. */
   #failed: Ballot | null = null;
-  /** The highest epoch seen from any host. The next acquisition uses a higher one. */
+  /** The highest epoch (holder counter) of this lease seen from any host. The next acquisition uses a higher one. */
   #epochSeen: Epoch = 0;
 
   constructor(name: LeaseName, profile: Profile, ballots: Ballots) {
@@ -69,7 +74,10 @@ export class Proposer {
     return this.#attempt?.purpose ?? null;
   }
 
-  /** The timing profile of the last grant. It governs a held lease even if the configured profile has changed since. */
+  /**
+   * The timing profile with which the lease was last granted. It applies to a held lease even if the configured profile
+   * has changed since.
+   */
   get granted(): Profile {
     return this.tenure.profile ?? this.profile;
   }
@@ -99,20 +107,23 @@ export class Proposer {
   }
 
   /**
-   * Starts an attempt to park a held lease. Each attempt uses a new epoch, so that a delayed `unpark` cannot end a
-   * later park.
+   * Starts an attempt to park a held lease, so that it no longer expires. Each attempt uses a new epoch, so that a
+   * delayed `unpark` message from an earlier parking cannot undo this one.
    */
   park(electorate: Electorate, session: string, turn: EventContext): void {
     this.tenure.serveEpoch = Math.max(this.tenure.serveEpoch, this.#epochSeen) + 1;
     this.#begin('park', electorate, session, false, turn);
   }
 
-  /** Starts an attempt to unpark the lease. Only the session that parked it may call this. */
+  /** Starts an attempt to resume renewals of a parked lease. Only the guard session that parked it may call this. */
   unpark(electorate: Electorate, session: string, turn: EventContext): void {
     this.#begin('unpark', electorate, session, false, turn);
   }
 
-  /** Tells one voter to remove a park left by an earlier session of this host, without requesting a grant. */
+  /**
+   * Tells one voter to drop a lease reservation that this host made before it lost its state, without requesting the
+   * lease.
+   */
   disown(
     to: HostId,
     electorate: Electorate,
@@ -124,7 +135,10 @@ export class Proposer {
     sendDisowned(this.name, to, electorate, { ballot, epoch }, turn);
   }
 
-  /** Releases the lease, or any grants from the attempt in progress. The local authority ends immediately. */
+  /**
+   * Releases the lease, or whatever the voters have granted in the attempt in progress. This host's right to run the
+   * workload ends immediately.
+   */
   release(electorate: Electorate, successor: HostId | null, turn: EventContext): void {
     const ballot = this.#attempt?.isAccepting ? this.#attempt.ballot : this.tenure.ballot;
     this.#attempt = null;
@@ -132,7 +146,10 @@ export class Proposer {
     if (ballot) sendRelease(this.name, ballot, electorate, successor, turn);
   }
 
-  /** Releases the grants of a failed attempt. Call only while the lease is not held and no workload is running. */
+  /**
+   * Releases the lease at the voters that granted it in a failed attempt. Call only while the lease is not held and no
+   * workload is running.
+   */
   giveBack(electorate: Electorate, turn: EventContext): void {
     if (this.#failed) sendRelease(this.name, this.#failed, electorate, null, turn);
     this.#failed = null;
@@ -159,7 +176,8 @@ export class Proposer {
     const authorityMs = Math.min(this.profile.authorityMs, authorityWithin(exclusionMs));
     const now = turn.authorityMs;
     const isAccepting = purpose !== 'acquire';
-    // Parking needs disk writes at the voters, so wait for as long as the lease could still be renewed afterward.
+    // Parking a lease needs disk writes at the voters, which can be slow. Allow as much time as possible while still
+    // leaving enough to renew the lease if parking fails.
     const endMs = purpose === 'park' ? this.tenure.untilMs : 0;
     this.#attempt = {
       purpose,
@@ -226,7 +244,7 @@ export class Proposer {
     }
     const { parkedBy } = message;
     if (parkedBy && parkedBy.host !== turn.self && !isSame(parkedBy, this.#force?.victim ?? null)) {
-      // The lease is parked by a host that was not declared dead.
+      // The lease is reserved indefinitely for another host, and no operator has declared that host dead.
       attempt.other = parkedBy;
       return this.#fail('parked', turn);
     }
@@ -239,7 +257,8 @@ export class Proposer {
       if (owner && !isOurs && message.maxEpoch > this.tenure.heldEpoch) attempt.other = owner;
     }
     if (bitCount(attempt.open) < majorityOf(attempt.electorate.voters.length)) return null;
-    // Account for an earlier attempt of ours that a majority granted, but whose responses did not arrive in time.
+    // An earlier attempt by this host may have been granted by a majority although the responses came too late. If so,
+    // record its epoch as one that this host held.
     this.tenure.heldEpoch = Math.max(this.tenure.heldEpoch, attempt.ownLeast);
     if (turn.authorityMs >= attempt.untilMs) return this.#fail('late', turn);
     const victim = victimOf(attempt);
@@ -248,7 +267,8 @@ export class Proposer {
       return this.#fail('busy', turn);
     }
     attempt.isAccepting = true;
-    // Extend the timeout: only the voters' disk writes remain, and a new attempt would just cause more writes.
+    // A majority has agreed, so extend the timeout. Only the voters' disk writes remain, and a new attempt would just
+    // cause more writes.
     attempt.giveUpMs = Math.max(attempt.giveUpMs, attempt.untilMs - this.profile.lastChanceMs);
     attempt.epoch = Math.max(attempt.epochSeen, this.#epochSeen, this.tenure.serveEpoch) + 1;
     if (this.hasFence) attempt.unfenced = unfencedBefore(attempt, turn.self);
@@ -275,8 +295,8 @@ export class Proposer {
     attempt.accepted |= bit;
     if (message.isFull) attempt.isFull = true;
     const count = attempt.electorate.voters.length;
-    // A competitor needs a majority, which one of two voters can deny. So with two voters, one grant is enough to
-    // renew.
+    // With two voters, one vote is enough to renew the lease, because a competing host would need both votes to acquire
+    // it.
     const isPair =
       count === 2 &&
       attempt.purpose === 'renew' &&
@@ -297,7 +317,8 @@ export class Proposer {
     const { tenure } = this;
     const attempt = this.#match(message);
     if (!attempt) {
-      // A majority already granted this ballot. Raise the epoch so that this voter also accepts the next renewal.
+      // This rejection arrived after a majority had already granted the request. If the voter has seen a higher epoch,
+      // raise ours so that it accepts the next renewal.
       const isOurs = tenure.ballot !== null && message.ballot.session === tenure.ballot.session;
       if (message.why === 'epoch' && isOurs && message.ballot.counter === tenure.ballot?.counter)
         tenure.serveEpoch = Math.max(tenure.serveEpoch, message.maxEpoch + 1);
@@ -316,8 +337,8 @@ export class Proposer {
       this.#begin('renew', attempt.electorate, attempt.ballot.session, false, turn);
       return null;
     }
-    // A competitor reached this voter first, and unresponsive voters may be dead. Time out normally so that a new
-    // attempt can succeed.
+    // A competing host reached this voter first, and the voters that have not responded may be dead. Go back to the
+    // normal, shorter timeout so that a new attempt can start soon.
     if (attempt.isAccepting && ['ballot', 'busy', 'epoch'].includes(message.why))
       attempt.giveUpMs = Math.min(attempt.giveUpMs, attempt.attemptEndMs);
     if (((attempt.rejected | attempt.open) & bit) !== 0 && !attempt.isAccepting) return null;
@@ -349,7 +370,8 @@ export class Proposer {
     this.#raises = 0;
     tenure.ballot = attempt.ballot;
     tenure.exclusionMs = attempt.exclusionMs;
-    // After a change to a shorter profile, the earlier and longer grant remains valid, as it does at the voters.
+    // A renewal never shortens the lease. After a change to a shorter timing profile, the earlier and longer expiry
+    // time still applies, as it does at the voters.
     const isExtended = attempt.purpose === 'renew' || attempt.purpose === 'park';
     tenure.untilMs = isExtended ? Math.max(tenure.untilMs, attempt.untilMs) : attempt.untilMs;
     tenure.serveEpoch = attempt.epoch;

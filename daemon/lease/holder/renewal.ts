@@ -12,7 +12,7 @@ const earlyShare = 0.15;
 export class Renewal {
   readonly #shared: Shared;
   readonly #proposer: Proposer;
-  /** The time of the next renewal on the authority clock, or 0 to renew immediately. */
+  /** The time of the next lease renewal, or 0 to renew immediately. */
   dueMs = 0;
 
   constructor(shared: Shared, proposer: Proposer) {
@@ -34,8 +34,8 @@ export class Renewal {
   }
 
   /**
-   * Schedules the first renewal after a grant. It comes early if a slow grant left little time, but never within the
-   * current event.
+   * Schedules the first renewal of a newly acquired lease. It is sent early if acquiring the lease used up much of its
+   * duration, but never while the current event is being handled.
    */
   first(turn: EventContext): void {
     this.next(turn);
@@ -45,8 +45,8 @@ export class Renewal {
   }
 
   /**
-   * Whether a renewal is due. A lease that is almost due joins another lease's renewal, so that they share frames from
-   * then on.
+   * Whether a renewal is due. A lease that is almost due is renewed along with another lease, so that their renewals
+   * share network frames from then on.
    */
   isDue(turn: EventContext): boolean {
     const isShared = this.#shared.renewedAtMs === turn.authorityMs;
@@ -55,8 +55,8 @@ export class Renewal {
   }
 
   /**
-   * Uses the shorter renewal period, because a lease granted with a shorter profile would expire before the configured
-   * period ends.
+   * The renewal interval of the configured timing profile or of the one that the lease was granted with, whichever is
+   * shorter. Otherwise a lease granted with a short profile could expire before its next renewal.
    */
   get #periodMs(): number {
     const { profile, granted } = this.#proposer;

@@ -16,7 +16,10 @@ export function sendAttempt(name: LeaseName, attempt: Attempt, turn: EventContex
   }
 }
 
-/** Releases all grants up to this ballot. If `successor` is set, the voters briefly reserve the lease for that host. */
+/**
+ * Tells the voters to release the lease that they granted in this attempt (`ballot`) or an earlier one. If `successor`
+ * is set, they briefly reserve the lease for that host.
+ */
 export function sendRelease(
   name: LeaseName,
   ballot: Ballot,
@@ -37,7 +40,10 @@ export function sendRelease(
   for (const voter of electorate.voters) turn.send(voter, message);
 }
 
-/** Tells one voter to remove a park left by an earlier session of this host, without requesting a grant. */
+/**
+ * Tells one voter to drop a lease reservation that this host made before it lost its state, without requesting the
+ * lease.
+ */
 export function sendDisowned(
   name: LeaseName,
   to: HostId,

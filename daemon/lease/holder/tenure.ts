@@ -1,4 +1,4 @@
-/** This host's grant for one lease: what the voters granted, with which epoch, and until when. */
+/** What the voters have granted this host for one lease: in which epoch, and until when. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Ballot, Epoch } from '../model.ts';
 import { profiles } from '../profiles.ts';
@@ -6,14 +6,17 @@ import type { Profile } from '../profiles.ts';
 import type { EventContext } from '../event-context.ts';
 import type { ConfigRef } from '../wire/messages.ts';
 
-/** The grant state that `volatile()` returns, from which a restarted guard resumes. */
+/** The saved record of this host's hold on a lease, from which a restarted guard process resumes. */
 export interface TenureState {
   readonly epoch: Epoch;
   readonly serveEpoch: Epoch;
   readonly heldEpoch: Epoch;
   readonly untilMs: number;
   readonly exclusionMs: number;
-  /** The generation and number of the voter configuration under which a full majority last granted the lease. */
+  /**
+   * The generation and number of the voter configuration under which a majority last granted the lease. A renewal by
+   * one of two voters does not count.
+   */
   readonly full: readonly [number, number];
   readonly ballot: Ballot | null;
   /** Missing in state saved by older guards. */
@@ -23,19 +26,28 @@ export interface TenureState {
 export class Tenure {
   /** The epoch in which the lease was acquired. The workload uses it as its fencing token. */
   epoch: Epoch = 0;
-  /** The time at which the lease expires, on the authority clock, or 0 if it is not held. */
+  /** The time at which the lease expires, or 0 if it is not held. */
   untilMs = 0;
-  /** The hosts that must be fenced before the workload may run. Each is removed once it has been fenced. */
+  /**
+   * Previous holders that must be confirmed to be off before the workload may run. Each is removed once the fence
+   * command has succeeded for it.
+   */
   unfenced: readonly HostId[] = [];
-  /** The epoch to request in the next grant. Failed attempts can raise it too. */
+  /**
+   * The epoch to send in the next request to the voters. It can be higher than the workload's epoch if a competing
+   * host's failed attempt raised it.
+   */
   serveEpoch: Epoch = 0;
   /** The epoch of the last grant by a quorum of voters. */
   heldEpoch: Epoch = 0;
-  /** The ballot of the last grant, or null if the lease is not held. */
+  /** The Paxos ballot (attempt number) with which the lease was last granted, or null if the lease is not held. */
   ballot: Ballot | null = null;
   /** How long the voters reject other hosts after the last grant. */
   exclusionMs = 0;
-  /** The voter configuration under which a full majority last granted the lease, with `heldEpoch`. */
+  /**
+   * Identifies the voter configuration under which a majority last granted the lease. A renewal by one of two voters
+   * does not count.
+   */
   #fullGeneration = 0;
   #fullN = -1;
 
@@ -68,13 +80,16 @@ export class Tenure {
     return turn.authorityMs < this.untilMs;
   }
 
-  /** The timing profile of the last grant, regardless of the configured one, or null if there has been no grant. */
+  /**
+   * The timing profile with which the lease was last granted, regardless of the configured one, or null if it has never
+   * been granted.
+   */
   get profile(): Profile | null {
     const isIt = ({ exclusionMs }: Profile): boolean => exclusionMs === this.exclusionMs;
     return Object.values(profiles).find(isIt) ?? null;
   }
 
-  /** Ends the local authority immediately. The epochs are kept so that none is reused. */
+  /** Marks the lease as no longer held by this host. The epoch counters are kept so that none is reused. */
   end(): void {
     this.untilMs = 0;
     this.unfenced = [];
@@ -87,18 +102,21 @@ export class Tenure {
   }
 
   /**
-   * Whether a full majority of this configuration has granted the lease. Until then, a voter of the previous
-   * configuration may be unaware of the grant and give the lease to another host on its own.
+   * Whether a majority of the given voter configuration has granted the lease. Until then, a voter of the previous
+   * configuration may be unaware of this holder and give the lease to another host on its own.
    */
   isFullUnder(ref: ConfigRef): boolean {
     return this.#fullN === ref.n && this.#fullGeneration === ref.generation;
   }
 
   /**
-   * Returns the highest epoch at which a voter that names this session as owner proves that no other host held the
-   * lease after us. Our own failed attempts may have overwritten such an owner, but never with the very next epoch:
-   * that owner has this epoch or a higher one, and no voter gives one epoch to two owners. After a reconfiguration this
-   * no longer holds, because an epoch floor names only one owner where two voters may have known two.
+   * Used to check that no other host has held the lease since this one did. Returns the highest epoch for which a
+   * voter's report of this host as the last holder proves that.
+   *
+   * A failed attempt by this host may have overwritten the voter's record of another holder, but only with an epoch
+   * above `heldEpoch + 1`: the other holder had at least that epoch, and no voter gives one epoch to two holders. After
+   * a change of voters, `heldEpoch + 1` itself is no proof, because the new configuration records only one holder per
+   * lease where two voters may have known two.
    */
   sinceUsMax(ref: ConfigRef): Epoch {
     return this.isFullUnder(ref) ? this.heldEpoch + 1 : this.heldEpoch;
