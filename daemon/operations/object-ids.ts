@@ -1,7 +1,7 @@
 /**
- * Generates IDs for new configuration objects. A service's ID breaks ties between equally suitable hosts, so IDs are
- * deterministic per session: a dry run and the real change get the same ID. A session writes on only one host, so
- * concurrent edits cannot create the same ID.
+ * Generates IDs for new configuration objects. The IDs are derived from the login session, so a dry run and the real
+ * change get the same ones. This matters because a service's ID breaks ties between equally suitable hosts. A session
+ * writes on only one host, so concurrent changes cannot create the same ID.
  */
 import { hex } from '../../crdt/ids.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
@@ -14,8 +14,8 @@ import type { OperationContext } from './operation.ts';
 const idBytes = 8;
 
 /**
- * Returns a generator of IDs that the document has never used. A reverted object still exists in the document, without
- * any fields.
+ * Returns a function that generates IDs that the configuration has never used. The ID of an object whose creation was
+ * reverted still counts as used.
  */
 export function objectIds(
   { caller }: Pick<OperationContext, 'caller'>,

@@ -38,9 +38,9 @@ export interface Operation<Params = unknown, Data = unknown> {
   readonly summary: string;
   readonly access: Access;
   /**
-   * Whether the command lets the caller choose something that a host reads, writes or runs as root. For such parameters
-   * the function returns a phrase that completes 'may not ...'; the call then requires an admin and is audited.
-   * Configuration fields declare their privileges separately.
+   * Whether the operation lets the caller choose something that a host reads, writes or runs as root. If the given
+   * parameters do, `of` describes the action for the error message ('may not ...'), and the call requires an admin and
+   * is audited. Root-level access through configuration fields is checked separately.
    */
   readonly privilege: 'none' | { of(params: Params): string | null };
   /** Whether the operation changes anything. Such calls are recorded in the audit log. */
@@ -86,7 +86,9 @@ export interface OperationContext {
   readonly io: StreamIo | null;
   readonly runtime: ContainerRuntime | null;
   readonly blobs: Blobs;
-  /** Access to the leases known to the guard processes, or null until this host is in a cluster. */
+  /**
+   * Access to the state of the leases and to the guard process that manages them. Null until this host is in a cluster.
+   */
   readonly leases: LeaseApi | null;
   /**
    * Runs an operation on the given host, which may be the local one, using the caller's session. Throws

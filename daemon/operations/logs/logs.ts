@@ -1,7 +1,7 @@
 /**
- * `trellis logs`, `exec` and `shell` for instances on any host. The host that receives the request finds the instance's
- * host in the status facts and forwards the call, because only that host accesses its container engine. The
- * `instance/…` operations are the parts that run there.
+ * `trellis logs`, `exec` and `shell` for instances on any host. Each host accesses only its own container engine, so
+ * the host that receives a request looks up where the instance runs and forwards the call there, as one of the
+ * `instance/…` operations.
  */
 import { z } from 'zod';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
@@ -63,7 +63,10 @@ const logsShape = {
    * Only return output from after this time. To resume after a disconnect, pass the time of the newest line received.
    */
   after: timeParam.optional(),
-  /** Only return the output of one attempt: 0 is the current or most recent one, and 1 is the one before it. */
+  /**
+   * Only return the output of one run of the container: 0 is the current or most recent run, and 1 is the one before
+   * it.
+   */
   attempt: z.int().min(0).max(attemptMax).optional(),
 };
 const execShape = {
@@ -283,7 +286,10 @@ function selectedJobRun(
   return job?.run === undefined ? null : selectRun(knownRuns(node).get(job.id) ?? [], attempt);
 }
 
-/** Sends a job run's output from the host where it ran, or the saved lines if the output is gone. */
+/**
+ * Sends a job run's output from the host where it ran. If the container is gone, sends the last lines that were saved
+ * with the run's result.
+ */
 async function runLogs(
   context: OperationContext,
   { given, meant, options }: { given: InstanceSelector; meant: SelectedRun; options: LogsParams },
@@ -298,8 +304,8 @@ async function runLogs(
   let hasOutput = false;
   if (one !== undefined) {
     const isThere = holdsRun(one, run) || run.state === 'running';
-    // Raw bytes come only from the current container, whereas reading by attempt also covers containers that were since
-    // recreated.
+    // Select the output by run number if the run's container has since been recreated, because raw output is available
+    // only from the current container.
     const isOfTry = options.attempt !== undefined || (!isThere && !isByLine(options));
     const send: StreamIo['send'] = (message) => {
       hasOutput = true;
@@ -371,8 +377,8 @@ async function readOne(
     }
     return null;
   } catch (error) {
-    // A local error fails the whole request, unless a specific attempt was requested, which this host may simply not
-    // have.
+    // An error on this host fails the whole request, unless a specific run of the container was requested, which this
+    // host may simply not have.
     if (isHere && options.attempt === undefined) throw error;
     const isOlder = !isHere && asClusterError(error).code === 'USAGE';
     const reason = isOlder ? olderReleaseMessage : reasonOf(error);
@@ -474,7 +480,7 @@ async function localExec(
   const { columns, rows } = given;
   if (given.isTty && columns !== undefined && rows !== undefined) {
     await session.resize(columns, rows).catch((error: unknown) => {
-      // A short command may already have exited.
+      // Ignore a failure to resize the terminal, because a short command may already have exited.
       context.log.debug('exec.not-resized', { reason: reasonOf(error) });
     });
   }
@@ -542,8 +548,8 @@ const noInput: AsyncIterable<unknown> = {
 const collectedMax = 10_000;
 
 /**
- * Returns the call's stream. For a plain POST without one, the newest messages are collected and returned in the
- * result, with the number that were dropped.
+ * Returns the message stream of a call. If the call is a plain POST without a stream, the newest messages are buffered
+ * and returned in the response, with a count of those that were dropped.
  */
 export function ioOf(context: OperationContext): {
   io: StreamIo;

@@ -24,7 +24,8 @@ function link({ lifecycle }: OperatorDeps, links: LoginLinks): Operation {
     summary: 'Create a one-time login link for the web UI',
     access: 'viewer',
     privilege: 'none',
-    // A browser session can only be started under a login that is stored on this host.
+    // Available only on the local socket, because the browser's session is derived from a login that is stored on this
+    // host.
     isSocketOnly: true,
     isMutation: true,
     params: params(envParam),
@@ -61,8 +62,8 @@ function redeem({ lifecycle, clock, tokens }: OperatorDeps, links: LoginLinks): 
       const cluster = clusterOf(lifecycle);
       refuseRemoved(cluster.node);
       const address = caller.address ?? null;
-      // Codes cannot be guessed, so throttle only by address. That way clients at other addresses cannot lock anyone
-      // out.
+      // Rate-limit only by client address, which is enough because login codes cannot be guessed. That way clients at
+      // other addresses cannot lock anyone out.
       const from = { address, operator: address ?? '' };
       throttle.enter(from);
       const loginKey = links.take(code);

@@ -88,9 +88,9 @@ function logout(lifecycle: Lifecycle, tokens: TokenIssuer): Operation {
 }
 
 /**
- * Revokes all of the caller's logins, or the login with the given ID prefix, which for an admin may be another
- * operator's. Every host is contacted, because a login that has signed nothing is known only to its own host. The
- * caller's login is revoked last, because it has to sign the other revocations.
+ * Revokes all of the caller's logins, or the login with the given ID prefix; an admin may revoke another operator's
+ * login this way. Every host is contacted, because a login that has not changed anything yet is known only to the host
+ * where it was created. The caller's own login is revoked last, because it is needed to sign the other revocations.
  */
 async function revokeLogins(
   cluster: ClusterAccess,
@@ -122,7 +122,8 @@ async function revokeLogins(
     }
     const reason = `revoked by ${session.operator}`;
     const sign = (bytes: Uint8Array): Uint8Array => sessions.sign(session.id, bytes);
-    // If a host has already closed a browser session, do not also revoke the login that it was started under.
+    // If a host has already closed the matching browser session, do not also revoke the login that the session was
+    // derived from.
     const isOpen = (one: RosterSession): boolean => isMeant(one) && !ended.has(one.id);
     for (const one of loginsToRevoke(roster, session.id, isOpen)) {
       ended.set(...endedOf(cluster, one));
@@ -184,7 +185,7 @@ function nameOf(roster: ClusterAccess['roster'], { operatorKey }: RosterSession)
   return roster.operatorsEver().find((one) => hex(one.publicKey) === operatorKey)?.name ?? '';
 }
 
-/** Returns the operator whose login this host's socket uses from now on, or null if no operator is logged in. */
+/** Returns the operator that commands on this host's local socket run as, or null if no operator is logged in. */
 function currentOperator({ sessions }: ClusterAccess): string | null {
   return sessions.current()?.operator ?? null;
 }
@@ -222,7 +223,7 @@ function rowsHere({ node, sessions }: ClusterAccess): readonly LoginRow[] {
   }));
 }
 
-/** For hosts that did not respond, lists the logins that are known from records they signed there. */
+/** Lists the logins on hosts that did not respond, as far as they are known from changes that they signed. */
 function rowsOfUnreachable(
   { node, roster }: ClusterAccess,
   unheard: readonly UnheardHost[],

@@ -22,15 +22,15 @@ export interface LoginRow {
   readonly host: string;
   readonly until: string;
   /**
-   * Whether the login's host reported it. If false, the login is known only from records that it signed and may no
-   * longer be active.
+   * Whether the host on which the operator logged in confirmed the login. If false, the login is known only from
+   * changes that it signed and may no longer be active.
    */
   readonly isHeard: boolean;
 }
 
 export interface LoginsAnswer {
   readonly logins: readonly LoginRow[];
-  /** The hosts that did not respond. Their logins are missing from the list unless they have changed something. */
+  /** The hosts that did not respond. A login on one of them is listed only if it has been used to change something. */
   readonly unheard: readonly UnheardHost[];
 }
 
@@ -73,6 +73,6 @@ export interface LogoutAnswer {
   /** Number of matching logins that the caller is not allowed to revoke. */
   readonly refused: number;
   readonly notReached: readonly UnheardHost[];
-  /** The operator whose login this host's socket uses from now on, or null if there is none. */
+  /** After the logout, the operator that commands on this host's local socket run as, or null if none is logged in. */
   readonly next?: string | null;
 }

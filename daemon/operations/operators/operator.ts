@@ -87,7 +87,7 @@ function enter({ lifecycle, clock, tokens }: OperatorDeps): Operation {
       const session = await cluster
         .enter({ code: given.code, passphrase, isKept: !isRemote })
         .catch((error: unknown) => {
-          // Only a wrong code counts toward the rate limit.
+          // Only a wrong invitation code counts toward the rate limit.
           if (asClusterError(error).code !== 'OPERATOR_CODE_REFUSED') throttle.refund(from);
           throw error;
         });

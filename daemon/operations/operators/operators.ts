@@ -162,7 +162,8 @@ function remove(lifecycle: Lifecycle): Operation {
     run: async (context, { name, dryRun }) => {
       const cluster = clusterOf(lifecycle);
       const { roster, node } = cluster;
-      // One name can have several keys if codes for it were redeemed on hosts that could not reach each other.
+      // One operator name can have several keys if invitation codes for that name were used on hosts that could not
+      // reach each other.
       const keys = new Set(operatorsNamed(cluster, name).map(({ publicKey }) => hex(publicKey)));
       const isTheirs = (by: string): boolean =>
         keys.has(roster.session(by as SessionId)?.operatorKey ?? '');
@@ -364,8 +365,8 @@ function recoverySeed(recovery: string, clusterId: ClusterId): Uint8Array {
 }
 
 /**
- * Returns the operators that the recovery removes. If operators have removed each other, the recovery must settle that
- * dispute, because hosts disagree on whose changes are valid until it does.
+ * Returns the operators that `operator recover` removes. If two operators have removed each other, at least one of them
+ * must be named, because hosts disagree on whose changes are valid until that is settled.
  */
 function operatorsToRemove(
   roster: ClusterAccess['roster'],
@@ -419,8 +420,8 @@ function rightsOf(right: string, env: string | undefined): OperatorPermissions {
 }
 
 /**
- * Rejects an unknown environment, because a permission with a typo could never be taken away. An environment exists
- * once it has a host or an open invitation.
+ * Rejects an unknown environment name, because a permission granted for a misspelled one could not be revoked
+ * individually. An environment exists once it has a host or an open invitation.
  */
 function assertKnownEnv(
   { node, roster }: ClusterAccess,

@@ -68,8 +68,8 @@ export function alertsNow(
 }
 
 /**
- * Whether the alert recommends a forced takeover that has already happened. Such an alert is hidden as soon as the
- * service restarts.
+ * Whether the alert recommends `lease force-active` although the service is already being restarted, which means that
+ * the advice is out of date. Such an alert is hidden.
  */
 function isForced({ todo }: Report['alert'], now: ServiceProblem | undefined): boolean {
   return now?.isTrying === true && todo.includes('trellis lease force-active');
@@ -83,7 +83,10 @@ function resolvedLocally(node: NodeApi, leases: LeaseApi | null): ReadonlySet<st
   return new Set([...resolvedAlertIds({ hosts }), ...(hasQuorum ? [`no-quorum:${node.env}`] : [])]);
 }
 
-/** Returns a test for services whose failure is already reported by an alert about their lease. */
+/**
+ * Returns a function that checks whether a service's failure is already reported by an alert that no host can acquire
+ * its lease.
+ */
 function coveredByLeaseAlert(alerts: readonly Report['alert'][]): (service: string) => boolean {
   const titles = new Set(alerts.flatMap((one) => (one.kind === 'all-failed' ? [one.subject] : [])));
   return (service) => titles.has(`service ${service}`);
@@ -119,9 +122,15 @@ function rowOf(
 export interface Acknowledgement {
   readonly atWallMs: number;
   readonly operator: string | null;
-  /** The hash of the finding's text when it was acknowledged. Null for a plain alert, and from the first release. */
+  /**
+   * The hash of the finding's text when it was acknowledged. Null if an alert and not a finding was acknowledged, or if
+   * the first Trellis release stored the acknowledgement.
+   */
   readonly words: number | null;
-  /** The finding's fingerprint when it was acknowledged. Null for a plain alert, and from older releases. */
+  /**
+   * The hash of the finding's severity, objects and numbers when it was acknowledged. Null if an alert and not a
+   * finding was acknowledged, or if an older release stored the acknowledgement.
+   */
   readonly fingerprint: number | null;
 }
 

@@ -49,9 +49,12 @@ export const alertOperations: readonly Operation[] = [
 interface Acknowledgeable {
   readonly id: string;
   readonly isSeen: boolean;
-  /** The start time of the newest problem that it covers, or 0 if unknown. */
+  /** When the most recent of the underlying problems began, or 0 if unknown. */
   readonly newestMs: number;
-  /** The finding's text hash, which older releases compare, and its fingerprint. Empty for a plain alert. */
+  /**
+   * Two hashes that identify the finding's current content: one of its text, for older releases, and one that ignores
+   * wording. Empty for an alert.
+   */
   readonly hashes: readonly number[];
   /** The IDs of the alerts that the finding covers. */
   readonly alerts: readonly string[];
