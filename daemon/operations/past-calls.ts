@@ -11,7 +11,7 @@ import { isNotFound, privateFileMode, writeFileDurablySync } from '../store/dura
 export interface PastCallsOptions {
   /** The file that stores the nonces, or null to keep them only in memory. */
   readonly file: string | null;
-  /** How long to remember a call, which is how long a replay of it would be accepted. */
+  /** How long to remember a call's nonce: as long as the call's timestamp would still be accepted. */
   readonly keepMs: number;
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
   readonly log: Pick<Log, 'warn'>;
@@ -53,7 +53,8 @@ export class PastCalls {
       else appendFileSync(file, this.#line(nonce, keepMs), { mode: privateFileMode });
       this.#lines++;
     } catch (error) {
-      // A full disk must not block the call, which may be the command that frees up space.
+      // Run the call even if its nonce cannot be saved. The disk may be full, and the call may be the command that
+      // frees up space.
       log.warn('remote.call-not-kept', { reason: reasonOf(error) });
     }
   }
@@ -78,7 +79,10 @@ export class PastCalls {
     this.#lines = lines.length;
   }
 
-  /** Each entry starts with the newline, so that a line truncated by a power failure cannot corrupt the next one. */
+  /**
+   * Each entry starts with a newline instead of ending with one, so that a line truncated by a power failure cannot
+   * corrupt the next one.
+   */
   #line(nonce: string, leftMs: number): string {
     return `\n${nonce} ${Math.ceil(this.#options.clock.wallMs() + leftMs)}`;
   }

@@ -25,7 +25,7 @@ import type { Situation } from './situation.ts';
 const followersMax = 64;
 /** The heartbeat interval. A subscriber that misses three heartbeats considers this host down. */
 const heartbeatMs = 3_000;
-/** How often to poll the instances of the service or host that a subscriber has open. */
+/** How often to poll the instances of the service or host that a subscriber is viewing. */
 const instancesPollMs = 1_000;
 
 const sharedTopics = [
@@ -38,7 +38,10 @@ const sharedTopics = [
   'events',
 ] as const;
 
-/** The topics that a wall display may receive. They are limited because its URL may be visible to anyone. */
+/**
+ * The kinds of live data that a wall display may receive. They are limited because anyone who sees the display's URL
+ * can use it.
+ */
 const displayTopics = ['cluster', 'findings', 'services', 'hosts'] as const;
 
 const liveParams = params({
@@ -47,7 +50,7 @@ const liveParams = params({
   /** Also stream the instances of this service or host. */
   service: z.string().max(63).optional(),
   host: z.string().max(64).optional(),
-  /** Resume after the message with this `mark`. */
+  /** Resume the stream after the message whose `mark` field contains this cursor. */
   after: z.string().max(64).optional(),
 });
 
@@ -67,7 +70,7 @@ export const liveOperations: readonly Operation[] = [
 
 interface Shared {
   readonly table: LiveTable;
-  /** The cluster state from which the table was last built. */
+  /** The cluster state from which the streamed rows were last computed. */
   seen: Pick<Situation, 'everywhere'>;
   /** A random ID of this daemon run. Cursors from an earlier run are not valid. */
   readonly run: string;
@@ -146,7 +149,10 @@ function changeOf(mark: string | undefined, run: string): number | null {
   return of === run && /^\d{1,15}$/.test(change ?? '') ? Number(change) : null;
 }
 
-/** Tracks the instances of the service or host that a subscriber has open: first all of them, then only changes. */
+/**
+ * Tracks the instances of the service or host that a subscriber is viewing. It reports all of them at first, and then
+ * only changes.
+ */
 class OwnInstances {
   readonly #shared: Shared;
   readonly #of: Parameters<typeof instancesIn>[1];
@@ -169,7 +175,7 @@ class OwnInstances {
   }
 }
 
-/** Waits until the table changes, the call ends or a timeout expires. */
+/** Waits until the streamed data changes, the call ends or a timeout expires. */
 class Wake {
   readonly #context: OperationContext;
   readonly #stop: () => void;
@@ -179,8 +185,8 @@ class Wake {
   constructor(context: OperationContext, table: LiveTable) {
     this.#context = context;
     this.#stop = table.follow(() => this.#now());
-    // Unsubscribe on abort even if the stream is blocked on a client that stopped reading, so that it does not use up a
-    // subscriber slot.
+    // Unsubscribe on abort even if the stream is blocked on a client that stopped reading, so that the client no longer
+    // counts toward the subscriber limit.
     context.signal.addEventListener('abort', () => this.end());
   }
 

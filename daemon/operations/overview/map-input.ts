@@ -39,7 +39,7 @@ export function knownBy(node: NodeApi, leases: LeaseApi | null, wallMs: number):
       return [knownService(row, service, { lease, instances: instances.get(row.name) ?? [] })];
     }),
     storage: storageRows(world)
-      // Quarantined data of deleted storage belongs to no role, so it is not drawn.
+      // Skip data left over from deleted storage. It belongs to no role, so the map has no place for it.
       .filter(({ id }) => id !== '')
       .map((row) => knownStorage(row, held.get(`storage ${row.name}`) ?? null)),
   };

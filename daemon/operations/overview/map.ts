@@ -84,7 +84,10 @@ function validateMapParams(
     refuse(`no host has the metadata key ${by}; set it with \`trellis host set HOST ${by}=VALUE\``);
 }
 
-/** Finds the selected object by name, or by box ID if several objects share a name. */
+/**
+ * Finds the host, service or storage to highlight on the map, by name or, if several share a name, by the ID of its
+ * box.
+ */
 function selectedIn(known: MapInput, name: string): string {
   const things = [...known.hosts, ...known.services, ...known.storage];
   const ids = things.map((thing) => boxId(thing, known.env));

@@ -1,4 +1,7 @@
-/** Findings for instances that cannot move to their planned host, and for overbooked hosts. */
+/**
+ * Findings for instances that cannot move to their planned host, and for hosts whose instances reserve more resources
+ * than the host has.
+ */
 import { instanceName, line, plain, ranks, objectRefs } from '../../live/findings-draft.ts';
 import type { Draft } from '../../live/findings-draft.ts';
 import { formatRemaining, todosOf, waitsForWindow } from '../hosts/remaining-instances.ts';
@@ -29,8 +32,8 @@ export function moveFindings({ moves, drained, overbooked }: Situation): readonl
 }
 
 /**
- * Creates a finding for a blocked drain. A drain that is making progress, or whose remaining instances can never move,
- * is not a problem.
+ * Creates a finding if moving services off a drained host is blocked. There is none if the drain is making progress, or
+ * if the remaining instances can never move.
  */
 function drainFinding({ host: { name }, isDone, left }: DrainedHost): Draft[] {
   const held = left.filter(({ stays, todo }) => todo !== undefined || (stays && !isDone));

@@ -40,13 +40,13 @@ export interface StatusAnswer {
   /** One line for each difference between the desired and the actual state. */
   readonly differences: readonly string[];
   /**
-   * One line for each storage that has quarantined data. This does not affect `ok`. Omitted if there is none, and by
-   * older releases.
+   * One line for each storage with files that Trellis moved aside instead of deleting. This does not affect `ok`.
+   * Omitted if there is none, and by older releases.
    */
   readonly setAside?: readonly string[];
   /**
-   * One line for each long copy in progress, and for each failover whose previous primary is still offline. Omitted if
-   * there is none, and by older releases.
+   * One line for each long-running storage copy, and for each storage failover whose previous primary host is still
+   * offline. Omitted if there is none, and by older releases.
    */
   readonly replication?: readonly string[];
   /**
@@ -55,8 +55,8 @@ export interface StatusAnswer {
    */
   readonly drains?: readonly string[];
   /**
-   * One line for each move that is waiting for a maintenance window, and for each overbooked host. Omitted if there is
-   * none, and by older releases.
+   * One line for each instance whose move is waiting for a maintenance window, and for each host whose resources are
+   * overcommitted. Omitted if there is none, and by older releases.
    */
   readonly placing?: readonly string[];
 }

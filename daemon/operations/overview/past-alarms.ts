@@ -13,6 +13,6 @@ export function isPastAlarm({ kind, host }: EventRow, hosts: readonly HostView[]
   const isBack = hosts.some(({ name, liveness }) => name === host && liveness === 'alive');
   if (kind === 'failover.brake') return !isMassFailure(dead.length, others.length);
   if (kind === 'failover.isolated') return isBack && dead.length < others.length;
-  // A daemon emits this event about itself after it has restarted.
+  // A daemon reports its own outage after it has restarted, so the alarm is resolved as soon as the host is alive.
   return kind === 'lease.daemon-down' && isBack;
 }

@@ -70,8 +70,8 @@ export interface Situation {
   /** For each exclusive service whose lease was last held by a dead host, the name of that host. */
   readonly lost: ReadonlyMap<string, string>;
   /**
-   * Services that cannot fail over, because their placement or data ties them to their hosts. Empty while no host is
-   * dead.
+   * Services that cannot fail over, because their placement rules or data tie them to their hosts. Computed only while
+   * some host is dead, and otherwise empty.
    */
   readonly bound: ReadonlySet<string>;
   /** The names of hosts that have instances in the plan. */
@@ -94,7 +94,7 @@ export interface Situation {
   /** Recent alarm events whose cause has not been resolved. */
   readonly alarms: readonly EventRow[];
   readonly alerts: readonly AlertRow[];
-  /** The IDs of alerts that no host has raised yet, so their start time is unknown. */
+  /** The IDs of alerts that were just detected but that no host has raised yet, so their start time is unknown. */
   readonly unraised: ReadonlySet<string>;
   readonly exclusive: readonly ExclusiveRow[];
   readonly unheldStorage: readonly string[];
@@ -223,7 +223,7 @@ const nothing: Omit<
   stepsWaiting: 0,
 };
 
-/** Caches the overbooked hosts of each plan, because they are needed on every poll. */
+/** Caches which hosts each plan overcommits, because the status is recomputed on every poll. */
 const overbookedBy = new WeakMap<CommittedPlan, readonly Overcommitted[]>();
 
 function overbookedIn(committed: CommittedPlan): readonly Overcommitted[] {
@@ -296,7 +296,7 @@ function homesIn(node: NodeApi): ReadonlySet<string> {
   return new Set([...hosts].flatMap((host) => names.get(host) ?? []));
 }
 
-/** Finds storage that has no replica only because the replica hosts are dead. */
+/** Finds storage that has no usable replica only because the hosts of its replicas are dead. */
 function uncopiedBy(node: NodeApi, alerts: readonly AlertRow[]): ReadonlyMap<string, string> {
   if (!alerts.some(({ kind }) => kind === 'no-copy')) return new Map();
   const dead = new Set(

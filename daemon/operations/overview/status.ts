@@ -89,8 +89,8 @@ function storageRemarks({ world }: Situation): Pick<StatusAnswer, 'setAside' | '
 }
 
 /**
- * Returns status lines for waiting moves and overbooked hosts. Moves off drained hosts are reported with the drain
- * instead.
+ * Returns status lines for instances that wait for a maintenance window to move, and for overcommitted hosts. Moves off
+ * a drained host are reported with the drain instead.
  */
 function placingRemarks({ moves, drained, overbooked }: Situation): readonly string[] {
   const hosts = new Set(drained.map(({ host }) => host.name));
@@ -121,7 +121,7 @@ function instanceDifferences({ extra, moves }: Situation): readonly Difference[]
   return [...texts].map(([place, text]) => about('instance', place, text));
 }
 
-/** A reference to a cluster object that a difference or finding is about. */
+/** Identifies a service, host or other object that a reported problem is about. */
 export interface ObjectRef {
   /**
    * The object type: 'service', 'instance', 'host', 'role', 'storage', 'conflict', 'problem', 'event', 'alert',
@@ -171,7 +171,8 @@ export function differencesIn(seen: Situation): readonly Difference[] {
       ),
     ),
     ...quorumDifferences(seen.quorum, seen.exclusive.length, env),
-    // Service alerts are skipped, because unhealthy services are listed above even when acknowledged.
+    // Skip alerts about failing services. Those services are already listed above, whether or not their alerts are
+    // acknowledged.
     ...seen.alerts
       .filter((alert) => alert.acknowledged === null && alert.kind !== serviceAlertKind)
       .map(alertDifference),
@@ -233,7 +234,7 @@ function alarmDifference({ host, seq, text }: EventRow): Difference {
   return about('event', `${host}/${seq}`, `alarm on ${host}: ${text}`);
 }
 
-/** Returns the exclusive services without a lease holder whose failure is not already explained in their own status. */
+/** Returns the exclusive services whose lease no host holds, unless the service's own status already gives a cause. */
 function unexplained(
   exclusive: readonly ExclusiveRow[],
   services: readonly ServiceRow[],

@@ -1,6 +1,6 @@
 /**
  * `trellis events --around TIME`: lists the events, configuration changes and container exits around a point in time.
- * Each host is asked for its exits; for an unreachable host, the last reported exits are used.
+ * Each host is asked for its container exits; for an unreachable host, the last ones that it reported are used.
  */
 import { z } from 'zod';
 import type { ContainerRuntime, InstanceRun } from '../../../plugins/container-runtime.ts';

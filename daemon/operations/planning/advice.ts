@@ -64,7 +64,10 @@ function plannedNow(node: NodeApi): Planned {
   return { inputs, plan: makePlan(inputs) };
 }
 
-/** Computes the recommendations. This takes up to about 30 plans and yields to the event loop between them. */
+/**
+ * Computes the recommendations. This evaluates up to about 30 alternative plans, and yields to the event loop between
+ * them.
+ */
 async function advise(context: OperationContext, node: NodeApi): Promise<AdviceAnswer> {
   const now = plannedNow(node);
   const recommendations: Recommendation[] = [];
@@ -79,8 +82,8 @@ async function advise(context: OperationContext, node: NodeApi): Promise<AdviceA
       if (index > 0) context.progress(`checking host ${index + 1} of ${hosts.length}`);
       const advice = adviceToRemoveHost(now, host, makePlan);
       await add(advice);
-      // Stop at the first removable host. Each check assumes that all other hosts remain, so two results could not be
-      // combined.
+      // Stop at the first host that could be removed. Each check assumes that all other hosts remain, so it might not
+      // be safe to remove two such hosts.
       if (advice !== null) break;
     }
     return { recommendations };

@@ -1,6 +1,6 @@
 /**
- * Pure functions that annotate a plan's steps when a freeze or maintenance window delays a move, or when an instance
- * must wait for capacity.
+ * Pure functions that annotate a plan's steps when a frozen lease or a maintenance window delays a move, or when an
+ * instance must wait for capacity.
  */
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
@@ -27,8 +27,8 @@ interface Held {
 }
 
 /**
- * Adds the reasons for delays to the steps. It names windows instead of the time remaining, so that a plan's text does
- * not depend on when it was computed.
+ * Adds to a plan's steps the reasons why they will be delayed. A maintenance window is described by its schedule and
+ * not by the time until it opens, so that the text does not depend on when the plan was computed.
  */
 export function withDelays(steps: readonly PlanStep[], around: DelayContext): Held {
   const moves = steps.filter(({ effect, object }) => effect === 'move' && object === undefined);
@@ -39,7 +39,7 @@ export function withDelays(steps: readonly PlanStep[], around: DelayContext): He
   const words = new Map<PlanStep, string>();
   const [frozen, careful]: [PlanStep[], PlanStep[]] = [[], []];
   let seen: ReadonlyMap<string, readonly LiveInstance[]> | null = null;
-  // A window does not delay an instance that is down or has already started on its new host.
+  // An instance does not wait for a maintenance window if it is down or has already started on its new host.
   const isKept = (step: PlanStep): boolean => {
     seen ??= Map.groupBy(around.instances(), ({ fact }) => fact.instance);
     const own = seen.get(nameOf(step)) ?? [];
@@ -88,8 +88,8 @@ function formatWindowNote(move: Move, isDrained: boolean): string | null {
 }
 
 /**
- * Finds instances that must wait because their new host lacks the memory for both them and the instances whose move
- * away is delayed.
+ * Finds instances that cannot start yet because the memory that they need on their new host is still used by instances
+ * whose move off that host is delayed.
  */
 function awaitingCapacity(
   steps: readonly PlanStep[],

@@ -6,7 +6,7 @@ import { liveInstances, isInstanceReady } from '../hosts/live-instances.ts';
 
 export interface Unserved {
   readonly service: string;
-  /** The slots that remain, none of which is ready. */
+  /** The slots (instance positions) that the service keeps. None of them has a ready instance. */
   readonly slots: readonly string[];
   readonly warning: string;
 }

@@ -1,6 +1,6 @@
 /**
- * Adjusts a plan's steps for workloads that run under a lease. The plan decides what runs, but the voters decide where:
- * on the host that holds the lease. The plan's placement is only the lease's preferred host.
+ * Adjusts a plan's steps for services and storage that run under a lease. They run on whichever host holds the lease,
+ * and the host in the plan is only a preference, so the steps are changed to name the actual holder.
  */
 import type { PlanInputs, PlanStep } from '../../../crdt/plan.ts';
 import type { LeaseName } from '../../lease/model.ts';
@@ -30,7 +30,8 @@ export function adjustStepsForLeases(
     const holder = inputs.holderOf(subject.lease);
     const { title: lease } = subject;
     if (step.kind !== 'move') return [{ ...step, host: holder ?? '', lease }];
-    // Keep a move only if the workload runs on its previously planned host. Otherwise it stays where its lease is.
+    // Show a move only if the service currently runs on the host that it is being moved from. Otherwise it stays on the
+    // host that holds its lease.
     return holder !== null && holder === step.from ? [{ ...step, host: '', lease }] : [];
   });
 }

@@ -16,7 +16,7 @@ export const movePlanParams = {
   seenPlan: seenPlanParam,
 };
 
-/** Commits a proposal unless this is a dry run. Fails with STALE if it differs from the plan that the user saw. */
+/** Commits a computed plan unless this is a dry run. Fails with STALE if it differs from the plan that the user saw. */
 export async function commitSeen(
   context: OperationContext,
   proposal: Proposal,
@@ -29,8 +29,8 @@ export async function commitSeen(
 }
 
 /**
- * The response of a command that found nothing to move. It omits pending steps from other changes, which are not this
- * command's.
+ * Returns the response of a command that found nothing to move. Steps that are pending from other changes are left out,
+ * because this command does not apply them.
  */
 export function withoutMoves({ answer }: Proposal): PlanAnswer {
   const { isQuiet: _, ...rest } = answer;

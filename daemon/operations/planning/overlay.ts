@@ -1,11 +1,17 @@
-/** A view of the document as it would be after an edit, without writing anything. Used by `--dry-run` and `plan -f`. */
+/**
+ * A view of the configuration as it would be after a change, without writing anything. Used by `--dry-run` and `plan
+ * -f`.
+ */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { objectKinds, objectsOf } from '../../../crdt/kinds/kinds.ts';
 import type { LeafOwner, LeafSource } from '../../../crdt/document/leaf-source.ts';
 import type { LeafPut, LeafReader, LeafValue } from '../../../crdt/document/leaves.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 
-/** Layers `puts` over `base`. `view` provides the list of existing objects. */
+/**
+ * Returns a reader that sees the configuration `base` with the field writes in `puts` applied. `view` provides the list
+ * of existing objects.
+ */
 export function overlay(base: LeafReader, view: EnvView, puts: readonly LeafPut[]): LeafSource {
   const changed = new Map<LeafOwner, Map<string, LeafValue>>();
   for (const put of puts) {

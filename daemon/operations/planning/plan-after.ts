@@ -1,4 +1,4 @@
-/** Computes the environment and the plan inputs that an edit would produce, before anything is written. */
+/** Computes the configuration and the planner's inputs that a change would produce, before anything is written. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { EnvView } from '../../../crdt/model.ts';
@@ -18,10 +18,13 @@ export function viewAfter(node: NodeApi, puts: readonly LeafPut[]): EnvView {
   return after;
 }
 
-/** Caches the resulting views, because one apply requests the same view several times. */
+/** Caches the configuration that results from a list of writes, because one apply requests it several times. */
 const views = new WeakMap<readonly LeafPut[], { before: EnvView; after: EnvView }>();
 
-/** Returns the plan inputs after `puts`. `without` is a host that is removed along with the edit. */
+/**
+ * Returns the planner's inputs after the field writes in `puts`. `without` is a host that is removed as part of the
+ * same change.
+ */
 export function inputsAfter(
   node: NodeApi,
   puts: readonly LeafPut[],

@@ -1,6 +1,6 @@
 /**
- * Turns an edit into a committed plan. Every command that changes what runs where also plans and commits, so that the
- * user needs one command instead of three. `noPlan` leaves those steps to `trellis plan`.
+ * Turns a configuration change into a committed plan. Every command that affects what runs where also computes and
+ * commits the plan, so that the user needs one command instead of three. With `noPlan`, that is left to `trellis plan`.
  */
 import { newPrivileges } from '../../../crdt/privileges/objects.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -56,18 +56,21 @@ export interface Proposal {
 }
 
 interface WhatIf {
-  /** The environment after an edit that has not been written yet. */
+  /** The environment's configuration after a change that has not been written yet. */
   readonly view?: EnvView;
-  /** The reason to show for moves that were requested by writing them into `inputs.previous`. */
+  /**
+   * The reason to show for moves that a command requested, which it does by altering the previous placements
+   * (`inputs.previous`).
+   */
   readonly asked?: string | undefined;
   /**
-   * A host to treat as lost, along with everything that runs on it. By contrast, the instances of a removed host may
-   * keep running.
+   * A host to treat as failed, along with everything that runs on it. This differs from removing a host, whose
+   * instances may keep running.
    */
   readonly lost?: HostId;
 }
 
-/** Moves that an edit requests and that the planner would not make on its own. */
+/** Instance moves that a command requests and that the planner would not make on its own. */
 export interface RequestedMoves {
   readonly reason: string;
   into(inputs: PlanInputs): PlanInputs;
@@ -102,7 +105,7 @@ export function propose(
     ...objectWarnings(inputs, previous),
   ];
   const members = new Set(inputs.hosts.map((host) => host.id));
-  // An instance that is not ready does not protect its service from downtime.
+  // When predicting downtime, ignore instances that are running but not ready, because they cannot serve traffic.
   const running = runningInstances(node).filter(
     ({ service, slot, host }) =>
       (members.has(host) || host === lost) &&
@@ -129,8 +132,8 @@ export function propose(
 }
 
 /**
- * Includes the host privileges that this change grants, even if a concurrent apply has already committed it. Privileges
- * of the services in `names` are listed first.
+ * Returns the plan with all root-level host access that this change grants to containers, even if a concurrent apply
+ * has already committed the change. Entries for the services in `names` are listed first.
  */
 export function withPrivileges(
   { answer }: Proposal,
@@ -180,8 +183,8 @@ function isWorthPlanning(inputs: PlanInputs): boolean {
 }
 
 /**
- * Whether two sets of plan inputs are equivalent. Host liveness is ignored because failover handles it without a plan,
- * and so are the results of the previous plan.
+ * Whether two sets of planner inputs are equivalent. The comparison ignores the results of the previous plan, and
+ * whether hosts are alive, because failover needs no new plan.
  */
 function isSameSituation(a: PlanInputs, b: PlanInputs): boolean {
   return isSameValue(situationOf(a), situationOf(b));
@@ -208,7 +211,7 @@ export function isPlanStale(node: NodeApi): boolean {
 
 interface Waiting {
   /**
-   * The inputs that the cached result was computed from. They can be compared by identity, because a real node returns
+   * The state that the cached step count was computed from. It can be compared by identity, because the node returns
    * the same objects until they change.
    */
   readonly view: EnvView;
@@ -252,7 +255,7 @@ function stepCount(node: NodeApi, inputs: PlanInputs): number {
   return outcomeOf(node, inputs).steps.length + objects.length;
 }
 
-/** Commits a proposal. Fails with the same errors as NodeApi.commitPlan. */
+/** Makes a computed plan the active one. Fails with the same errors as `NodeApi.commitPlan`. */
 export function commit(context: OperationContext, proposal: Proposal): Promise<string> {
   const node = nodeOf(context);
   const session = sessionOf(context, 'committing a plan');
@@ -265,7 +268,10 @@ export function commit(context: OperationContext, proposal: Proposal): Promise<s
   });
 }
 
-/** Computes the plan for the current state. For `atOnce`, see `EditOptions`. */
+/**
+ * Computes the plan for the current state. The services in `atOnce` are replaced on all hosts at once instead of in a
+ * rolling update.
+ */
 export function proposePresent(
   node: NodeApi,
   atOnce: readonly string[] = [],
@@ -334,7 +340,10 @@ export interface EditOptions {
   readonly seenPlan?: string | undefined;
   /** The actions to show, one per line, if the edit's message does not describe them. */
   readonly actions?: readonly string[];
-  /** A host that is removed before the edit is written. A dry run plans without it. */
+  /**
+   * A host that the command removes from the cluster before writing the change. A dry run plans as if it were already
+   * gone.
+   */
   readonly without?: HostId | undefined;
   /** Services whose instances are replaced on all hosts at once instead of in a rolling update. */
   readonly atOnce?: readonly string[] | undefined;
@@ -359,7 +368,7 @@ export function refuseUnseen(
   refuseOtherPlan(seenPlan, proposeAfter(node, puts, { without, moves }));
 }
 
-/** Throws STALE if the proposal is not the plan that the user saw. */
+/** Throws STALE if the newly computed plan is not the one that the user saw. */
 export function refuseOtherPlan(seenPlan: string | undefined, { answer }: Proposal): void {
   if (seenPlan === undefined || answer.inputHash.startsWith(seenPlan)) return;
   throw new ClusterError('STALE', {
