@@ -29,15 +29,18 @@ import { fromWireError, toWireError } from './wire-error.ts';
 
 /** Maximum allowed difference between the clocks of two hosts. */
 const clockSkewMsMax = 10 * 60_000;
-/** Maximum number of calls remembered for replay protection. Further calls within the window are rejected. */
+/** The maximum number of calls remembered for replay protection. While the limit is reached, new calls are rejected. */
 const noncesMax = 100_000;
 const firstMessageTimeoutMs = 10_000;
 /**
- * Send timeout, which is long because the process at either end may be slow to read. A failed host closes the stream
- * much sooner.
+ * The timeout for sending one message. It is long because the process at either end may be slow to read; if a host
+ * fails, the stream closes much sooner.
  */
 const sendTimeoutMs = 24 * 3_600_000;
-/** After this long, input is forwarded even without a `begun` line, because older releases never send one. */
+/**
+ * How long to wait for the target host to confirm that it is reading input. Input is then forwarded anyway, because
+ * older releases never confirm.
+ */
 const beginMsMax = 1_000;
 
 /** A line sent between hosts. Older releases ignore line types that they do not know. */
@@ -244,7 +247,8 @@ export class CallGuard {
   constructor(options: Omit<RemoteServerOptions, 'net' | 'bus'>) {
     this.#options = options;
     const { clock, log, pastCallsFile: file = null } = options;
-    // Keep nonces for twice the allowed skew, because a call's timestamp may be that far in the future.
+    // Keep nonces for twice the allowed clock skew. A call's timestamp may be ahead by that skew, and is then accepted
+    // for as long again.
     this.#past = new PastCalls({ file, keepMs: 2 * clockSkewMsMax, clock, log });
   }
 

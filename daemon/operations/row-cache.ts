@@ -1,6 +1,6 @@
 /**
- * Caches rows between repeated scans. Unchanged inputs yield the same row object, so callers do not need to evaluate,
- * compare or serialize it again. The cost of scanning a thousand services is then proportional to what changed.
+ * Caches the rows of API responses between polls. Unchanged inputs yield the same row object, so callers do not need to
+ * evaluate, compare or serialize it again. Polling a thousand services then costs time only for those that changed.
  */
 interface Kept {
   readonly parts: readonly unknown[];

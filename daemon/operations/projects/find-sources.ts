@@ -1,7 +1,10 @@
 /** Resolves the names that users type for projects and files. */
 import { shortSource } from '../../../crdt/file/edit-message.ts';
 
-/** Finds sources by exact name, then by file name, and finally by file name without its extension. */
+/**
+ * Finds the projects or files that a name refers to. Tries an exact match first, then the file name, and finally the
+ * file name without its extension.
+ */
 export function findSources(name: string, sources: Iterable<string>): readonly string[] {
   const all = [...new Set(sources)];
   const ways: readonly ((source: string) => string)[] = [

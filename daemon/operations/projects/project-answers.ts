@@ -24,7 +24,7 @@ export interface ProjectGround {
      * The image of each service without its tag, keyed by the service's name in the file. Omitted by older releases.
      */
     readonly images?: Readonly<Record<string, string>>;
-    /** Whether the project includes packed files (see `file salt`). Omitted by older releases. */
+    /** Whether files were uploaded to the cluster with the project. Omitted by older releases. */
     readonly hasFiles?: boolean;
     /** The host that holds the project's lease. Omitted if the project has no lease or no host holds it. */
     readonly runsOn?: string;
@@ -37,7 +37,10 @@ export interface ProjectGround {
     readonly isAlive: boolean;
     /** Why the host cannot hold leases, or null if it can. */
     readonly leaseFault: string | null;
-    /** Set, for a new project, if this host is the only voter of a two-host environment. */
+    /**
+     * Set if this host is the only lease voter in a two-host environment. Reported only for a project that does not
+     * exist yet.
+     */
     readonly isSoleVoter?: true;
     /** Whether the host already has files in the directory where a new project would store its data. */
     readonly hasFiles: boolean;
@@ -55,7 +58,7 @@ export interface ProjectGround {
   readonly checks?: Readonly<Record<string, boolean>>;
   /**
    * Non-empty volumes in this host's container engine that Trellis does not manage. Omitted if the project already
-   * exists or the volumes are unknown.
+   * exists or the engine could not be queried.
    */
   readonly volumes?: readonly UnmanagedVolume[];
   /** Other projects that were last applied from this host. Omitted if the project already exists. */

@@ -20,8 +20,9 @@ import { envDoc } from '../member-access.ts';
 import { overlay } from '../planning/overlay.ts';
 
 /**
- * Builds the writes that record a project's origin and profiles. It skips unchanged values and those that need a higher
- * feature level. `after` is the environment after `puts`.
+ * Builds the field writes that record from which host and directory, and with which Compose profiles, a project was
+ * applied. Skips unchanged values and those that the environment's feature level does not support. `after` is the
+ * configuration after `puts`.
  */
 export function originPuts(
   node: NodeApi,

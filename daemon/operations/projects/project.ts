@@ -1,7 +1,7 @@
 /**
  * `project ground`: reports what a client needs to know before converting a Compose file to desired state. That
- * includes the existing roles and whether their hosts can hold leases, which a project needs in order to move with its
- * data.
+ * includes the existing roles, and whether their hosts can hold leases, without which a project cannot fail over with
+ * its data.
  */
 import { z } from 'zod';
 import { projectsDir } from '../../../crdt/compose/project-name.ts';
@@ -129,8 +129,8 @@ function imagesOnHosts(node: NodeApi): readonly string[] {
 }
 
 /**
- * Returns the fixed ports that services use on a host, excluding ports published on every host. A standby instance
- * whose lease is held elsewhere uses no ports.
+ * Returns the host ports that services occupy on this particular host, excluding ports that are published on every
+ * host. A standby instance, whose lease another host holds, occupies none.
  */
 function portsOn(
   node: NodeApi,
@@ -170,7 +170,8 @@ async function volumesHere(context: OperationContext): Promise<readonly Unmanage
 }
 
 /**
- * Waits briefly for the guard's status. If it is still unknown afterwards, the host counts as unable to hold leases.
+ * Waits briefly for the local guard process to report its status. If it does not, this host is reported as unable to
+ * hold leases.
  */
 async function waitForGuardStatus(context: OperationContext): Promise<void> {
   const { leases, clock } = context;

@@ -42,7 +42,8 @@ export function awaitedFiles(
   const living = isCopied ? copies.filter(({ isAlive }) => isAlive) : [];
   // If a live host has an in-sync replica, the service fails over to it as soon as the lease is granted.
   if (living.some(({ isInSync }) => isInSync)) return null;
-  // After `lease force-active`, a live host has the lease or a newer epoch, even if it has no data.
+  // Stop waiting if an operator has forced a takeover with `lease force-active`. A live host then holds the lease or
+  // has held it more recently, even if it has no data.
   const holder = node
     .leaseHolders()
     .get(leaseNameOf(node.env, { kind: 'storage', id: storage.id }));

@@ -1,6 +1,6 @@
 /**
- * Evaluates the condition of instances and services, and explains why they are not in their desired state. `apply
- * --wait`, `status`, `ps`, alerts and `doctor` all use it, so they report the same thing in the same words.
+ * Evaluates the condition of instances and services, and explains why they are not in their desired state. All of
+ * `status`, `ps`, `apply --wait`, alerts and `doctor` use it, so they report the same thing in the same words.
  */
 import { logLocation } from '../../alerts/log-location.ts';
 import type { InstanceRow, ServiceRow, WorkState } from './service-answers.ts';
@@ -15,12 +15,13 @@ export interface Evaluation {
   /** The host that the condition refers to, or null if there is none. */
   readonly host: string | null;
   /**
-   * Whether the condition persists until an operator acts. `perhaps` means that it does if the next retry also fails.
+   * Whether the condition will persist until an operator acts. `perhaps` means that it will if the next retry also
+   * fails.
    */
   readonly isLasting: boolean | 'perhaps';
   /** Whether the process exited and is being restarted, so that it may recover once its dependencies are up. */
   readonly isTrying?: boolean;
-  /** Set when the process is running now but has previously exited after a similar uptime. */
+  /** Set when the process is running now, but not yet for long enough to count as stable after its earlier crashes. */
   readonly isUp?: true;
   /** Set when the host could not create or start the container. */
   readonly cannotStart?: true;
@@ -83,9 +84,15 @@ function fieldNamesFor({ isOfCompose }: SeenInstance): typeof trellisFieldNames 
 const steadyMsMin = 5_000;
 /** The uptime after which a process counts as stable, however often it exited before. */
 const steadyMsMax = 3_600_000;
-/** The maximum required uptime if the host does not report how long earlier runs lasted. */
+/**
+ * The maximum uptime required to count as stable after crashes, if the host does not report how long the earlier runs
+ * lasted.
+ */
 const steadyMsUnknownMax = 60_000;
-/** A crashing process counts as stable once its uptime is this multiple of its longest recent run. */
+/**
+ * A process that has crashed repeatedly counts as stable once it has run this many times longer than its longest recent
+ * run.
+ */
 const runsOutlived = 3;
 /** The number of exits that counts as a crash loop. */
 const endsOnceMore = 2;
@@ -134,7 +141,7 @@ function evaluate(seen: SeenInstance): Verdict {
   }
   // Ignore the exit status of a container that is about to be replaced.
   if (seen.isDue) return evaluateOutdated(seen, name);
-  // An exit without a reason means that Trellis stopped the container, to recreate or move it.
+  // If an exited container has no failure reason, Trellis itself stopped it in order to recreate or move it.
   const hasFailed = seen.state === 'failed' || (seen.state === 'exited' && seen.reason !== null);
   if (seen.lastEnd !== null || hasFailed) return evaluateExited(seen, name);
   const waits = seen.reason === null ? null : `${name} ${plain(seen.reason)}`;
@@ -144,7 +151,8 @@ function evaluate(seen: SeenInstance): Verdict {
 
 function evaluateRunning(seen: SeenInstance, name: string): Verdict {
   if (seen.isDue) return evaluateOutdated(seen, name);
-  // A job's exit is reported slightly before its state changes from running.
+  // A job that exited with code 0 counts as done, although its state is still 'running' for a moment after the exit is
+  // reported.
   const isDone = seen.isJob === true && seen.lastEnd?.exitCode === 0;
   if (seen.steadyMs < stableAfterMs(seen) && !isDone)
     return {
@@ -272,7 +280,8 @@ interface StartFailure {
 /** Classifies a start failure by the error code at the beginning of the reason. Returns null for other reasons. */
 function startFailureOf(reason: string | null): StartFailure | null {
   const [, code = ''] = /^([A-Z][A-Z_]+): /.exec(reason ?? '') ?? [];
-  // A port conflict is not final, because the port may be free on the next host.
+  // Treat a port conflict separately from other start failures, because it may be temporary: the port may be free on
+  // the next host.
   const isPort = code === 'START_FAILED' && /: port \S+ is in use by /.test(reason ?? '');
   const isPart = missingHostResource(reason) !== null;
   const known = startFailures[isPort ? 'PORT_TAKEN' : isPart ? 'PART_MISSING' : code];
@@ -311,9 +320,10 @@ const startFailures: Readonly<Record<string, Omit<StartFailure, 'words'>>> = {
       return `${repair}, or build it on one host and run \`trellis image push ${image}\` there`;
     },
   },
-  // The host rechecks the port every second, so wait for that in case the operator has just freed it.
+  // Do not treat a port conflict as permanent yet. The host rechecks the port every second, and the operator may have
+  // just freed it.
   PORT_TAKEN: { isLasting: 'perhaps', todo: () => portTodo },
-  // The missing disk or device may still be attached.
+  // Do not treat a missing directory or device as permanent yet, because it may be attached shortly.
   PART_MISSING: {
     isLasting: 'perhaps',
     todo: () => 'provide it on an eligible host, or remove it from the file',
@@ -348,7 +358,7 @@ function plain(reason: string): string {
   return reason.replace(/^[A-Z][A-Z_]+: /, '');
 }
 
-/** A planned slot of a service, with its observed instances. */
+/** One planned instance position (slot) of a service, with the instances that are observed in it. */
 export interface SeenSlot {
   /** The instance name, in the form '<service>-<slot>'. */
   readonly instance: string;
@@ -395,7 +405,7 @@ export function evaluateSlot(slot: SeenSlot): Evaluation {
     const waiting = evaluateWaiting(slot.instance, slot.files);
     return slot.isUnheard === true ? { ...waiting, state: 'unknown' } : waiting;
   }
-  // Two hosts may run the slot while a failed host rejoins, so use the healthier instance.
+  // Two hosts may run the same instance while a failed host rejoins, so use the healthier one.
   const [best] = slot.instances.map(evaluateInstance).toSorted(byState);
   if (best !== undefined) return best;
   if (slot.host === null) {
@@ -420,7 +430,7 @@ export function evaluateSlot(slot: SeenSlot): Evaluation {
   return { ...running, state: 'starting', host: slot.host.name };
 }
 
-/** Evaluates a service. Its condition is that of its worst slot. */
+/** Evaluates a service. Its condition is that of its least healthy instance. */
 export function evaluateService(slots: readonly SeenSlot[]): Evaluation {
   const judged = slots.map(evaluateSlot).toSorted(byState);
   const worst = judged.at(-1) ?? running;
@@ -470,7 +480,7 @@ export function isUpNow({
   return state === 'running' && (condition !== 'failing' || steadyMs >= steadyMsMin);
 }
 
-/** Whether all slots are running now, even if some have crashed before and may crash again. */
+/** Whether all planned instances are running now, even if some have crashed before and may crash again. */
 export function isAllUp(slots: readonly SeenSlot[]): boolean {
   return slots.map(evaluateSlot).every(({ state, isUp }) => isUp === true || isFine(state));
 }

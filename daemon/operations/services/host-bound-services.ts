@@ -80,7 +80,7 @@ export function keptDataOf(node: Pick<NodeApi, 'env' | 'hosts' | 'facts'>): Volu
   return kept;
 }
 
-/** Returns the storage that a lease protects or that its services use, or null if there is none. */
+/** Returns the storage that a lease protects or that the services under the lease use, or null if there is none. */
 export function storageOfLease(
   view: Pick<EnvView, 'storage' | 'services'>,
   { storage, services }: { readonly storage: string | null; readonly services: readonly string[] },
@@ -97,7 +97,10 @@ export function replicationAdvice(storage: Pick<Storage, 'name'> | null): string
   return `to make the data movable, replicate ${name} with \`driver: sync\` and \`exclusive: true\`, or set \`shared: true\` if all hosts mount the same directory`;
 }
 
-/** Throws CONFLICT if a service cannot leave the host. `partly` is the flag that moves only the other services. */
+/**
+ * Throws CONFLICT if a service cannot leave the host because its only copy of the data is there. `partly` names the
+ * flag to suggest for moving just the other services.
+ */
 export function assertNothingBound(
   node: NodeApi,
   host: { readonly id: HostId; readonly name: string },

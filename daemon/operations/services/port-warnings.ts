@@ -1,6 +1,6 @@
 /**
- * Warns about cluster-wide published ports that another program already uses on some host. Clients that connect to that
- * host reach the other program, and only that host can detect it, shortly after the service starts.
+ * Warns if a port that is published on all hosts is already used by another program on one of them. Clients that
+ * connect to that host would reach the other program. Only that host can detect this, shortly after the service starts.
  */
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../errors.ts';
@@ -79,7 +79,10 @@ function portsInNetworkOf(node: NodeApi, host: HostView): ReadonlySet<string> {
   );
 }
 
-/** Returns the cluster-wide ports of running services. Ports of other services are not forwarded yet. */
+/**
+ * Returns the ports that running services publish on all hosts. Services that are not running are skipped, because
+ * their ports are not forwarded yet.
+ */
 function sharedPorts(node: NodeApi, services: readonly string[] | null): readonly SharedPort[] {
   const running = new Set(
     node
@@ -99,7 +102,10 @@ function sharedPorts(node: NodeApi, services: readonly string[] | null): readonl
     );
 }
 
-/** Parses a host's port status. `open` is null if the host runs an older release or may not forward ports. */
+/**
+ * Parses a host's report on its forwarded ports. `open` is null if the host runs an older release or lacks the
+ * permission to forward ports.
+ */
 function readNames(value: unknown): {
   readonly faults: ReadonlyMap<string, string>;
   readonly open: ReadonlySet<unknown> | null;
