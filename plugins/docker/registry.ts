@@ -1,9 +1,9 @@
 /**
- * A read-only image registry on loopback, backed by the blob store. The engine pulls cluster images from it.
+ * A read-only image registry on loopback, from which Docker pulls the images that are stored in the cluster.
  *
- * The engine pulls by digest and requests only the layers that it is missing. Each is then fetched from other hosts
- * (the blob store shares, resumes and verifies transfers), and the engine verifies every digest again. Only offered
- * images are served, under a path that other local users cannot guess. See ADR 3.
+ * Docker pulls by digest and requests only the layers that it is missing. Each is then downloaded from other hosts
+ * through the cluster's file store, which resumes and verifies transfers, and Docker verifies every digest again. Only
+ * images that are currently being pulled are served, under a path that other local users cannot guess. See ADR 3.
  */
 import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -35,7 +35,7 @@ export class Registry {
   readonly #server: Server;
   readonly #name: string;
   readonly #port: number;
-  /** How many offers refer to each manifest and each content blob. */
+  /** Reference counts of the manifests and layers that the registry currently serves. */
   readonly #manifests = new Map<Hash, number>();
   readonly #contents = new Map<
     Hash,
@@ -89,7 +89,7 @@ export class Registry {
     return registry;
   }
 
-  /** Serves one image until the offer is withdrawn. */
+  /** Makes one image available for pulling until `withdraw` is called on the result. */
   offer(image: {
     manifest: Hash;
     contents: readonly Hash[];

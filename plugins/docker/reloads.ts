@@ -1,7 +1,7 @@
 /**
- * Updates the files of running containers without recreating them. Each instance is updated in its own rollout step:
- * the content is written, the process is told to reload, and it must stay ready. If it does not, the previous content
- * is restored and the revision is marked as failed.
+ * Updates the configuration files of running containers without recreating them. Each instance waits for its turn in
+ * the rollout. Then the files are written, the process is told to reload, and it must stay ready. If it does not, the
+ * previous content is restored and the new revision is marked as failed.
  */
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
 import { PluginError } from '../api.ts';
@@ -23,7 +23,8 @@ import type { TrialRecords } from './trial-records.ts';
 
 const pollMs = 200;
 /**
- * The minimum observation time, because a process keeps serving its previous content briefly after a reload request.
+ * The minimum time for which a container is monitored after a reload, because its process may briefly keep using the
+ * previous files.
  */
 const watchMsMin = 1_000;
 /** The delay before retrying after a host or engine error. */
@@ -66,7 +67,7 @@ export class Reloads {
     this.#given = parts.surroundings.given;
   }
 
-  /** Aborts the reloads in progress. The next daemon resumes them from their records on disk. */
+  /** Aborts the reloads in progress. After a restart, the daemon resumes them from their records on disk. */
   stop(): void {
     this.#stopping.abort();
     this.#stopping = new AbortController();
@@ -105,8 +106,8 @@ export class Reloads {
         batch.failures.push({ item: made.instance, code, message, details, isTransient: true });
       }
     }
-    // Clean up only when idle, because a running task may be creating a container from a spec that is no longer
-    // desired.
+    // Remove unused files only while no container task is running, because a task may still be creating a container
+    // that mounts an outdated version of them.
     if (view.isEarly !== true && !view.instances.some((one) => isBusy(one.containerName)))
       await this.#given.keepOnly([...view.instances, ...containers.map(specKeyOf)]);
   }
@@ -120,7 +121,8 @@ export class Reloads {
         await this.#given.note(instance, { ...taken, revision });
       return;
     }
-    // Reverting to the content that the container already had does not need a rollout step.
+    // Going back to the file content that the container had before does not have to wait for the instance's turn in the
+    // rollout.
     const isBack = taken?.hash === instance.files.hash;
     if (!isBack && (replacement?.mayBegin === false || this.#parts.tries.isRefused(instance)))
       return;
@@ -133,7 +135,10 @@ export class Reloads {
     void this.#reload(instance, container);
   }
 
-  /** Whether the container can be queried. Behind a closed cgroup gate it may be frozen. */
+  /**
+   * Whether it is safe to ask Docker about the container. It is not if the container may be frozen because its lease is
+   * not held.
+   */
   #mayQuery({ exclusive }: DesiredInstance): boolean {
     return exclusive === undefined || this.#parts.gates.isOpen(exclusive.lease);
   }
@@ -158,7 +163,10 @@ export class Reloads {
     }
   }
 
-  /** Applies the new content. Returns a description of the change for users, or null if it was canceled. */
+  /**
+   * Writes a container's new configuration files and reloads it. Returns a description of the change for users, or null
+   * if it was canceled.
+   */
   async #change(
     instance: WithFiles,
     container: Observed,
@@ -242,7 +250,7 @@ export class Reloads {
     // A process that was ready until now gets no start period, so it fails after a few failed checks.
     if (last?.fault === null && last.startedAt === startedAt)
       trial.judge({ ...last, restarts: 0 }, nowMs());
-    // The loop ends at the latest after `untilMs` plus the observation time.
+    // This loop ends at the latest when the readiness timeout and the monitoring period have both passed.
     for (;;) {
       signal.throwIfAborted();
       const now = this.#wanted.get(instance.instance);
@@ -255,7 +263,7 @@ export class Reloads {
         return {
           refusal: `the process exited after the reload${look.isRunning ? '' : `, ${look.fault}`}`,
         };
-      // Ignore earlier restarts, which have nothing to do with this content.
+      // Ignore restarts from before the reload, which were not caused by the new files.
       const verdict = trial.judge({ ...look, restarts: 0 }, nowMs());
       if (verdict === 'serves' || typeof verdict === 'object') return verdict;
       await pause(pollMs, signal);
@@ -268,8 +276,8 @@ export function specKeyOf({ labels }: Pick<Observed, 'labels'>): InstanceSpecKey
 }
 
 /**
- * Whether the process must be told to reload. After an interrupted attempt it always must, because its loaded content
- * is unknown.
+ * Whether the process must be told to reload its files. After an interrupted reload it always must, because it is
+ * unknown which content it has loaded.
  */
 function needsReload({ files }: ContainerFiles, before: LoadedFiles | null): boolean {
   return files.some(

@@ -1,9 +1,10 @@
 /**
- * Replaces a container without downtime. The new container runs on trial alongside the old one, and then takes over its
- * name and traffic. The old one is untouched until then, so a new container that fails does no harm.
+ * Replaces a container without downtime. The new container runs alongside the old one until it has proved to be ready,
+ * and then takes over its name and traffic. The old one is untouched until then, so a new container that fails does no
+ * harm.
  *
- * The existing containers show a replacement's progress: a `.next` container with the desired spec is reused, even if
- * an earlier daemon created it.
+ * The existing containers show a replacement's progress: a `.next` container with the desired configuration is reused,
+ * even after a daemon restart.
  */
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
 import { PluginError } from '../api.ts';
@@ -28,8 +29,8 @@ const stateMessages = {
 } as const;
 
 /**
- * Limits how long the host stays busy until its forwarding rules point to the new container. This keeps `--wait` from
- * returning too early.
+ * Limits how long a replacement waits for this host's forwarding rules to switch to the new container. The wait keeps
+ * commands with `--wait` from returning too early.
  */
 const rerouteLimits = { leastMs: 0, rulesMsMax: 10_000 };
 
@@ -74,8 +75,8 @@ export class Replacement {
   }
 
   /**
-   * Replaces the container and returns a description of the result. Rejects on a host or engine error, which does not
-   * count against the new spec.
+   * Replaces the container and returns a description of the result. Rejects on a host or engine error, in which case
+   * the new version is not marked as failed.
    */
   async run(
     { instance, old, view }: { instance: DesiredInstance; old: Observed; view: DesiredView },
@@ -91,7 +92,7 @@ export class Replacement {
       await tries.forget(instance);
       outcome = await this.#runTrial(instance, next, old);
     } catch (error) {
-      // A PROGRAM_FAULT, such as a missing executable in the image, fails the new version.
+      // A PROGRAM_FAULT error, such as a missing executable in the image, marks the new version as failed.
       if (!(error instanceof PluginError) || error.code !== 'PROGRAM_FAULT') throw error;
       outcome = { refusal: error.message };
     }
@@ -100,7 +101,8 @@ export class Replacement {
       past.replaced(instance.instance, outcome.startedAt);
       await this.#takeOver(instance, next, old);
       situations.settle(instance.instance, null);
-      // If this fails, other containers may keep resolving the old one, but only until it stops.
+      // Remove the old container's DNS aliases. If this fails, other containers may keep reaching it by name, but only
+      // until it stops.
       await networks.takeNames(old.id).catch((error: unknown) => {
         context.log.warn('docker.names-not-taken', { container: name, reason: reasonOf(error) });
       });
@@ -181,7 +183,7 @@ export class Replacement {
     await this.finish(next);
   }
 
-  /** Renames a new container that passed its trial to the active container's name. */
+  /** Gives a new container that has proved to be ready the name of the instance's active container. */
   async finish(next: Observed): Promise<void> {
     await this.#rename(next.id, servingNameOf(nameOf(next)));
   }

@@ -1,11 +1,14 @@
 /**
- * Schedules the restarts of exclusive containers. Docker's restart policy is off for them, because they may only start
- * under a lease, so the plugin restarts them with backoff while the lease is held. Many processes exit until their
- * database is available, so a container only counts as failing on this host if it does not come up for about 30 seconds
- * or the engine refuses to start it. The current time is always passed in.
+ * Schedules the restarts of containers that run under a lease. Docker's restart policy is off for them, because Docker
+ * does not know whether this host holds the lease, so the plugin restarts them with backoff while it does. Many
+ * processes exit until their database is available, so a container only counts as failing on this host if it does not
+ * come up for about 30 seconds or the engine refuses to start it. The current time is always passed in.
  */
 
-/** The lease epoch and spec that a container is started with. A change of either resets its restart history. */
+/**
+ * Identifies the lease acquisition (epoch) and configuration that a container is started with. A change of either
+ * resets its restart history.
+ */
 export interface Attempt {
   readonly epoch: number;
   readonly spec: string;
@@ -48,14 +51,15 @@ export class Restarts {
     return history.dueMs;
   }
 
-  /** Whether the instance was started in this attempt and has not been seen to exit since. */
+  /** Whether the instance was started with its current lease and configuration, and has not been seen to exit since. */
   hasBegun(instance: string, attempt: Attempt): boolean {
     const history = this.#histories.get(instance);
     return history?.key === keyOf(attempt) && history.startedMs !== null;
   }
 
   /**
-   * Records that the engine refused to start the container. This is rarely temporary, so the longest backoff applies.
+   * Records that Docker refused to start the container. Such an error is rarely temporary, so the next attempt waits
+   * for the maximum backoff delay.
    */
   refused(instance: string, attempt: Attempt, now: { why: string; nowMs: number }): void {
     const history = this.#of(instance, attempt);
@@ -64,7 +68,10 @@ export class Restarts {
     history.dueMs = now.nowMs + restartPauseMsMax;
   }
 
-  /** Returns why the instance is failing on this host, or null if it is not or has come up by now. */
+  /**
+   * Returns why the instance keeps failing to start on this host. Null if it is not failing, or if its current run has
+   * outlasted the start period.
+   */
   failureOf(instance: string, attempt: Attempt, nowMs: number): string | null {
     const history = this.#histories.get(instance);
     if (history?.key !== keyOf(attempt)) return null;

@@ -92,8 +92,8 @@ export class RunHistory {
   }
 
   /**
-   * Ends the previous run when a container started at `startedAt` takes over its traffic, although the old container
-   * may still be draining.
+   * Marks the instance's previous run as ended when a new container, started at `startedAt`, takes over its traffic.
+   * The old container may still be draining.
    */
   replaced(instance: string, startedAt: string): void {
     const at = timestampFromMs(Date.parse(startedAt) - 1);

@@ -1,6 +1,6 @@
 /**
- * Runs the trial of a new container: polls it until it has been ready for long enough, has failed, or is no longer
- * desired.
+ * Polls a new container until it has been ready for long enough, has failed, or is no longer desired. This is called
+ * the container's trial.
  */
 import type { DesiredInstance, PluginContext } from '../api.ts';
 import { type Engine, pause } from './engine.ts';
@@ -10,8 +10,8 @@ import { Trial } from './trial.ts';
 const pollMs = 200;
 
 /**
- * The result of a trial. `startedAt` is the start time of the successful run, and 'unwanted' means that the trial was
- * canceled without a result.
+ * The result of monitoring a new container: why it failed, the start time of its successful run, or 'unwanted' if
+ * monitoring was canceled without a result.
  */
 export type Outcome = { readonly refusal: string } | { readonly startedAt: string } | 'unwanted';
 
@@ -20,11 +20,14 @@ export interface Candidate {
   /** The container's ID or name. */
   readonly container: string;
   readonly expected: Expected;
-  /** Whether the trial should continue. */
+  /** Whether the new container is still desired and should continue to be monitored. */
   isWanted(): boolean;
   /** Whether the container is eligible to receive traffic yet. */
   isReady(): boolean;
-  /** Whether no other container is serving, in which case the observation period is skipped. */
+  /**
+   * Whether no other container of the instance is running. The new one then takes over as soon as it is ready, without
+   * a monitoring period.
+   */
   isAlone(): boolean;
   /** Called when the container becomes ready, stops being ready, or is not ready for a new reason. */
   onState(state: 'starting' | 'watched', fault: string | null): void;
@@ -32,7 +35,10 @@ export interface Candidate {
   onOver(): Promise<void>;
 }
 
-/** Runs the trial. Rejects if an engine call fails or the signal aborts. */
+/**
+ * Monitors a new container until it has proved to be ready or has failed. Rejects if an engine call fails or the signal
+ * aborts.
+ */
 export async function runTrial(
   candidate: Candidate,
   { engine, context }: { readonly engine: Engine; readonly context: Pick<PluginContext, 'clock'> },
@@ -40,7 +46,7 @@ export async function runTrial(
 ): Promise<Outcome> {
   const { instance, container, expected } = candidate;
   const { healthTimeoutMs = 0, watchMs = 0 } = instance.replacement ?? {};
-  // Failed checks do not count during the start period, so allow at least that long.
+  // Wait at least for the health check's start period, during which failed checks do not count.
   const limitMs = Math.max(healthTimeoutMs, instance.health?.startPeriodMs ?? 0);
   const nowMs = (): number => context.clock.monotonicMs();
   const trial = new Trial({ watchMs, untilMs: nowMs() + limitMs });

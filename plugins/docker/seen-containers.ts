@@ -1,6 +1,7 @@
 /**
- * Caches the last observed state of this host's containers, and queries the engine to keep it current. Exclusive
- * containers are only ever listed, because any other call may hang behind a closed cgroup gate.
+ * Caches the last observed state of this host's containers, and queries the engine to keep it current. For containers
+ * that run under a lease, it uses the container list instead of inspecting them, because they may be frozen and an
+ * inspection would hang.
  */
 import type { ContainerInfo } from 'dockerode';
 import type { PluginContext } from '../api.ts';
@@ -20,8 +21,8 @@ import {
 } from './container-state.ts';
 
 /**
- * Matches the limit on concurrent starts, because an inspection of a starting container blocks until the start
- * finishes.
+ * The maximum number of concurrent inspections. It equals the limit on concurrent starts, because inspecting a starting
+ * container blocks until the start finishes.
  */
 const inspectsMax = 16;
 /**
@@ -194,7 +195,7 @@ export class SeenContainers {
       const seen = this.#all.get(id);
       if (seen !== undefined) this.#all.set(id, { ...seen, engineAnswer: healthCheckOutput(info) });
     } catch (error) {
-      // The container's cgroup gate has closed or the container is gone, so its health no longer matters.
+      // The container has been frozen or removed, so its health no longer matters.
       this.#context.log.debug('docker.inspect-failed', { id, reason: reasonOf(error) });
     }
   }

@@ -1,8 +1,8 @@
 /**
  * Sets SELinux labels on the paths that Trellis mounts into containers. With SELinux enabled in the engine, containers
- * can only access files labeled for containers. Docker relabels a source only for `-v SOURCE:TARGET:z`, which also
- * creates a missing source, and storage whose disk is unmounted must never be recreated. So the daemon applies the same
- * labels as `:z` before each start.
+ * can only access files labeled for containers. Docker relabels a source only for `-v SOURCE:TARGET:z`, but that also
+ * creates a missing source, which would hide an unmounted disk behind an empty directory. So the daemon itself applies
+ * the same labels as `:z` before each start.
  *
  * Host paths that a service mounts explicitly keep their labels, as with plain Docker, because other programs may
  * depend on them.
@@ -56,8 +56,8 @@ export class SelinuxLabels {
   }
 
   /**
-   * Labels the paths if needed. A failure for one path does not reject: on a file system without labels, such as NFS,
-   * the operator must grant containers access.
+   * Sets the SELinux label of each path if needed. A path that cannot be labeled, for example on NFS, is only logged;
+   * the operator must then grant containers access.
    */
   async keep(paths: readonly string[]): Promise<void> {
     if (paths.length === 0 || !this.#isInKernel()) return;

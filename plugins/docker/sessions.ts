@@ -21,8 +21,8 @@ export async function* logs(
   containerId: string,
   options: Parameters<ContainerRuntime['logs']>[1],
   /**
-   * Set this for a container behind a closed cgroup gate, where an inspection may hang. It is then assumed to have no
-   * TTY.
+   * Set this if the container may be frozen, so that it is not inspected, which could hang. It is then assumed to have
+   * no TTY.
    */
   isClosed = false,
 ): AsyncGenerator<Chunk> {
@@ -65,8 +65,8 @@ export async function* logs(
 }
 
 /**
- * Converts a timestamp to seconds with all nine decimals. A number would lose precision, and an earlier line would be
- * returned twice.
+ * Formats a timestamp as seconds with all nine decimals, for Docker's `since` option. A JavaScript number would lose
+ * precision, and log lines could be returned twice.
  */
 export function secondsOf(timestamp: string): string {
   const [, fraction = ''] = /\.(\d+)/.exec(timestamp) ?? [];

@@ -1,9 +1,10 @@
 /**
  * Manages the networks that services on this host share, in addition to the Trellis bridge network. Docker's embedded
- * DNS resolves member names on them, so `db` reaches the same project's database even if every daemon is down.
+ * DNS resolves container names on them, so `db` reaches the same project's database even if every Trellis daemon is
+ * down.
  *
- * These networks are internal. A container's default route stays on the network with its fixed address, where the
- * forwarding rules apply.
+ * These networks are internal. A container's default route stays on the Trellis bridge network, where the forwarding
+ * rules apply.
  */
 import type { ContainerInspectInfo, NetworkInspectInfo } from 'dockerode';
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
@@ -71,7 +72,10 @@ export class SharedNetworks {
     return this.#bridges === null ? null : [...this.#bridges.values()];
   }
 
-  /** Loads the bridges of networks that an earlier daemon created. Queries the engine only once. */
+  /**
+   * Loads the bridge interfaces of the networks that were created before the daemon restarted. Queries the engine only
+   * once.
+   */
   async learnBridges(): Promise<void> {
     this.#bridges ??= new Map((await this.#list()).map(({ Name, Id }) => [Name, bridgeOf(Id)]));
   }
@@ -101,7 +105,8 @@ export class SharedNetworks {
    */
   async join(instance: DesiredInstance, containerId: string, isNamed = true): Promise<void> {
     const all = this.of(instance).map((one) => (isNamed ? one : { ...one, aliases: [] }));
-    // An internal-only container was already created on the first of its networks.
+    // Skip the first network for a container without external access, because it was connected to that one when it was
+    // created.
     for (const network of instance.settings?.internal === true ? all.slice(1) : all) {
       await this.#ensure(network);
       await this.#connect(network, containerId);
@@ -199,7 +204,8 @@ export class SharedNetworks {
       const { Id } = await this.#engine.call(`inspect network ${name}`, () =>
         this.#engine.docker.getNetwork(name).inspect(),
       );
-      // The engine may have created it after the request timed out.
+      // Record the bridge of an existing network too, because Docker may have created the network after our request
+      // timed out.
       this.#bridges?.set(name, bridgeOf(Id));
       return;
     } catch (error) {
