@@ -19,11 +19,11 @@ export interface Place extends NetworkPlace {
   readonly key?: string;
   readonly imageId: string;
   /**
-   * For an exclusive instance, its cgroup gate in the format of the engine's cgroup driver. Null uses the engine's
-   * default.
+   * The parent cgroup of a container that runs under a lease, in the format of Docker's cgroup driver. Null uses
+   * Docker's default.
    */
   readonly cgroupParent: string | null;
-  /** The provider that forwards fixed ports to the container, or null if the engine must publish them. */
+  /** Forwards published host ports to the container with Trellis's own rules. Null if Docker must publish them. */
   readonly forwarding: PortForwarding | null;
 }
 
@@ -85,8 +85,8 @@ export function createOptions(instance: DesiredInstance, place: Place): Containe
 }
 
 /**
- * Builds the bind mounts. The lease is mounted as a directory, because its files are replaced by rename and a
- * single-file mount would keep showing the old one.
+ * Builds the bind mounts. The lease files are mounted as a directory, because they are replaced by rename, and a
+ * single-file mount would keep showing the old file.
  */
 function mountsOf(
   { exclusive, mounts = [], settings }: DesiredInstance,
@@ -115,10 +115,10 @@ function mountsOf(
 }
 
 /**
- * Builds the `Binds`, whose sources the engine creates if they are missing. They are used for host-local directories,
- * and for an exclusive container's storage parts, because it is created in advance on hosts that do not have the
- * storage yet. Other containers must not use them for storage: the engine starts those at boot, when the storage's disk
- * may not be mounted.
+ * Builds the `Binds`, whose sources Docker creates if they are missing. They are used for host-local directories, and
+ * for the storage directories of a container that runs under a lease, because such a container is created in advance on
+ * hosts that do not have the storage yet. Other containers must not use them for storage: Docker starts those at boot,
+ * when the storage's disk may not be mounted.
  */
 function bindsOf({ exclusive, mounts = [], settings }: DesiredInstance): { Binds?: string[] } {
   const parts = exclusive === undefined ? [] : mounts.filter(({ part }) => part !== undefined);
@@ -134,8 +134,8 @@ function bindsOf({ exclusive, mounts = [], settings }: DesiredInstance): { Binds
 }
 
 /**
- * Formats a cgroup gate for the engine's cgroup driver. systemd nests slices at every dash, so dashes in the name are
- * escaped.
+ * Formats the name of a lease's cgroup for Docker's cgroup driver. systemd nests slices at every dash, so dashes in the
+ * name are escaped.
  */
 export function cgroupParentOf(gate: string, driver: string): string {
   return driver === 'systemd' ? `${gate.replaceAll('-', String.raw`\x2d`)}.slice` : `/${gate}`;
@@ -151,7 +151,7 @@ export function resourceLimits({ resources }: DesiredInstance): {
       ? undefined
       : Math.max(memoryBytesMin, resources.memoryBytes);
   return {
-    // Equal values disable swap, so the memory limit is a hard limit.
+    // Setting `MemorySwap` equal to `Memory` disables swap, so the memory limit is a hard limit.
     ...(memoryBytes === undefined ? {} : { Memory: memoryBytes, MemorySwap: memoryBytes }),
     ...(resources.cpu === undefined
       ? {}

@@ -3,8 +3,9 @@
  * one that has finished permanently is not restarted. After a failover or a boot, everything else starts at once and
  * retries if it was too early.
  *
- * A run-once job (`restart: never`, or one that others wait on to finish) is identified by its spec hash, on whichever
- * host it ran. It runs again when its service changes, but not after a boot or on another host.
+ * A run-once job (`restart: never`, or one that others wait on to finish) is identified by the hash of its
+ * configuration, on whichever host it ran. It runs again when its service changes, but not after a boot or on another
+ * host.
  */
 import { uptime } from 'node:os';
 import { join } from 'node:path';
@@ -17,7 +18,10 @@ import type { JobResult } from './job-results.ts';
 
 type View = Pick<DesiredView, 'instances' | 'storage'>;
 
-/** Identifies a run by its spec hash and its lease epoch or boot. */
+/**
+ * Identifies a run of a container by its configuration hash, and by the lease acquisition (epoch) or host boot during
+ * which it ran.
+ */
 interface Run {
   readonly spec: string;
   readonly run: string;
@@ -36,7 +40,10 @@ export class StartOrder {
    */
   readonly #finished: Map<string, FinishedRun>;
   #writing = Promise.resolve();
-  /** The times of each instance's failed exits under its current lease epoch or boot. */
+  /**
+   * The times at which each instance has exited with an error since its lease was acquired or, without a lease, since
+   * the host booted.
+   */
   readonly #errors = new Map<string, Run & { readonly atMs: Set<number> }>();
 
   constructor(parts: {
@@ -69,8 +76,9 @@ export class StartOrder {
   }
 
   /**
-   * Whether an instance has finished permanently, or undefined if it has exited and the result is not known yet. `run`
-   * is the lease epoch that it was started under, or null if it has not run under the current one.
+   * Whether an instance has finished and must not be restarted, or undefined if it has exited and the result is not
+   * known yet. `run` identifies the lease acquisition (epoch) during which it was started, and is null if it has not
+   * run since the lease was last acquired.
    */
   isOver(instance: DesiredInstance, run: string | null, view: View): boolean | undefined {
     const { whenEnded, spec } = instance;
@@ -78,7 +86,7 @@ export class StartOrder {
     if (this.endOf(instance, view) !== null) return true;
     const end = this.#factOf(instance.instance)?.lastEnd;
     if (run !== null && this.hasEndedIn(run, instance)) {
-      // Record it again, because earlier releases did not store the job's hash.
+      // Record the finished run again, because records from earlier releases lack the job's configuration hash.
       if (end !== undefined) this.#remember(instance, { spec, run }, { end, view });
       return true;
     }
@@ -103,7 +111,8 @@ export class StartOrder {
     const past = storage === null ? this.#finished.get(name) : readJobResults(storage)[name];
     if (past?.work === work && past.end !== undefined) return past.end;
     if (storage !== null || endedElsewhere === undefined) return null;
-    // Save the result, because the other host stops reporting it once its container is removed.
+    // Save the job result that another host reported, because that host stops reporting it once it has removed the
+    // job's container.
     this.#remember(
       instance,
       { spec: instance.spec, run: 'elsewhere' },
@@ -112,21 +121,24 @@ export class StartOrder {
     return endedElsewhere;
   }
 
-  /** Whether the instance is known to have finished permanently under this lease epoch, or since this boot. */
+  /**
+   * Whether the instance is known to have finished for good since its lease was acquired or, without a lease, since the
+   * host booted.
+   */
   hasEndedIn(run: string, { instance, spec }: DesiredInstance): boolean {
     const known = this.#finished.get(instance);
     return known?.spec === spec && known.run === run;
   }
 
-  /** Whether the instance is known to have finished permanently with its current spec. */
+  /** Whether the instance is known to have finished for good with its current configuration. */
   hasEnded(instance: DesiredInstance, view: View): boolean {
     const isKnown = this.#finished.get(instance.instance)?.spec === instance.spec;
     return isKnown || this.endOf(instance, view) !== null;
   }
 
   /**
-   * Whether the project moved here before a job that this instance waits for had ever finished. The instance has then
-   * never run either, and must keep waiting.
+   * Whether this instance depends on a job that has never finished on any host, according to the results in the
+   * project's storage. If so, the instance must wait for the job even after a failover.
    */
   isBeforeItsJobs(instance: DesiredInstance, view: View): boolean {
     const storage = replicatedStoragePath(instance, view);
@@ -208,7 +220,8 @@ function hasReached(
   { spec }: Pick<DesiredInstance, 'spec'>,
   progress: string,
 ): boolean {
-  // Ignore an outdated container. A previous migration says nothing about the upcoming one.
+  // Ignore a dependency's container if it is outdated. For example, the previous version's migration having finished
+  // does not mean that the new one has run.
   if (fact?.spec !== spec) return false;
   const isDone = fact.state === 'exited' && fact.lastEnd?.exitCode === 0;
   if (progress === 'done') return isDone;

@@ -1,6 +1,6 @@
 /**
- * Prepares the storage directories (parts) that containers mount. A missing part is created right before the container
- * starts, because only then is the storage's content present on this host.
+ * Prepares the subdirectories of a storage ("parts") that containers mount. A missing part is created right before the
+ * container starts, because only then is the storage's content present on this host.
  *
  * A new directory is owned by root. While it is empty, it is given to the container's user. Directories that contain
  * files or have another owner are not changed.
@@ -23,11 +23,14 @@ import { isMissing, reasonOf } from './errors.ts';
 import { helperName } from './helper-containers.ts';
 import { ImageUsers } from './image-users.ts';
 
-/** The timeout for copying a part's initial content. */
+/** The timeout for copying the initial content into a storage subdirectory. */
 const initTimeoutMs = 600_000;
 const run = promisify(execFile);
 
-/** The sources of a part's initial content and owner, other than files deployed with the service. */
+/**
+ * Where a mounted storage subdirectory gets its initial content and owner from, unless the content is deployed with the
+ * service.
+ */
 export interface Origin {
   /** Returns the ID of the container's image. */
   imageId(): Promise<string>;
@@ -44,7 +47,10 @@ export class StorageParts {
   readonly #context: PluginContext;
   readonly #users: ImageUsers;
   readonly #carried: DeployedFiles;
-  /** The parts being prepared, because two containers may share a part and start at the same time. */
+  /**
+   * The storage subdirectories that are being prepared. Two containers may mount the same one and start at the same
+   * time.
+   */
   readonly #making = new Map<string, Promise<void>>();
   /** The names of replicated storage, by path. */
   #copied: ReadonlyMap<string, string | undefined> = new Map();
@@ -60,7 +66,7 @@ export class StorageParts {
     this.#copied = new Map(storage.map((one) => [one.path, replicatedName(one)]));
   }
 
-  /** Creates and initializes the mounted parts, parent directories first. */
+  /** Creates and initializes the storage subdirectories that a container mounts, parent directories first. */
   async prepare(mounts: readonly DesiredMount[], origin: Origin): Promise<void> {
     const parts = mounts.filter(({ part }) => part !== undefined);
     for (const mount of parts.toSorted((a, b) => a.source.length - b.source.length)) {
@@ -95,8 +101,8 @@ export class StorageParts {
       const from = await this.#carried.contentOf(begin.blob);
       return await deployWritableFile({ from, to: source, log: this.#context.log });
     }
-    // Deployed files initialize a part only once. Files from the image initialize it whenever it is empty, as with
-    // Docker volumes.
+    // Files deployed with the service are copied only if the directory does not exist yet. Files from the image are
+    // copied whenever it is empty, as with Docker volumes.
     const isBegun = begin === 'image' ? !(await isEmpty(source)) : await exists(source);
     if (isBegun) return;
     await this.#makeParents(storage, dirname(source));
@@ -138,7 +144,9 @@ export class StorageParts {
     await mkdir(previous, { mode: 0o755 });
   }
 
-  /** Initializes a part through a temporary directory. `fill` writes the content there and returns its path. */
+  /**
+   * Fills a storage subdirectory by way of a temporary directory. `fill` writes the content there and returns its path.
+   */
   async #initialize(source: string, fill: (directory: string) => Promise<string>): Promise<void> {
     const directory = await mkdtemp(join(dirname(source), `.trellis-${basename(source)}-`));
     try {

@@ -10,7 +10,10 @@ import type { ItemFailure } from '../api.ts';
 export interface Task {
   /** The container's name, which is the key of its task queue. */
   readonly container: string;
-  /** The item under which a failure is reported: an instance, or a container that is being removed. */
+  /**
+   * The name under which a failure of this task is reported: that of an instance, or of a container that is being
+   * removed.
+   */
   readonly item: string;
   /** Runs the task and returns a description of the change, for events. */
   run(): Promise<string>;
@@ -62,7 +65,9 @@ export class Tasks {
     return new Set(this.#running.keys());
   }
 
-  /** Closes a batch, adding the results of tasks that finished after their own reconcile had returned. */
+  /**
+   * Finishes collecting the outcome of a reconcile, and adds the results of tasks that outlasted an earlier reconcile.
+   */
   close(batch: Batch): void {
     batch.changes.push(...this.#lateChanges.splice(0));
     batch.failures.push(...this.#late.values());
@@ -74,8 +79,8 @@ export class Tasks {
   start(task: Task, batch: Batch): Promise<void> {
     const running = this.#running.get(task.container);
     if (running !== undefined) return running;
-    // The item's last failure has not been reported yet. Report it before retrying, so that the caller's backoff
-    // applies.
+    // Do not retry yet if the previous failure has not been reported. The daemon must see that failure first, so that
+    // it can apply its retry backoff.
     if (this.#late.has(task.item)) return Promise.resolve();
     const work = task
       .run()
@@ -85,7 +90,8 @@ export class Tasks {
       )
       .finally(() => this.#running.delete(task.container));
     this.#running.set(task.container, work);
-    // Request the reconcile only after the entry is removed, so that it sees the container as idle.
+    // Request the reconcile only after the task is removed from `#running`, so that the reconcile sees the container as
+    // idle.
     void work.then(() => {
       if (batch.isOver) this.#onLateEnd(task.item);
     });

@@ -17,7 +17,9 @@ export interface Limits {
    * flight.
    */
   readonly leastMs: number;
-  /** The longest wait for the forwarding rules to change. After that, they are assumed not to. */
+  /**
+   * The longest wait for the forwarding rules to stop pointing to the container. After that, draining continues anyway.
+   */
   readonly rulesMsMax: number;
   /** How long existing connections may continue after the rules have changed. */
   readonly drainMs: number;

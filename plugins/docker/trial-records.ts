@@ -1,7 +1,7 @@
 /**
- * Records which revisions are on trial on this host and which have failed. The record is saved to disk, so a restarted
- * daemon resumes a trial and does not repeat a failed one. A failed revision is only tried again after the instance has
- * had a different spec in between.
+ * Records which new service revisions are being tested for readiness ("on trial") on this host, and which have failed.
+ * The record is saved to disk, so a restarted daemon resumes a test and does not repeat a failed one. A failed revision
+ * is only tried again after the instance has had a different configuration in between.
  */
 import { join } from 'node:path';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
@@ -15,11 +15,11 @@ interface TrialRecord {
   readonly revision: string;
   /** The rollout number. See `Replacement.change`. */
   readonly change?: number;
-  /** Why the revision failed to become ready. Omitted while it is still on trial. */
+  /** Why the revision failed to become ready. Omitted while its container is still being monitored. */
   readonly reason?: string;
   /**
-   * The spec and files hashes of the failed container. If the host's metadata changes them, the same revision is tried
-   * again.
+   * The hashes of the failed container's configuration and mounted files. If they change, for example because they use
+   * host metadata that was corrected, the same revision is tried again.
    */
   readonly spec?: string;
   readonly files?: string;
@@ -30,7 +30,7 @@ interface TrialRecord {
 export class TrialRecords {
   readonly #path: string;
   readonly #log: PluginContext['log'];
-  /** Each instance's most recent trial, unless it succeeded. */
+  /** Each instance's most recent attempt to run a new revision, unless that attempt succeeded. */
   readonly #known: Map<string, TrialRecord>;
   #writing = Promise.resolve();
 
@@ -41,14 +41,14 @@ export class TrialRecords {
     this.#known = new Map(Object.entries(tries ?? {}));
   }
 
-  /** Returns the instance's last revision that failed its trial, or null if there is none. */
+  /** Returns the instance's last revision that failed to become ready, or null if there is none. */
   refusalOf(instance: string): FailedRevision | null {
     const { revision = '', reason, change } = this.#known.get(instance) ?? {};
     if (reason === undefined) return null;
     return { revision, reason, ...(change === undefined ? {} : { change }) };
   }
 
-  /** Whether the instance's current spec has already failed a trial. */
+  /** Whether the instance's current configuration was already tried and failed to become ready. */
   isRefused(instance: DesiredInstance): boolean {
     return this.#currentOf(instance)?.reason !== undefined;
   }
@@ -60,7 +60,9 @@ export class TrialRecords {
     return (labels[label.revision] ?? labels[label.spec]) === revision;
   }
 
-  /** Whether the instance's current spec is on trial in place of its previous container. */
+  /**
+   * Whether the instance's new container has replaced the previous one and still has to prove that it becomes ready.
+   */
   isOn(instance: DesiredInstance): boolean {
     const current = this.#currentOf(instance);
     return current !== null && current.reason === undefined;
@@ -71,7 +73,7 @@ export class TrialRecords {
     return known?.isCurrent === true && isSameTrial(known, trialKeyOf(instance)) ? known : null;
   }
 
-  /** Updates the records from the instances' current specs. */
+  /** Updates or removes the records of instances whose configuration has changed or that are no longer desired. */
   follow(instances: readonly DesiredInstance[]): void {
     const wanted = new Map(instances.map((one) => [one.instance, one]));
     let isNews = false;
@@ -89,8 +91,8 @@ export class TrialRecords {
   }
 
   /**
-   * Records the start of a trial. Call this before touching the previous revision's container. Resolves when the write
-   * has finished or failed.
+   * Records that a new revision is about to be tried. Call this before touching the previous revision's container.
+   * Resolves when the write has finished or failed.
    */
   async begin(instance: DesiredInstance): Promise<void> {
     this.#known.set(instance.instance, { ...trialKeyOf(instance), isCurrent: true });
@@ -108,7 +110,7 @@ export class TrialRecords {
     await this.#write();
   }
 
-  /** Removes the record of a trial that succeeded or was canceled. */
+  /** Removes the record of an attempt to run a new revision, after it has succeeded or was canceled. */
   async forget({ instance }: DesiredInstance): Promise<void> {
     if (this.#known.delete(instance)) await this.#write();
   }

@@ -4,7 +4,7 @@
  */
 import type { ReadinessCheck } from './container-readiness.ts';
 
-/** The trial fails after the process has exited this many times. */
+/** A new container counts as failed after its process has exited this many times. */
 const exitsMax = 3;
 /**
  * A container that was ready fails after this many consecutive failed checks, which only count if they are at least
@@ -22,7 +22,10 @@ export class Trial {
   #sinceMs: number | null = null;
   #hasServed = false;
   #bad = { count: 0, atMs: Number.NEGATIVE_INFINITY };
-  /** The start times observed so far. The engine only counts the restarts that it performs itself. */
+  /**
+   * The container's start times observed so far. They are used to count restarts, because Docker only counts those that
+   * it performs itself.
+   */
   readonly #starts = new Set<string>();
   #ends = 0;
   #lastEnd = 'the process keeps exiting';

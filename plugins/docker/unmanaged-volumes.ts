@@ -10,7 +10,7 @@ import { label } from './labels.ts';
 
 const listedMax = 1_000;
 
-/** Rejects if the engine call fails. */
+/** Lists the named, non-empty volumes that Trellis did not create. Rejects if the engine call fails. */
 export async function othersVolumes(engine: Engine): Promise<UnmanagedVolume[]> {
   const { Volumes: all } = await engine.call('list volumes', (signal) =>
     engine.docker.listVolumes({ abortSignal: signal } as object),

@@ -13,7 +13,10 @@ import type { PluginContext } from '../api.ts';
 import { reasonOf } from './errors.ts';
 import { readJson, writeFileAtomic } from './files.ts';
 
-/** The maximum number of files and directories scanned per volume. No image provides more than this. */
+/**
+ * The maximum number of files and directories scanned per volume. A volume with more is assumed to contain data that
+ * did not come from its image.
+ */
 const entriesMax = 5_000;
 /**
  * The maximum number of volumes whose initial content is recorded. The oldest records are dropped first, and those

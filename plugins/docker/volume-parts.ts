@@ -3,9 +3,9 @@ import { posix } from 'node:path';
 import type { DesiredInstance, DesiredMount } from '../api.ts';
 
 /**
- * Returns storage mounts for an image's declared volumes. A volume below a mounted storage goes into that storage, and
- * the others go into the storage's directory for image volumes, if it has one. The engine manages any that remain (see
- * `volumes.ts`).
+ * Returns storage mounts for an image's VOLUME paths. A path below an existing storage mount is kept in that storage.
+ * The others are kept in the service's storage directory for image volumes, if it has one, and otherwise become Docker
+ * volumes (see `volumes.ts`).
  */
 export function volumeParts(
   instance: Pick<DesiredInstance, 'mounts' | 'imageVolumes' | 'settings'>,

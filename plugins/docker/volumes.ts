@@ -29,7 +29,7 @@ import { type Self, containerNameOf, isOurs, label } from './labels.ts';
 import { VolumeData } from './volume-data.ts';
 import { freePaths } from './volume-parts.ts';
 
-/** The maximum number of volumes in the status fact, whose size is limited. */
+/** The maximum number of volumes in this host's published status, whose size is limited. */
 const listedMax = 250;
 const nameCharsMax = 200;
 const declaredMax = 1_000;
@@ -47,7 +47,10 @@ export class Volumes {
   readonly #self: Self;
   readonly #env: string;
   readonly #file: string;
-  /** Adopted anonymous volumes, newest first. If two have the same instance and path, the first is used. */
+  /**
+   * The anonymous volumes that Trellis took over from older containers, newest first. If two have the same instance and
+   * path, the first is used.
+   */
   #adopted: readonly Adopted[];
   /** The volumes found by the last scan, or null before the first one. */
   #facts: readonly VolumeFact[] | null = null;
@@ -161,8 +164,8 @@ export class Volumes {
   }
 
   /**
-   * Returns the host directory with an instance's data from before this path was moved into a storage. Null if there is
-   * none or it is empty.
+   * Returns the directory of the Docker volume that held this path's data before the service started to keep it in a
+   * storage. Null if there is none or it is empty.
    */
   async directoryOf(instance: string, path: string): Promise<string | null> {
     const volume = await this.#inspect(await this.#nameOf(instance, path));
@@ -210,7 +213,7 @@ export class Volumes {
     );
   }
 
-  /** Scans the volumes for the status fact. Rejects if an engine call fails. */
+  /** Scans the volumes for this host's published status. Rejects if an engine call fails. */
   async look(): Promise<void> {
     this.#hasNewVolume = false;
     const all = await this.#all();
@@ -261,7 +264,8 @@ export class Volumes {
 
   async #nameOf(instance: string, path: string): Promise<string> {
     const adopted = this.#adopted.find((one) => one.instance === instance && one.path === path);
-    // Check that an adopted volume still exists, because a prune removes anonymous volumes first.
+    // Check that the anonymous volume from an older container still exists, because `docker volume prune` may have
+    // removed it.
     return adopted !== undefined && (await this.#inspect(adopted.name)) !== null
       ? adopted.name
       : volumeNameOf(this.#self, instance, path);
