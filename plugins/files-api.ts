@@ -19,13 +19,16 @@ export interface DesiredFile {
 export interface MountedFile extends DesiredFile {
   /** The path in the container. A trailing slash means a directory, in which the file appears under its own name. */
   readonly mount: string;
-  /** What happens when the file changes. With `restart`, its hash is part of the instance's spec hash. */
+  /** What happens to the container when the file changes. With `restart`, it is recreated. */
   readonly onChange: 'restart' | 'reload' | 'none';
 }
 
 export interface ContainerFiles {
   readonly files: readonly MountedFile[];
-  /** A hash of all the files. A container with a different hash is outdated, even if its spec matches. */
+  /**
+   * A hash of all the files. A container whose files have a different hash is outdated, even if the rest of its
+   * configuration matches.
+   */
   readonly hash: string;
   /** How to reload the process: a signal such as 'HUP', or a command. */
   readonly reload: string | readonly string[];
@@ -38,7 +41,10 @@ export interface InstanceFiles {
   readonly files?: ContainerFiles;
 }
 
-/** A file on the host. If `fault` is set, any existing file at the path is left unchanged. */
+/**
+ * A configuration file that Trellis writes on the host itself. If it could not be rendered (`fault`), any existing file
+ * at the path is left unchanged.
+ */
 export type HostFile = { readonly path: string } & (
   | DesiredFile
   | { readonly name: string; readonly fault: string }
@@ -47,6 +53,6 @@ export type HostFile = { readonly path: string } & (
 export interface ViewFiles {
   /** The files for this host's roles. Omitted if there are none. */
   readonly hostFiles?: readonly HostFile[];
-  /** The hash of the plan that `hostFiles` came from. */
+  /** Identifies the version of the cluster's plan that `hostFiles` was derived from. */
   readonly hostFilesPlan?: string;
 }

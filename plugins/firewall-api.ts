@@ -18,7 +18,10 @@ export interface DesiredFirewall {
   readonly serviceAddresses: readonly string[];
   /** Restrictions on traffic between services. If omitted, every container can reach every service. */
   readonly inside?: DesiredInside;
-  /** Operator rules for this host's other ports, one per port range. They apply under the `closed` policy. */
+  /**
+   * The operator's rules for ports on this host that Trellis did not open, one per port range. They apply under the
+   * `closed` firewall policy.
+   */
   readonly hostPorts: readonly DesiredHostPort[];
 }
 
@@ -54,7 +57,10 @@ export interface DesiredCallee {
   readonly service: string;
   readonly portName: string;
   readonly protocol: 'tcp' | 'udp';
-  /** The cluster-wide port number. Omitted if it is also the service's fixed port, whose access the service defines. */
+  /**
+   * The cluster-wide port number. Omitted if the service also publishes the same number as a host port, in which case
+   * the service's own settings decide who may connect.
+   */
   readonly number?: number;
   /** The port inside the service's containers, which is also the port at `address`. */
   readonly container: number;

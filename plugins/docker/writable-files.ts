@@ -1,7 +1,7 @@
 /**
  * Manages single files that are deployed with a service and that its containers may write to. Such a file is kept in
  * storage, and is only replaced when the service provides different content. The last deployed version is saved next to
- * it, so that a host that takes over from a replica can compare it too.
+ * it, so that after a failover the new host can also tell whether the deployed content has changed.
  */
 import { randomBytes } from 'node:crypto';
 import { chmod, chown, lstat, readFile, rename, rm, writeFile } from 'node:fs/promises';

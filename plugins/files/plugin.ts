@@ -81,7 +81,7 @@ class HostFiles {
     return { changes, failures };
   }
 
-  /** Publishes the status fact, except on hosts that have never had a file. */
+  /** Publishes this plugin's status to other hosts, unless this host has never been assigned a file. */
   #publish(plan: string, failures: readonly ItemFailure[]): void {
     this.#hasPublished ||= plan !== '';
     if (!this.#hasPublished) return;

@@ -1,6 +1,6 @@
 /**
- * The allowlist of the `closed` policy. Apart from the ports that Trellis opens, only those in this list stay open. No
- * side effects.
+ * The allowlist of the `closed` firewall policy, which blocks every port except those in this list and those that
+ * Trellis opens. No side effects.
  */
 import { portRangeText } from '../../crdt/firewall-settings.ts';
 import type { PortRange } from '../../crdt/firewall-settings.ts';
@@ -27,10 +27,16 @@ export interface Listener {
 /** DHCP client ports stay open, because DHCP replies do not belong to any tracked connection. */
 export const dhcpPorts = [68, 546];
 
-/** The maximum number of existing listeners that are allowed automatically. The lowest ports are taken first. */
+/**
+ * The maximum number of ports that stay open automatically because a process was already listening on them when the
+ * `closed` policy was enabled. The lowest ports come first.
+ */
 const takenMax = 500;
 
-/** Returns the listeners that no Trellis rule covers and that may be closed. */
+/**
+ * Returns the listening ports that no Trellis rule covers, except SSH, DHCP and other ports that the firewall never
+ * blocks.
+ */
 export function unmanagedListeners(all: readonly Listener[], policy: Policy): readonly Listener[] {
   const ours = new Set([
     ...policy.rules.map((rule) => ruleKey({ ...rule, at: null })),
@@ -74,7 +80,7 @@ export function validEntries(entries: readonly AllowlistEntry[]): readonly Allow
     .toSorted((a, b) => a.first - b.first || a.last - b.last || (a.protocol < b.protocol ? -1 : 1));
 }
 
-/** Whether `after` may block a client that `before` accepts. Returns true when in doubt. */
+/** Whether the allowlist `after` may block a client that `before` accepts. Returns true when in doubt. */
 export function isNarrower(after: Allowlist, before: Allowlist): boolean {
   if (after === null || before === null) return after !== null;
   return !before.every((entry) => after.some((one) => covers(one, entry)));

@@ -16,7 +16,7 @@ export interface Connection extends Attempt {
 
 /** With more ports than this, all connections are listed at once instead of per port. */
 const portsMax = 4;
-/** The maximum number of clients disconnected per round. Each one takes two processes. */
+/** The maximum number of clients to disconnect at a time, because each one requires running two commands. */
 export const closedMax = 100;
 
 /**
@@ -64,8 +64,9 @@ export function connectionsIn(text: string): readonly Connection[] {
 export async function closeConnection(machine: Machine, connection: Attempt): Promise<void> {
   const { protocol, source, destination, port } = connection;
   const bracketed = (address: string): string => (isIpv6(address) ? `[${address}]` : address);
-  // Kill the socket too, or a host process that sends first would get the connection tracked again. Without ss, the
-  // client's next packet closes it.
+  // Kill the socket as well as the conntrack entry. Otherwise the local process could send a packet first, which would
+  // make the kernel track and accept the connection again. If `ss` is missing, the connection is only cut by the
+  // client's next packet.
   if (protocol === 'tcp')
     await run(machine, [
       'ss',

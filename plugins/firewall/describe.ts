@@ -27,7 +27,7 @@ export async function describeActive(
   const isTried = active?.trial != null && active.trial.leftMs() > 0;
   const found: ReportInput = {
     desired: active?.desired ?? desired,
-    // Add the SSH ports here, because they are not detected as long as no rule could close them.
+    // Add the SSH ports for the report. The policy itself includes them only when one of its rules could block them.
     policy: {
       ...policy,
       neverClosed: [...new Set([...policy.neverClosed, ...(active?.kept == null ? sshPorts : [])])],
@@ -45,8 +45,8 @@ export async function describeActive(
 }
 
 /**
- * Previews a policy. Rejects with TOOL_MISSING or COMMAND_FAILED, because a list that is empty for lack of a tool would
- * be misleading.
+ * Previews the effect of a firewall policy. Rejects with TOOL_MISSING or COMMAND_FAILED instead of returning an
+ * incomplete, misleading preview.
  */
 export async function describePreview(parts: Parts, desired: DesiredFirewall): Promise<Listed> {
   const { machine, state } = parts;

@@ -21,7 +21,7 @@ exec nft -f "$here/${bootRulesName}"
 `;
 
 export interface State {
-  /** The confirmed allowlist. */
+  /** The last allowlist that was confirmed not to lock anyone out. */
   readonly kept: Allowlist;
   /** The processes that were listening when the `closed` policy was applied, or null under any other policy. */
   readonly taken: readonly Listener[] | null;
@@ -63,8 +63,8 @@ export class StateFile {
   }
 
   /**
-   * Loads the state. A damaged file is treated as missing, so a host with the `closed` policy allows its current
-   * listeners again and starts a new trial.
+   * Loads the state. A damaged file is treated as missing. A host with the `closed` policy then rebuilds its allowlist
+   * from the ports currently in use, and the resulting rules must be confirmed again.
    */
   static async open({ stateDir, log }: PluginContext): Promise<StateFile> {
     const path = join(stateDir, 'state.json');

@@ -1,6 +1,6 @@
 /**
- * Collects the local facts that a firewall policy needs: the host's interfaces, its SSH ports, and the addresses that
- * members actually connect from.
+ * Collects the local information that a firewall policy needs: the host's interfaces, its SSH ports, and the addresses
+ * that other cluster members actually connect from.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { PluginContext } from '../api.ts';
@@ -13,7 +13,8 @@ import type { HostState } from './policy.ts';
 import type { FirewallPorts } from './ports.ts';
 
 /**
- * How often the listening sockets are compared. SSH ports are detected again when they differ, or after `sshEveryMs`.
+ * How often to check whether the host's listening sockets have changed. SSH ports are detected again when they have, or
+ * after `sshEveryMs`.
  */
 const markEveryMs = 20_000;
 const sshEveryMs = 600_000;
@@ -39,7 +40,10 @@ export class HostInspector {
     this.#state = parts.state;
   }
 
-  /** Returns a fingerprint of the inputs that are not part of the desired state. */
+  /**
+   * Returns a fingerprint of the firewall's inputs that are not part of the desired state, such as peer and container
+   * addresses.
+   */
   mark(desired: DesiredFirewall): string {
     const seen = this.#ports.peers().flatMap(({ seenAt }) => seenAt);
     const containers = desired.inside === undefined ? [] : this.#ports.containers();
@@ -51,7 +55,10 @@ export class HostInspector {
     this.#ssh = { mark: '', markedMs: -Infinity, askedMs: -Infinity };
   }
 
-  /** Refreshes the local facts. Rejects like `mustRun`, so that no port is closed while the SSH ports are unknown. */
+  /**
+   * Refreshes the host information that the firewall rules depend on. Rejects if a tool fails, so that no port is
+   * closed while the SSH ports are unknown.
+   */
   async look(desired: DesiredFirewall): Promise<HostState> {
     const mayCloseSsh =
       desired.policy === 'closed' ||
@@ -64,7 +71,7 @@ export class HostInspector {
     return this.known(desired);
   }
 
-  /** Returns the cached local facts without running any tool. */
+  /** Returns the cached host information without running any tool. */
   known(desired: DesiredFirewall): HostState {
     const members = Object.entries(this.#members(desired));
     return {
@@ -98,8 +105,8 @@ export class HostInspector {
   }
 
   /**
-   * Returns each member's addresses. A member not heard from since this daemon started keeps its last ones, because its
-   * containers may run without its daemon.
+   * Returns each cluster member's addresses. For a member that has not been heard from since this daemon started, the
+   * saved addresses are used, because its containers may be running even though its daemon is not.
    */
   #members({ members }: DesiredFirewall): State['members'] {
     const now = new Map(this.#ports.peers().map(({ host, seenAt }) => [host, seenAt]));

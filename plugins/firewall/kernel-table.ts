@@ -18,9 +18,12 @@ import type { Table } from './table-text.ts';
 
 export interface Wanted {
   readonly table: Table;
-  /** The table to load at boot, which excludes rules on trial. */
+  /** The table to load at boot, which excludes new rules that have not been confirmed yet. */
   readonly atBoot: Table;
-  /** The trial in progress, or null if there is none. */
+  /**
+   * The period during which new rules are active but will be reverted unless they are confirmed, or null if there are
+   * no such rules.
+   */
   readonly trial: { readonly id: string; leftMs(): number } | null;
 }
 
@@ -58,8 +61,8 @@ export class KernelTable {
   readonly #machine: Machine;
   readonly #monitor: Monitor;
   /**
-   * The highest handle of a deleted rule. Handles only grow, so a deleted handle at or above the table's first rule was
-   * not deleted by a Trellis update.
+   * The highest nftables handle of any deleted rule. Handles only grow, so Trellis's own updates delete only handles
+   * below that of the table's current first rule. A higher one means that someone else deleted a rule.
    */
   #highestDeleted = 0;
   #loaded: { stamp: string; numbered: number } | null = null;
@@ -115,7 +118,7 @@ export class KernelTable {
     }
   }
 
-  /** Loads the rules that an earlier daemon saved. They are the best available until the desired state is complete. */
+  /** Loads the rules that were saved before the daemon restarted. They are used until the desired state is complete. */
   async restore(): Promise<void> {
     if ((await this.#readStamp()) !== null) return;
     await mustRun(this.#machine, ['nft', '-f', this.#path(bootRulesName)]);
@@ -163,14 +166,20 @@ export class KernelTable {
     if (code !== 0) log.warn('firewall.not-labeled', { reason: stderr.trim() });
   }
 
-  /** Returns the loaded table's stamp, or null if the table is missing or some of its rules were deleted. */
+  /**
+   * Returns the hash that identifies the loaded table's content, or null if the table is missing or some of its rules
+   * were deleted.
+   */
   async #intactStamp(): Promise<string | null> {
     this.#seenMs = this.#context.clock.monotonicMs();
     const found = await this.#readStamp();
     return found !== null && this.#highestDeleted < found.firstHandle ? found.stamp : null;
   }
 
-  /** Reads the stamp and handle of the table's first rule, or returns null if the table or that rule is missing. */
+  /**
+   * Reads the content hash (stored as a comment) and the handle of the table's first rule. Returns null if the table or
+   * that rule is missing.
+   */
   async #readStamp(): Promise<{ stamp: string; firstHandle: number } | null> {
     const words = ['nft', '-a', 'list', 'chain', 'inet', this.name, baseChain];
     const ended = await run(this.#machine, words);

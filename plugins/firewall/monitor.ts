@@ -7,8 +7,8 @@ import type { Machine } from './machine.ts';
 const restartMsMin = 200;
 const restartMsMax = 30_000;
 /**
- * The monitor misses events until it is listening, so the table is checked after this delay, and again after the longer
- * one in case the host is busy.
+ * `nft monitor` misses events while it is starting, so the table is checked once after this delay, and again after
+ * `listensAfterMsMax` in case the host is busy.
  */
 const listensAfterMs = 300;
 const listensAfterMsMax = 3_000;

@@ -21,8 +21,8 @@ export function addressOf(text: string): string | null {
 }
 
 /**
- * Returns sorted, valid networks without any that another one contains, which nft would reject. Values from other
- * hosts' status facts are sanitized here before they reach tools that run as root.
+ * Returns the valid networks, sorted and without any that another one contains, which nft would reject. This also
+ * sanitizes addresses reported by other hosts before they reach tools that run as root.
  */
 export function distinctNetworks(texts: readonly string[]): readonly string[] {
   const networks = texts.flatMap((text) => readNetwork(text) ?? []);

@@ -22,7 +22,10 @@ interface Wanted {
   readonly link: string | null;
 }
 
-/** Opens the desired ports and reverts those no longer needed. Rejects with COMMAND_FAILED. */
+/**
+ * Opens the desired ports in ufw or firewalld, and closes those that Trellis opened earlier and no longer needs.
+ * Rejects with COMMAND_FAILED.
+ */
 export async function keepOpened(
   machine: Machine,
   state: StateFile,

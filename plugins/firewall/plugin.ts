@@ -37,23 +37,27 @@ export interface RunningFirewall extends RunningPlugin {
   describe(): Promise<FirewallReport | null>;
   /** Previews a policy without changing anything. Rejects with TOOL_MISSING or COMMAND_FAILED. */
   suppose(desired: DesiredFirewall): Promise<FirewallReport>;
-  /** Returns the SSH and Trellis ports on this host, as far as the rules have needed to detect them. */
+  /**
+   * Returns the SSH and Trellis ports that the firewall never blocks. SSH ports are only included if a rule could
+   * otherwise block them.
+   */
   neverClosed(): readonly number[];
   /** Returns the ufw or firewalld commands that would open these site ports. Rejects with COMMAND_FAILED. */
   openings(ports: readonly number[]): Promise<readonly string[]>;
   /**
-   * Confirms, on an operator's behalf, that the rules on trial lock nobody out. Rejects like `suppose`, or with
-   * CONFLICT if they clearly do.
+   * Makes unconfirmed firewall rules permanent, after an operator has verified that they lock nobody out. Rejects with
+   * CONFLICT if they clearly do, or with TOOL_MISSING or COMMAND_FAILED.
    */
   keep(): Promise<Kept>;
   /**
-   * Schedules the removal of the table of this host's previous identity, which would keep blocking by outdated rules.
+   * Schedules the removal of the firewall table that this machine created under a previous host ID, because its
+   * outdated rules would keep blocking traffic.
    */
   forget(member: Parameters<typeof tableNameOf>[0]): void;
 }
 
 export interface FirewallConfig {
-  /** How long rules on trial stay active before they are reverted. */
+  /** How long new firewall rules stay active without being confirmed before they are reverted. */
   readonly trialMs: number;
 }
 
@@ -65,8 +69,8 @@ export const firewallName = 'firewall';
 
 const tickMs = 500;
 /**
- * A failed load is retried on this many ticks, and then only at the daemon's reconcile interval. Ports may be open in
- * the meantime.
+ * How many times a failed load of the rules is retried quickly. After that it is only retried at the daemon's regular
+ * reconcile interval, and ports may be open in the meantime.
  */
 const retriesMax = 3;
 /**
@@ -112,14 +116,14 @@ class Firewall implements RunningFirewall {
   #fault: ItemFailure | null = null;
   #opened = { ports: '', atMs: -Infinity, failures: [] as readonly ItemFailure[] };
   /**
-   * Serializes `keep`, which is called from outside the reconcile loop, with reconciles. At most one of each is ever
+   * Makes `keep` (the `trellis firewall keep` command) and reconciles run one at a time. At most one of each is ever
    * waiting.
    */
   #queue: Promise<unknown> = Promise.resolve();
   #isStopped = false;
   #isBusy = false;
   #retries = 0;
-  /** The tables of this host's previous identities. */
+  /** The nftables tables that this machine created under previous host IDs. */
   readonly #previousTables = new Set<string>();
 
   constructor(parts: Parts, hasKeptRules: boolean) {
@@ -132,7 +136,8 @@ class Firewall implements RunningFirewall {
     return this.#serialized(async () => {
       const outcome = { changes: [] as string[], failures: [] as ItemFailure[] };
       if (this.#isStopped) return outcome;
-      // A desired state computed before all hosts have reported would block members that are actually present.
+      // Do not build rules right after the daemon starts: until the other hosts have reported their addresses, the
+      // rules would block them.
       if (view.isEarly === true && this.#reconciler.activeRules === null) return this.#whileEarly();
       this.#desired = view.firewall;
       if (!this.#parts.machine.hasRight)
@@ -153,8 +158,8 @@ class Firewall implements RunningFirewall {
       await step('former-firewall', this.#removePreviousTables());
       this.#fault = await step('firewall', this.#reconciler.keep(view.firewall));
       const unswept = await step('firewall-connections', this.#reconciler.sweep());
-      // A missing conntrack tool, which `trellis doctor` reports, only deserves an alert if an operator has configured
-      // a rule.
+      // Failing to close forbidden connections, usually because conntrack is not installed, raises an alert only if an
+      // operator has configured firewall rules. `trellis doctor` reports the missing tool in any case.
       if (unswept !== null && !hasCustomRules(view.firewall)) outcome.failures.pop();
       await step('other-firewall', this.#open());
       outcome.failures.push(...this.#opened.failures, ...this.#trialFailures());
@@ -206,7 +211,7 @@ class Firewall implements RunningFirewall {
     this.#parts.context.requestReconcile('found a previous identity of this host');
   }
 
-  /** Stops the plugin. The table stays loaded, and rules on trial expire. */
+  /** Stops the plugin. The nftables table stays loaded, and unconfirmed rules expire on their own. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     clearInterval(this.#timer);
@@ -304,7 +309,8 @@ class Firewall implements RunningFirewall {
   }
 
   /**
-   * Reports trials that need attention. One that is only waiting for another member to connect is not a problem yet.
+   * Reports unconfirmed firewall rules that were reverted or need an operator's confirmation. Rules that will be
+   * confirmed automatically once another host connects are not reported.
    */
   #trialFailures(): readonly ItemFailure[] {
     const { running, hasLapsed, doubt } = this.#parts.trials;
@@ -399,8 +405,8 @@ const consequences = {
 };
 
 /**
- * Builds a failure that is never transient, because services run without a firewall and no command should wait for it.
- * The next periodic reconcile retries.
+ * Builds a firewall failure. It is never marked as transient, because services also run without a firewall, so no
+ * command should wait for it to clear. The next periodic reconcile retries.
  */
 function failureOf(item: keyof typeof consequences, error: unknown): ItemFailure {
   const { code = 'COMMAND_FAILED', details = {} } = error instanceof PluginError ? error : {};
