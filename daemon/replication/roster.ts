@@ -1,15 +1,16 @@
 /**
- * The roster of a cluster's members, operators, sessions and invitations: a grow-only set of signed records whose chain
- * of trust starts at the cluster authority's key.
+ * The roster: the signed records of a cluster's members, operators, login sessions and invitations. Every record's
+ * chain of trust starts at the cluster's root key (the authority).
  *
- * The roster is replicated before all other state and does not depend on arrival order. A record whose issuer is
- * missing is parked until the issuer arrives, so two rosters with the same records always agree. Records are never
- * deleted; a removal is another record. `rosterRecordsMax`, `recordBytesMax` and `parkedMax` limit the size.
+ * The roster is replicated before all other state and does not depend on arrival order. A record whose signer is
+ * unknown is parked (buffered) until the signer's record arrives, so two rosters with the same records always agree.
+ * Records are never deleted; a removal is another record. `rosterRecordsMax`, `recordBytesMax` and `parkedMax` limit
+ * the size.
  *
  * Most logins are read-only. Their sessions are *quiet*: known locally but neither persisted nor replicated until they
  * sign a record.
  *
- * Authorization (permissions, revocations and excess hosts) is evaluated separately over the whole set; see
+ * Authorization (permissions, revocations and invitation limits) is evaluated separately over the whole set; see
  * `authorization.ts` and `admissions.ts`.
  */
 import { compareText } from '../../crdt/codec.ts';
@@ -42,10 +43,11 @@ export type RosterOutcome =
   | { readonly kind: 'parked'; readonly reason: string }
   | { readonly kind: 'rejected'; readonly reason: string };
 
-/** The maximum number of roster records. A full roster rejects new records instead of growing without limit. */
+/** The maximum number of membership and login records in a cluster. Beyond this, new records are rejected. */
 export const rosterRecordsMax = 200_000;
 /**
- * Extra space for removals and the sessions that sign them, so that hosts can still be removed when the roster is full.
+ * The number of extra records allowed beyond the limit for removals and the sessions that sign them, so that hosts can
+ * always be removed.
  */
 const removalsReserve = 10_000;
 /**
@@ -62,7 +64,8 @@ export class Roster {
   readonly #operators: HashedRecord<OperatorRecord>[] = [];
   readonly #operatorKeys = new Set<string>();
   /**
-   * The keys that the cluster authority appointed as first operator. Later operator records do not remove that status.
+   * The keys of the operators that were appointed with the cluster's root key. They keep that status even if their
+   * record is replaced later.
    */
   readonly #firstOperators = new Set<string>();
   readonly #sessions = new Map<SessionId, SessionEntry>();
@@ -92,11 +95,12 @@ export class Roster {
     );
   }
 
-  /** Adds a record, along with any parked records that were waiting for it. */
+  /** Adds a record, along with any earlier records that could not be verified without it. */
   accept(signed: SignedBytes): RosterOutcome {
     const first = this.#acceptOne(signed);
     const signer = first.kind === 'parked' ? this.#quietBehind(first.reason) : null;
-    // A quiet session signed this record. Add the session to the roster, which also unparks the record.
+    // The record was signed by a session that so far exists only in memory. Add that session's record, which also adds
+    // the waiting record.
     if (signer !== null) return this.accept(signer.signed);
     if (first.kind !== 'added') return first;
     const hashes: Hash[] = [first.hash];
@@ -122,7 +126,8 @@ export class Roster {
     const hash = this.hashOf(opened.payload);
     if (this.#records.has(hash)) return { kind: 'known' };
     if (!this.#hasRoomFor(opened)) {
-      // Remember the session anyway, because a removal that it signed may follow.
+      // There is no room to store the session, but remember it in memory: a removal that it signed may follow, and
+      // removals are accepted beyond the limit.
       if (opened.record.kind === 'session') this.meet(signed, { isGuest: true });
       return { kind: 'rejected', reason: 'roster full' };
     }
@@ -151,11 +156,11 @@ export class Roster {
     return waiting.some((signed) => openAs('removal', signed) !== null);
   }
 
-  // ---- Quiet sessions -----------------------------------------------------------------------------------------
+  // ---- In-memory (quiet) sessions ----
 
   /**
-   * Registers a session in memory without adding it to the roster. `isGuest` marks a session from another host, which
-   * may be evicted when there are many.
+   * Registers a login session in memory only, without persisting or replicating it. `isGuest` marks a session from
+   * another host, which may be evicted when there are many.
    */
   meet(signed: SignedBytes, { isGuest }: { readonly isGuest: boolean }): RosterOutcome {
     const opened = openAs('session', signed);
@@ -172,7 +177,7 @@ export class Roster {
     return { kind: 'added', hashes: [] };
   }
 
-  /** Forgets a quiet session that has ended. Sessions that signed something remain in the roster permanently. */
+  /** Forgets a closed session that existed only in memory. Sessions that signed something are stored permanently. */
   forget(id: SessionId): void {
     this.#quiet.drop(id);
   }
@@ -181,7 +186,7 @@ export class Roster {
     return this.#quiet.get(id);
   }
 
-  /** Looks up a session, including quiet sessions that other hosts do not know. */
+  /** Looks up a login session, including sessions that exist only in this host's memory. */
   anySession(id: SessionId): SessionEntry | null {
     return this.session(id) ?? this.quietSession(id);
   }
@@ -211,7 +216,10 @@ export class Roster {
     return this.#authorization;
   }
 
-  /** Returns the login and operator behind a session, including a quiet session that other hosts do not know. */
+  /**
+   * Returns the login and operator that a session belongs to. Also finds sessions that exist only in this host's
+   * memory.
+   */
   signer(session: SessionId): Signer | null {
     const entry = this.anySession(session);
     if (entry === null) return null;
@@ -234,7 +242,9 @@ export class Roster {
     return this.#sessions.get(id) ?? null;
   }
 
-  /** Returns the authorized invitations, including those that are used up or revoked. */
+  /**
+   * Returns the invitations that were created by an authorized operator, including those that are used up or revoked.
+   */
   invites(): readonly InviteRecord[] {
     return [...this.#invites.values()].flatMap(({ record, hash }) => {
       const signer = this.signer(record.session as SessionId);
@@ -244,7 +254,7 @@ export class Roster {
     });
   }
 
-  /** Returns the hosts that were admitted and are neither removed nor quarantined, sorted by node ID. */
+  /** Returns the current members, sorted by node ID: the hosts that joined and were neither removed nor excluded. */
   members(): ReadonlyMap<NodeId, MemberEntry> {
     return this.#admissions().active;
   }
@@ -271,7 +281,9 @@ export class Roster {
     return [...new Set(this.membersEver().map(({ record }) => record.env))];
   }
 
-  /** Returns the valid removal record for the subject, or null if there is none. */
+  /**
+   * Returns the valid record that removes the given member, operator, session or invitation, or null if there is none.
+   */
   isRemoved(subject: RemovalRecord['subject'], id: string): RemovalRecord | null {
     return this.authorization().removalOf(subject, id);
   }
@@ -286,7 +298,10 @@ export class Roster {
     return this.#admitted;
   }
 
-  /** Returns the hashes of the records signed by the selected sessions, and of the selected admissions. */
+  /**
+   * Returns the hashes of the records signed by sessions that match `isBySession`, and of the host join records that
+   * match `isAdmission`.
+   */
   signed(
     isBySession: (session: string) => boolean,
     isAdmission: (member: MemberRecord) => boolean,
@@ -304,7 +319,7 @@ export class Roster {
     return this.#records;
   }
 
-  /** Whether the roster has reached its size limit and accepts only removals. */
+  /** Whether the limit on membership and login records has been reached, after which only removals are accepted. */
   isFull(): boolean {
     return this.#records.size >= this.#recordsMax;
   }
@@ -313,7 +328,10 @@ export class Roster {
     return this.#parked.size;
   }
 
-  /** Returns a hash that is equal for two rosters exactly when they contain the same records. */
+  /**
+   * Returns a hash of all membership and login records. It is equal on two hosts exactly when they have the same
+   * records.
+   */
   digest(): Hash {
     if (this.#digest === null) {
       const sorted = [...this.#records.keys()].toSorted(compareText).join('');
@@ -322,14 +340,19 @@ export class Roster {
     return this.#digest;
   }
 
-  /** Whether the cluster authority appointed this key as first operator, which makes it an admin everywhere. */
+  /**
+   * Whether this operator key was appointed with the cluster's root key, which makes it an admin in every environment.
+   */
   isFirstOperator(key: string): boolean {
     return this.#firstOperators.has(key);
   }
 
   // ---- Index --------------------------------------------------------------------------------------------------
 
-  /** Indexes a record and returns the key under which parked records wait for it. */
+  /**
+   * Adds a record to the lookup tables. Returns its key, which is used to find buffered records that were waiting for
+   * it.
+   */
   #index(opened: Opened, hash: Hash): string {
     const { record } = opened;
     switch (record.kind) {

@@ -1,6 +1,6 @@
 /**
- * Adds a run timestamp to edits that change a job. The timestamp numbers the run and is part of the configuration, so
- * all hosts agree on which run is meant even if a partition or lost message keeps them from communicating.
+ * Adds a timestamp to edits that change a job. The timestamp identifies the run that the change triggers. It is part of
+ * the configuration, so all hosts identify that run in the same way without having to communicate.
  */
 import type { ObjectId } from '../../crdt/ids.ts';
 import type { Edit, LeafPut, LeafReader, LeafValue } from '../../crdt/document/leaves.ts';
@@ -19,8 +19,8 @@ interface Document extends LeafSource {
 }
 
 /**
- * Adds a run timestamp for each job that the edit gives new work: any container change for a run-once job, or a new
- * schedule or start for a scheduled job.
+ * Updates the `runSince` timestamp of each job for which the edit triggers new runs: a run-once job whose container
+ * settings or image change, or a scheduled job that is started or rescheduled.
  */
 export function withRunTimestamps(edit: Edit, document: Document, wallMs: number): Edit {
   const after = new Map(edit.puts.map((put) => [`${put.object}${put.pointer}`, put.value]));
@@ -51,7 +51,8 @@ export function withRunTimestamps(edit: Edit, document: Document, wallMs: number
     if (!isNew && !(isOnce && isNewImage(object))) return [];
     const previous = document.leaf(object, since);
     const next = typeof previous === 'number' ? previous + 1 : 0;
-    // Always increase the value, so that two changes within a second or a slow clock still produce separate runs.
+    // Always increase the timestamp, so that each change triggers its own run even if two happen within a second or the
+    // clock is behind.
     return [{ object, pointer: since, value: Math.max(next, Math.floor(wallMs / 1_000)) }];
   });
   if (timestamps.length === 0) return edit;
@@ -64,7 +65,7 @@ function isIn(objects: ReadonlySet<LeafPut['object']>, object: LeafPut['object']
   return objects.has(object);
 }
 
-/** Returns the references of the images whose content the edit sets. */
+/** Returns the names of the images that the edit adds or updates. */
 function imagesIn({ puts }: Pick<Edit, 'puts'>): ReadonlySet<LeafValue> {
   return new Set(
     puts.flatMap(({ object, pointer }) => {

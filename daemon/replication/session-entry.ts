@@ -1,4 +1,4 @@
-/** An operator's session as recorded in the roster. */
+/** The replicated record of an operator's login session. */
 import { hex } from '../../crdt/ids.ts';
 import type { HostId, SessionId } from '../../crdt/ids.ts';
 import { openAs } from '../../crdt/records.ts';

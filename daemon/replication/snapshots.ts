@@ -5,14 +5,14 @@ import type { Entry } from './chain-entry.ts';
 import type { Documents } from './documents.ts';
 import type { Journal } from './journal.ts';
 
-/** A new snapshot is saved after this many new envelopes. */
+/** A new snapshot of a configuration document is saved after this many edits. */
 const envelopesPerSnapshot = 200;
 
 export class Snapshots {
   readonly #documents: Documents;
   readonly #journal: Journal;
   readonly #log: Log;
-  /** The number of envelopes added to each document since its last snapshot. */
+  /** The number of edits added to each document since its last snapshot. */
   readonly #missing = new Map<DocName, number>();
 
   constructor(parts: {
@@ -35,7 +35,8 @@ export class Snapshots {
   }
 
   /**
-   * Saves the documents whose log has grown enough. With `isFinal`, at a clean shutdown, saves all that have changed.
+   * Saves a snapshot of each document that has had enough edits since its last one. With `isFinal`, at a clean
+   * shutdown, saves every document that has changed.
    */
   save(isFinal: boolean): void {
     for (const [doc, count] of this.#missing) {

@@ -1,12 +1,13 @@
 /**
- * Replicates records between hosts. Gossip is a best-effort fast path, and anti-entropy guarantees delivery.
+ * Replicates records between hosts. Gossip is a best-effort fast path, and a periodic comparison of state
+ * (anti-entropy) guarantees delivery.
  *
  * A new record is pushed immediately to a few peers, which forward it if it is new to them. Lost records are found by
- * comparing digests, on connect and every few seconds with one random peer. If the digests differ, both sides list
- * their records by category and push what the other is missing. This exchange alone can rebuild all state, in the order
- * roster, cluster document, other documents, facts, plans.
+ * comparing hashes of the state (digests), on connect and every few seconds with one random peer. If the digests
+ * differ, both sides list their records by category and push what the other is missing. This exchange alone can rebuild
+ * all state, in this order: membership records, cluster document, other documents, host status, plans.
  *
- * Differences from textbook push-pull gossip: known records are not rebroadcast, exchanges are limited per frame and
+ * Differences from textbook push-pull gossip: known records are not rebroadcast, exchanges are limited in size and
  * continue while `more` is set, and digests are exact (a hash over versions) instead of probabilistic, since a cluster
  * has thousands of records, not millions.
  */
@@ -24,16 +25,19 @@ import type { Roster } from './roster.ts';
 import { encodeMessage } from './wire.ts';
 import type { DetailMessage, Message, PushMessage, SummaryMessage } from './wire.ts';
 
-/** The minimum interval between polls of a peer while an operator is waiting. Polling faster would only add traffic. */
+/**
+ * The minimum interval between polls of a peer while an operator waits for a change to be replicated. Polling faster
+ * would only add traffic.
+ */
 const askIntervalMs = 100;
 /**
- * The maximum payload of one push frame, which the receiver applies in a single step. A detail message may be answered
- * with several frames.
+ * The maximum size of the records in one message to a peer, which the receiver applies in a single step. Larger sets of
+ * records are split across several messages.
  */
 const pushBytesMax = 64 << 10;
 const pushFramesMax = 64;
 const rumorBytesMax = 512 << 10;
-/** How long a peer's last summary is considered current. */
+/** How long the state hashes that a peer last reported are considered current. */
 const summaryFreshMs = 60_000;
 
 export interface SyncOptions {
@@ -60,7 +64,7 @@ export interface Rumor {
 
 export class Sync {
   readonly #options: SyncOptions;
-  /** The latest summary from each peer, which shows how far an edit has been replicated without polling. */
+  /** The document hashes that each peer last reported. They show which peers have received an edit, without polling. */
   readonly #summaries = new Map<
     NodeId,
     { readonly docs: Record<string, Hash>; readonly atMs: number }
@@ -72,7 +76,7 @@ export class Sync {
     this.#options = options;
   }
 
-  /** Starts an anti-entropy round if one is due, and returns when to call again. */
+  /** Starts the periodic state comparison with a random peer if it is due, and returns when to call again. */
   tick(nowMs: number): number {
     if (nowMs >= this.#nextRoundMs) {
       const peers = this.#options.network.connected().toSorted(compareText);
@@ -113,7 +117,8 @@ export class Sync {
     };
     if (Object.keys(push).length === 1) return;
     const frame = encodeMessage(this.#options.clusterId, push);
-    // If the records are too large to gossip, send a summary so that anti-entropy transfers them in pieces.
+    // If the records are too large for one message, send only the state hashes. The peer will notice the difference and
+    // fetch the records in pieces.
     const targets = this.#targets(except);
     if (frame.length > rumorBytesMax) for (const peer of targets) this.#send(peer, this.summary());
     else for (const peer of targets) this.#options.network.send(peer, frame);
@@ -124,8 +129,8 @@ export class Sync {
       case 'push': {
         const news = this.#options.take(from, message);
         this.spread(news, nowMs, from);
-        // Ask for more only after progress. Otherwise the peer would resend the same records in an endless loop, and
-        // the next round is soon enough.
+        // Ask for more only if this batch contained new records. Otherwise the peer would resend the same records in an
+        // endless loop; the next periodic sync is soon enough.
         if (message.more === true && hasNews(news)) this.#send(from, this.summary());
         this.#askForPlanBlobs([from]);
         return;
@@ -152,7 +157,8 @@ export class Sync {
   }
 
   /**
-   * Whether the peer has the same version of a document as this host, or null if there is no recent summary from it.
+   * Whether the peer has the same version of a document as this host, or null if the peer has not reported its state
+   * recently.
    */
   hasDocument(peer: NodeId, doc: string, nowMs: number): boolean | null {
     const summary = this.#summaries.get(peer);
@@ -188,13 +194,16 @@ export class Sync {
 
   #onSummary(from: NodeId, theirs: SummaryMessage, nowMs: number): void {
     this.#summaries.set(from, { docs: theirs.d, atMs: nowMs });
-    // Matching summaries need no response unless the sender requested one.
+    // If the sender asked for this host's state hashes, send them even if they match its own.
     if (theirs.ask === true) this.#send(from, this.summary());
     const detail = this.#detail(theirs, false);
     if (detail !== null) this.#send(from, detail);
   }
 
-  /** Lists this host's records in every category whose digest differs from the peer's. Returns null if all match. */
+  /**
+   * Builds a message that lists this host's record versions in every category whose hash differs from the peer's.
+   * Returns null if all hashes match.
+   */
   #detail(theirs: SummaryMessage, back: boolean): DetailMessage | null {
     const { roster, documents, facts, plans } = this.#options;
     const mine = this.summary();
@@ -269,8 +278,8 @@ export class Sync {
 
   /**
    * Selects the peers to gossip a new record to. In a small cluster, the originator sends to every peer, and receivers
-   * still forward to a few in case it cannot reach them all. In a larger cluster, each host sends to its ring neighbor,
-   * so that no host is missed for long, and to a few random peers.
+   * still forward to a few in case the originator cannot reach them all. In a larger cluster, each host sends to a few
+   * random peers and to the peer with the next higher ID, so that no host is missed for long.
    */
   #targets(except: NodeId | null): readonly NodeId[] {
     const { network, config, random } = this.#options;
@@ -291,7 +300,10 @@ export class Sync {
     return [...chosen];
   }
 
-  /** Sends the plans that are concurrent with the active plan, because digests do not cover them. */
+  /**
+   * Sends the plans that were committed concurrently with the active plan, because the periodic state comparison covers
+   * only the active plan.
+   */
   #sendConcurrentPlans(peer: NodeId): void {
     const rivals = this.#options.plans.rivals();
     if (rivals.length > 0) this.#send(peer, { t: 'push', p: rivals });
@@ -310,7 +322,10 @@ function hasNews(rumor: Rumor): boolean {
   return [rumor.r, rumor.e, rumor.f, rumor.p].some((plane) => (plane?.length ?? 0) > 0);
 }
 
-/** Packs records into push frames up to the size limit. The last frame indicates whether any records were left out. */
+/**
+ * Packs records into messages of limited size. If there are too many, the last message indicates that some were left
+ * out.
+ */
 class Packer {
   readonly #send: (push: PushMessage) => void;
   #bytes = 0;

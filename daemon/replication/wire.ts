@@ -15,7 +15,7 @@ import type { FactVersion } from './facts.ts';
 
 export const wireVersion = 1;
 
-/** A status fact and its age in milliseconds when it was sent. */
+/** A host's signed status record and its age in milliseconds when it was sent. */
 export type AgedFact = readonly [SignedBytes, number];
 
 export interface PushMessage {
@@ -28,7 +28,10 @@ export interface PushMessage {
   readonly more?: boolean;
 }
 
-/** Digests of all replicated state. If they match the receiver's, the exchange ends. */
+/**
+ * A message with the hashes of all of the sender's replicated state. If they match the receiver's, the two hosts are in
+ * sync.
+ */
 export interface SummaryMessage {
   readonly t: 'sum';
   readonly r: Hash;
@@ -36,7 +39,7 @@ export interface SummaryMessage {
   readonly f: Hash;
   /** The hash of the latest plan, by environment. */
   readonly p: Record<string, Hash>;
-  /** Whether the sender wants a summary in response even if the digests match. */
+  /** Whether the receiver should respond with its own state hashes even if they match the sender's. */
   readonly ask?: boolean;
 }
 
@@ -47,14 +50,14 @@ export interface SummaryMessage {
 export interface DetailMessage {
   readonly t: 'det';
   readonly back: boolean;
-  /** The first 8 bytes of each roster record's hash, concatenated. */
+  /** The first 8 bytes of the hash of each membership and login record, concatenated. */
   readonly r?: Uint8Array;
   readonly d?: Record<string, ChainHeads>;
   readonly f?: Record<string, Record<string, FactVersion>>;
   readonly p?: Record<string, Hash>;
 }
 
-/** Requests a chunk of a plan blob, starting at offset `o`. */
+/** Requests a chunk of a deployment plan's data, starting at offset `o`. */
 export interface WantMessage {
   readonly t: 'want';
   readonly h: Hash;
@@ -65,12 +68,12 @@ export interface PartMessage {
   readonly t: 'part';
   readonly h: Hash;
   readonly o: number;
-  /** The total size of the blob in bytes. */
+  /** The total size in bytes of the data that this chunk belongs to. */
   readonly n: number;
   readonly b: Uint8Array;
 }
 
-/** A membership protocol message, which this module treats as opaque. */
+/** A message of the failure detection protocol (SWIM). This module does not interpret its content. */
 export interface SwimMessage {
   readonly t: 'swim';
   readonly b: unknown;

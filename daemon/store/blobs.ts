@@ -1,6 +1,7 @@
 /**
- * This host's content-addressed blob store, at `blobs/sha256/ab/<hash>`. A file gets its final name only after it has
- * been hashed and fsynced, so every stored blob is complete. Interrupted downloads are kept in `blobs/parts/`.
+ * This host's store for blobs: data such as image layers, stored under its hash at `blobs/sha256/ab/<hash>`. A file
+ * gets its final name only after it has been hashed and fsynced, so every stored blob is complete. Interrupted
+ * downloads are kept in `blobs/parts/`.
  */
 import { createReadStream, mkdirSync, readdirSync, rmSync, statSync, utimesSync } from 'node:fs';
 import { open, rename, rm, statfs } from 'node:fs/promises';
@@ -19,7 +20,7 @@ const hashPattern = /^[0-9a-f]{64}$/;
 const floorCheckBytes = 16 << 20;
 
 export interface BlobStoreOptions {
-  /** The blob directory (`blobsDir` of the store). */
+  /** The directory in which the content-addressed files are stored. */
   readonly dir: string;
   /** The minimum free disk space. Writes that would leave less are rejected. */
   readonly diskFloorBytes: number;
@@ -39,7 +40,7 @@ export class BlobStore {
   readonly #options: BlobStoreOptions;
   readonly #sizes = new Map<Hash, number>();
 
-  /** Indexes the stored blobs and removes temporary files left by a crash. Runs synchronously at startup. */
+  /** Indexes the stored files and removes temporary files left by a crash. Runs synchronously at startup. */
   constructor(options: BlobStoreOptions) {
     this.#options = options;
     rmSync(this.#temporary(), { recursive: true, force: true });
@@ -58,7 +59,7 @@ export class BlobStore {
     return this.#sizes.has(hash);
   }
 
-  /** Returns a blob's size in bytes, or null if it is not stored here. */
+  /** Returns the size in bytes of the data with the given hash, or null if it is not stored here. */
   size(hash: Hash): number | null {
     return this.#sizes.get(hash) ?? null;
   }
@@ -72,7 +73,8 @@ export class BlobStore {
   }
 
   /**
-   * Streams a blob from `offset` to its end in chunks of `chunkBytes`. Throws BLOB_UNAVAILABLE if the blob is missing.
+   * Streams the data with the given hash from `offset` to its end, in chunks of `chunkBytes`. Throws BLOB_UNAVAILABLE
+   * if it is not stored here.
    */
   async *read(hash: Hash, offset: number): AsyncIterable<Uint8Array> {
     if (!this.#sizes.has(hash)) throw new ClusterError('BLOB_UNAVAILABLE', { hash });
@@ -91,7 +93,7 @@ export class BlobStore {
     }
   }
 
-  /** Checks a stored blob against its hash. A corrupt blob is removed so that it can be fetched again. */
+  /** Checks stored data against its hash. Corrupt data is removed so that it can be fetched again. */
   async verify(hash: Hash): Promise<boolean> {
     const sum = startSha256();
     for await (const chunk of this.read(hash, 0)) sum.update(chunk);
@@ -102,8 +104,8 @@ export class BlobStore {
   }
 
   /**
-   * Stores a blob. If it already exists, it is kept and its grace period for `collect` restarts. Rejects with DISK_FULL
-   * if there is not enough space.
+   * Stores data under its hash. If the same data is already stored, its timestamp is updated, so that it is not
+   * garbage-collected too soon. Rejects with DISK_FULL if there is not enough space.
    */
   async put(
     bytes: AsyncIterable<Uint8Array> | Uint8Array,
@@ -135,7 +137,10 @@ export class BlobStore {
     }
   }
 
-  /** Opens or resumes the partial download of a blob. Rejects with DISK_FULL if the disk is full. */
+  /**
+   * Opens the file for a new or interrupted download of the data with the given hash. Rejects with DISK_FULL if the
+   * disk is full.
+   */
   async openPart(hash: Hash): Promise<BlobPart> {
     const path = join(this.#parts(), `${hash}.part`);
     try {
@@ -150,8 +155,8 @@ export class BlobStore {
   }
 
   /**
-   * Removes unreferenced blobs and partial downloads that are older than `graceMs`, since a new blob may not be
-   * referenced yet. Files that are open for reading remain readable.
+   * Removes stored files and partial downloads that are unreferenced and older than `graceMs`. Newer ones are kept
+   * because they may not be referenced yet. Files that are open for reading remain readable.
    */
   async collect(isReferenced: (hash: Hash) => boolean, graceMs: number): Promise<Collected> {
     let removed = 0;
@@ -173,7 +178,7 @@ export class BlobStore {
     return { removed, freedBytes };
   }
 
-  /** Removes a blob whose content does not match its hash. */
+  /** Removes a stored file whose content does not match its hash. */
   async discard(hash: Hash): Promise<void> {
     this.#sizes.delete(hash);
     await rm(this.#file(hash), { force: true });
@@ -246,7 +251,7 @@ interface PartHost {
 }
 
 /**
- * A partially downloaded blob. Bytes are hashed as they arrive, and bytes from an earlier attempt are rehashed from
+ * A partially downloaded file. Bytes are hashed as they arrive, and bytes from an earlier attempt are rehashed from
  * disk.
  */
 export class BlobPart {
@@ -278,7 +283,7 @@ export class BlobPart {
     return this.#size;
   }
 
-  /** Checks that there is enough disk space for the rest of the blob, and rejects with DISK_FULL if not. */
+  /** Checks that there is enough disk space for the rest of the download, and rejects with DISK_FULL if not. */
   async reserve(totalBytes: number): Promise<void> {
     await this.#host.checkFloor(0, Math.max(0, totalBytes - this.#size));
   }
@@ -296,7 +301,7 @@ export class BlobPart {
   }
 
   /**
-   * Completes the download. If the hash matches, moves the blob into the store and returns true. Otherwise discards the
+   * Completes the download. If the hash matches, moves the file into the store and returns true. Otherwise discards the
    * bytes and returns false.
    */
   async finish(): Promise<boolean> {

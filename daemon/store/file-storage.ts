@@ -1,6 +1,6 @@
 /**
- * Implements the `Storage` port with files at `logs/<name>.log` and `files/<name>`. An index log records every name
- * ever written, so that a deleted file is reported as missing instead of being treated as new.
+ * Implements the `Storage` interface with files at `logs/<name>.log` and `files/<name>`. An index log records every
+ * name ever written, so that a deleted file is reported as missing instead of being treated as new.
  */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -111,7 +111,8 @@ export class FileStorage implements Storage {
         for (const synced of next.callbacks) synced(failure);
       }
     } finally {
-      // Clear this in the same tick as the last queue check, so that a later write starts a new loop.
+      // Mark the writer as idle with no `await` since the last queue check, or a write queued in between would never be
+      // started.
       writes.running = null;
     }
   }
@@ -126,8 +127,8 @@ export class FileStorage implements Storage {
   }
 
   /**
-   * Wraps a callback to add the name to the index after its first durable write. Losing the index entry only means that
-   * a missing file would go unreported.
+   * Wraps a write callback so that the file's name is added to the index of known files after its first successful
+   * write. If the index entry is lost, the only effect is that a deletion of the file would go unreported.
    */
   #withIndexing(entry: string, synced: Synced): Synced {
     if (this.#known.has(entry)) return synced;

@@ -23,7 +23,10 @@ const marker = Buffer.from([0xf5, 0x54, 0x52, 0x31]);
 
 export interface Scan {
   readonly records: Uint8Array[];
-  /** The state of the file. 'newer' means that a later release wrote it and nothing was read. */
+  /**
+   * The condition of the log file. 'newer' means that it was written in a later release's format, so no records were
+   * read.
+   */
   readonly kind: 'clean' | 'torn-tail' | 'corrupt' | 'newer';
   /** The offset at which the last intact frame ends. */
   readonly goodBytes: number;

@@ -19,7 +19,7 @@ export interface Identity {
   readonly keyPair: KeyPair;
   readonly nodeId: NodeId;
   readonly hostId: HostId;
-  /** The run number, which is higher than in any earlier run with this state directory. */
+  /** A number that increases each time the daemon starts with this state directory. */
   readonly incarnation: number;
   /** The names of the files that were restored from their backup copies. */
   readonly repaired: readonly string[];
@@ -79,8 +79,8 @@ function checksumOf(bytes: Uint8Array): string {
 }
 
 /**
- * Increments the run counter. If the counter is lost or unreadable, it restarts from the wall clock time in seconds,
- * which no run count reaches, because peers must never see the same incarnation twice.
+ * Increments the counter of daemon starts. Peers must never see the same value twice, so if the counter is lost or
+ * unreadable, it restarts from the Unix time in seconds, which is higher than any real count.
  */
 function nextIncarnation(stateDir: string, whenLost: number): number {
   const path = join(stateDir, 'incarnation');

@@ -40,7 +40,7 @@ export class LogFile {
   #queuedBytes = 0;
   #draining: Promise<void> | null = null;
   #file: FileHandle | null = null;
-  /** The durable length of the file, or null if this process has not read it yet. */
+  /** The number of bytes known to be safely on disk, or null if this process has not read the file yet. */
   #durableBytes: number | null = null;
   #fatalError: Error | null = null;
 
@@ -96,7 +96,7 @@ export class LogFile {
   }
 
   async #drain(): Promise<void> {
-    // Yield first, so that `synced` is never called synchronously.
+    // Yield first, so that a write's completion callback is never called synchronously.
     await Promise.resolve();
     try {
       while (this.#queue.length > 0) {
@@ -110,12 +110,16 @@ export class LogFile {
         for (const operation of batch) operation.synced(failure);
       }
     } finally {
-      // Clear this in the same tick as the last queue check, so that a later append starts a new loop.
+      // Mark the writer as idle with no `await` since the last queue check, or an append queued in between would never
+      // be started.
       this.#draining = null;
     }
   }
 
-  /** Dequeues one rewrite or rejection, or as many consecutive appends as fit in one write. */
+  /**
+   * Takes the next batch from the queue: as many consecutive appends as fit in one write, or a single operation of
+   * another kind.
+   */
   #takeBatch(): Operation[] {
     const batch: Operation[] = [];
     let bytes = 0;
@@ -223,7 +227,10 @@ export class LogFile {
     return { name: this.#name, kind: 'torn-tail', setAside: null, detail };
   }
 
-  /** Copies the intact frames to a new file, after corruption in the middle of the log or an interrupted creation. */
+  /**
+   * Copies the intact records to a new log file. Used if the middle of the log is corrupt, or if its creation was
+   * interrupted.
+   */
   #rebuild(scan: Scan): Damage | null {
     const isCorrupt = scan.kind === 'corrupt';
     const quarantined = isCorrupt ? quarantineFile(this.#path) : null;

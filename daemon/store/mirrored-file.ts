@@ -8,9 +8,9 @@ import { isNotFound, writeFileDurablySync } from './durable.ts';
 
 export type Found<T> =
   | { readonly kind: 'found'; readonly value: T }
-  /** Neither file exists. */
+  /** Neither the file nor its backup copy exists. */
   | { readonly kind: 'absent' }
-  /** At least one file exists, but neither is valid. */
+  /** The file or its backup copy exists, but neither is valid. */
   | { readonly kind: 'damaged' };
 
 export function copyPathOf(path: string): string {
