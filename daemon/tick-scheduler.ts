@@ -1,6 +1,6 @@
 /**
  * Schedules timed work and change notifications for a node's components. A single timer fires at the earliest deadline
- * of any component. Listeners are notified once per tick, however many changes occurred.
+ * of any component. Changes made in the same event loop iteration result in one notification.
  */
 import type { Clock, Timer } from './ports.ts';
 
@@ -9,7 +9,10 @@ export interface TickSchedulerOptions {
   /** Runs the work that is due now. */
   readonly run: (nowMs: number) => void;
   readonly nextDeadlineMs: () => number;
-  /** Called after changes and before the listeners, so that the listeners also see the derived state. */
+  /**
+   * Recomputes derived state. It is called after changes and before the listeners are notified, so that they see
+   * up-to-date values.
+   */
   readonly settle: (nowMs: number) => void;
 }
 
@@ -49,7 +52,7 @@ export class TickScheduler {
     this.#timer = clock.setTimer(Math.max(0, dueMs - nowMs), () => this.run());
   }
 
-  /** Marks the state as changed. Listeners are notified at the end of the current tick. */
+  /** Marks the state as changed. Listeners are notified asynchronously, once for all changes made until then. */
   changed(): void {
     if (this.#notifyTimer !== null || this.#isStopped) return;
     const { clock, settle } = this.#options;

@@ -33,8 +33,8 @@ export interface Store {
 }
 
 /**
- * Opens and locks the state directory, creating it with mode 0700 if necessary, and increments the incarnation in
- * `identity`. Throws STATE_LOCKED, STATE_NEWER, DISK_FULL or IDENTITY_DAMAGED.
+ * Opens and locks the state directory, creating it with mode 0700 if necessary, and increments the counter of daemon
+ * starts. Throws STATE_LOCKED, STATE_NEWER, DISK_FULL or IDENTITY_DAMAGED.
  */
 export function openStore(
   stateDir: string,

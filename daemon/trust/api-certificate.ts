@@ -144,8 +144,8 @@ export class ApiCertificate {
 }
 
 /**
- * Checks the second certificate of the chain. Node.js parses only the first one, so a corrupt second one would go
- * unnoticed and crash the server.
+ * Checks that the second certificate in the PEM chain is the cluster's CA certificate. Node.js parses only the first
+ * one, so a corrupt second one would go unnoticed and crash the server.
  */
 function isChainOf(certPem: string, issuer: X509Certificate): boolean {
   const [, second, ...others] = certPem.match(/-----BEGIN[^-]+-----[^-]+-----END[^-]+-----/g) ?? [];

@@ -20,7 +20,10 @@ import { recoveryText } from './recovery.ts';
 
 export interface NewCluster {
   readonly clusterId: ClusterId;
-  /** The authority, operator and member records, in the order in which they must be added to the roster. */
+  /**
+   * The signed records for the cluster's root key, its first operator and its first host, in the order in which they
+   * must be stored.
+   */
   readonly records: readonly SignedBytes[];
   /** The cluster's certificate authority. The caller must store its key with `writeIssuingKey`. */
   readonly certificates: CertificateAuthority;
@@ -126,8 +129,8 @@ function firstMemberRecord(
 }
 
 /**
- * Verifies a cluster's self-signed authority record and, if a CA certificate is given, that the record contains it.
- * Returns null if verification fails.
+ * Verifies a cluster's founding record, which is self-signed with its root key. If a CA certificate is given, also
+ * checks that the record contains it. Returns null if verification fails.
  */
 export function openAuthority(signed: SignedBytes, caPem?: string): Opened<'authority'> | null {
   const opened = openAs('authority', signed);

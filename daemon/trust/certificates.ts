@@ -2,7 +2,7 @@
  * X.509 certificates for the HTTPS API: the cluster's CA certificate and the host certificates that it issues.
  *
  * Keys use P-256 because browsers reject Ed25519. The self-signed CA certificate is the trust anchor for curl and
- * browsers. It is tied to the cluster by the authority record, which contains it and is signed with the cluster's root
+ * browsers. It is tied to the cluster by being included in the cluster's founding record, which is signed with the root
  * key. Name constraints limit a stolen CA key to `*.trellis.internal` and IP addresses.
  */
 import { KeyObject, webcrypto } from 'node:crypto';

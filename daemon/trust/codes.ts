@@ -1,9 +1,10 @@
 /**
- * Invitation codes for users. Each has 128 random bits, a cluster tag and a checksum, so that a typo or a code for
- * another cluster can be distinguished from a rejected code.
+ * Encodes and decodes invitation codes. Each has 128 random bits, a cluster tag and a checksum, so that a typo or a
+ * code for another cluster can be distinguished from a rejected code.
  *
- * A *proven* code is never sent to the cluster: the joining host derives a key pair from it and proves possession with
- * a signature. The checksum differs between the two kinds, so a peer cannot trick a host into revealing a proven code.
+ * Older codes are sent to the cluster as they are. The newer kind, called *proven*, is never sent: the joining host
+ * derives a key pair from it and proves possession with a signature. The checksum differs between the two kinds, so a
+ * peer cannot trick a host into revealing a proven code.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { hex } from '../../crdt/ids.ts';
@@ -20,15 +21,15 @@ const codeCharsMax = 200;
 
 export type CodeError = 'malformed' | 'mistyped' | 'foreign';
 
-/** Formats a code as eight groups of four characters. */
+/** Formats an invitation code as eight groups of four characters. */
 export function writeCode(clusterId: ClusterId, code: Uint8Array, isProven = false): string {
   const body = Buffer.concat([clusterTag(clusterId), code]);
   return base32(Buffer.concat([body, checksum(body, isProven)]));
 }
 
 /**
- * Returns the hex-encoded public key derived from a proven code, or null for an older kind of code, which must be sent
- * as it is.
+ * Returns the hex-encoded public key derived from an invitation code, which is sent in place of the code. Returns null
+ * for the older kind of code, which must be sent as it is.
  */
 export function provenKeyOf(text: string): string | null {
   const bytes = decodeCode(text);
@@ -46,7 +47,10 @@ export function readCode(clusterId: ClusterId, text: string): Uint8Array | CodeE
   return body.slice(tagBytes);
 }
 
-/** Derives a key pair from a code. Hosts and operators get different key pairs. */
+/**
+ * Derives a key pair from an invitation code. The same code gives different key pairs for inviting a host and for
+ * inviting an operator.
+ */
 export function deriveCodeKeys(code: Uint8Array, use: 'host' | 'operator'): KeyPair {
   const seed = systemCrypto.sha256(Buffer.concat([Buffer.from(`trellis-code ${use}\n`), code]));
   return systemCrypto.keyPair(seed);

@@ -1,6 +1,7 @@
 /**
- * Tokens for wall displays. Each display gets a read-only web UI URL that stays valid until the display is removed.
- * This host stores only the hashes of the tokens, so reading the file does not grant access.
+ * Access tokens for displays, such as wall-mounted status screens. Each display gets a read-only web UI URL that stays
+ * valid until the display is removed. This host stores only the hashes of the tokens, so reading the file does not
+ * grant access.
  */
 import { rmSync } from 'node:fs';
 import { z } from 'zod';
@@ -32,7 +33,7 @@ type StoredDisplay = z.infer<typeof fileSchema>['displays'][number];
 
 export interface Display {
   readonly name: string;
-  /** Aborted when the display is removed. */
+  /** A signal that is aborted when an operator removes the display, which revokes its access. */
   readonly gone: AbortSignal;
 }
 
@@ -43,7 +44,7 @@ interface ActiveDisplay extends StoredDisplay {
 export class Displays {
   readonly #path: string;
   readonly #log: Log;
-  /** The displays are loaded on first use, because most hosts have none. */
+  /** The registered status displays by name. They are loaded from disk on first use, because most hosts have none. */
   #all: Map<string, ActiveDisplay> | null = null;
 
   constructor(path: string, log: Log) {
@@ -55,7 +56,7 @@ export class Displays {
     return [...this.#known().values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  /** Adds a display and returns its token. The token cannot be retrieved later. */
+  /** Registers a status display and returns its access token. The token cannot be retrieved later. */
   add(name: string, made: { readonly operator: string; readonly sinceWallMs: number }): string {
     const known = this.#known();
     if (known.has(name))
@@ -85,7 +86,7 @@ export class Displays {
     end(one);
   }
 
-  /** Removes all displays. Called after the host leaves the cluster. */
+  /** Revokes the access tokens of all status displays. Called after the host leaves the cluster. */
   clear(): void {
     for (const one of this.#known().values()) end(one);
     this.#all = null;
@@ -112,7 +113,8 @@ export class Displays {
     try {
       return fileSchema.parse(JSON.parse(bytes.toString('utf8'))).displays;
     } catch (error) {
-      // An unreadable displays file must not stop the daemon, because the displays can simply be added again.
+      // If the file with the status displays' tokens is unreadable, continue without it, because the displays can
+      // simply be added again.
       this.#log.error('displays.unreadable', { path: this.#path, error });
       return [];
     }

@@ -1,10 +1,10 @@
 /**
- * Introductions let a member prove its membership to another member that does not know it yet.
+ * Lets a member prove its membership to another member that does not know it yet.
  *
- * Members reject every libp2p key that is not in their roster. If a member was offline while a new host joined, and can
- * reach only that host, it would reject the host forever. The rejected host therefore sends its admission chain over
- * HTTPS: its member record, the invitation, session and operator behind it, and the same for each admitting host back
- * to the first one. Only this chain is accepted from an unauthenticated client, and only if it starts at a current
+ * Members reject connections from unknown keys. If a member was offline while a new host joined, and can reach only
+ * that host, it would reject the host forever. The rejected host therefore sends its admission chain over HTTPS: its
+ * signed member record, the invitation, session and operator that authorized it, and the same for each admitting host
+ * back to the first one. Only this chain is accepted from an unauthenticated client, and only if it starts at a current
  * member and contains no removed host.
  *
  * A host that was removed while offline does the same, and receives its signed removal in response.
@@ -43,8 +43,8 @@ export interface IntroduceAnswer {
 }
 
 /**
- * Sends this host's admission chain to a member that rejects its connections. Returns the records of this host's
- * removal, or [] if it was not removed. Throws JOIN_REFUSED, RATE_LIMITED or a connection error.
+ * Sends the signed records that prove this host's membership to a member that rejects its connections. Returns the
+ * records of this host's removal, or [] if it was not removed. Throws JOIN_REFUSED, RATE_LIMITED or a connection error.
  */
 export async function introduce(options: {
   readonly roster: RosterAccess;
@@ -69,7 +69,10 @@ export interface Introduced {
   readonly removed?: { readonly node: NodeId; readonly proof: readonly SignedBytes[] };
 }
 
-/** Handles an admission chain sent by an unknown host. Throws JOIN_REFUSED or INVALID. */
+/**
+ * Verifies and stores the signed records with which an unknown host proves its membership. Throws JOIN_REFUSED or
+ * INVALID.
+ */
 export function acceptIntroduction(roster: RosterAccess, body: unknown): Introduced {
   const parsed = introduceBodySchema.safeParse(body);
   if (!parsed.success)
@@ -94,8 +97,8 @@ export function acceptIntroduction(roster: RosterAccess, body: unknown): Introdu
 }
 
 /**
- * Returns the records that link a current member to the given host, in the order in which they must be added to the
- * roster. Returns null if the chain is broken.
+ * Returns the records that prove that the given host was admitted by a current member, directly or through other hosts,
+ * in the order in which they must be stored. Returns null if a record is missing or invalid.
  */
 function chainTo(
   roster: RosterAccess,
@@ -124,8 +127,8 @@ function chainTo(
 }
 
 /**
- * Collects the records behind an invitation: the session that signed it, that session's operator, and whoever added
- * that operator.
+ * Collects the records needed to verify an invitation: the session that signed it, that session's operator, and whoever
+ * added that operator.
  */
 function issuerChain(shown: Map<string, SignedBytes>, name: string): readonly SignedBytes[] {
   const signed = shown.get(name);
@@ -166,7 +169,10 @@ function recordKey(signed: SignedBytes): string | null {
   }
 }
 
-/** Finds the host at the end of an admission chain, which is the one that admitted none of the others. */
+/**
+ * Finds the sender in a chain of join records, in which each host was admitted by the previous one. The sender is the
+ * host that admitted none of the others.
+ */
 function lastHostInChain(shown: readonly MemberRecord[]): NodeId | null {
   const admitters = new Set(shown.map(({ admittedBy }) => hex(admittedBy ?? new Uint8Array())));
   const last = shown.find(({ hostKey }) => !admitters.has(hex(hostKey)));

@@ -1,13 +1,13 @@
 /**
- * Counts the uses of an invitation with the agreement of a majority of voters.
+ * Enforces an invitation's use limit with the agreement of a majority of voters (the hosts that form the quorum).
  *
  * The admitting member acquires the lease `invite/<id>` and fetches the member records created with that invitation
  * from a majority of voters. It then decides, and releases the lease only after a majority has stored the new record.
  * Any two majorities overlap, so the next admitting member counts this use even if the two cannot reach each other.
  *
- * If agreement is impossible (no guard process, no quorum, or an invitation for another environment with different
- * voters), the member decides alone, because joining must work even when half of the hosts are down. Members that
- * exceed the use limit are excluded once the records have been replicated.
+ * If agreement is impossible (leases are unavailable, there is no quorum, or the invitation is for another environment
+ * with different voters), the member decides alone, because joining must work even when half of the hosts are down.
+ * Members that exceed the use limit are excluded once the records have been replicated.
  */
 import { decode, encode } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -22,15 +22,27 @@ import type { PeerNetwork } from '../net/peer-network.ts';
 import type { Clock, Log } from '../ports.ts';
 import type { RosterAccess } from './roster-access.ts';
 
-/** The context for admitting one host. Where possible, no other member uses the same invitation at the same time. */
+/**
+ * The context in which one host's join request is decided. If a quorum is available, no other member can use the same
+ * invitation at the same time.
+ */
 export interface AdmissionContext {
-  /** The hex-encoded keys of hosts that were admitted with this invitation but are not in the local roster. */
+  /**
+   * The hex-encoded keys of hosts that joined with this invitation according to other members, but whose records this
+   * host could not verify yet.
+   */
   readonly unknown: ReadonlySet<string>;
-  /** Whether a majority of voters takes part in the decision. */
+  /** Whether a quorum of hosts takes part in deciding on this join request. */
   readonly isAgreed: boolean;
-  /** Throws LEASE_LOST if the invitation's lease has been lost. Call this before publishing the member record. */
+  /**
+   * Throws LEASE_LOST if this host no longer has exclusive use of the invitation. Call this before publishing the new
+   * member's record.
+   */
   assertHeld(): void;
-  /** Sends the member record to the voters. Resolves when a majority has stored it, or after a short timeout. */
+  /**
+   * Sends the new member's record to the hosts that form the quorum. Resolves when a majority has stored it, or after a
+   * short timeout.
+   */
   told(record: SignedBytes): Promise<void>;
 }
 
@@ -42,7 +54,7 @@ export interface InviteUses {
   decide<T>(invite: InviteRecord, admit: (turn: AdmissionContext) => Promise<T>): Promise<T>;
 }
 
-/** Admits hosts without consulting any voter. */
+/** Decides on join requests locally, without checking the invitation's use count with other hosts. */
 export const decideAlone: InviteUses = {
   decide: (_invite, admit) => admit(standaloneContext),
 };
@@ -61,27 +73,28 @@ export interface InviteVotersOptions {
   readonly net: Pick<PeerNetwork, 'call' | 'onCall'>;
   readonly roster: RosterAccess;
   /**
-   * Returns the environment's voters, with null entries for hosts that are unknown here. Returns null if there is no
-   * guard process or it has no quorum.
+   * Returns the hosts that form the environment's quorum, with null entries for hosts that are unknown here. Returns
+   * null if leases are unavailable or there is no quorum.
    */
   voters(): readonly (NodeId | null)[] | null;
-  /** Adds a record to the roster and persists it. */
+  /** Adds a signed membership record and persists it. */
   keep(record: SignedBytes): Promise<void>;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 /**
- * How long an admission waits for another one that uses the same invitation. After that, the joining host tries another
- * member.
+ * How long a join request waits for another one that uses the same invitation. After that, the joining host tries
+ * another member.
  */
 const leaseWaitMsMax = 5_000;
 const callMsMax = 2_000;
-/** The total time and the interval for retrying a voter whose connection is being reestablished. */
+/** The total time and the interval for retrying a request to a quorum host whose connection is being reestablished. */
 const askMsMax = 3_000;
 const askAgainMs = 200;
 /**
- * The maximum number of member records in a voter's response. They are sent newest first and take about 400 bytes each.
+ * The maximum number of member records that a host returns when asked who joined with an invitation. They are sent
+ * newest first and take about 400 bytes each.
  */
 const recordsMax = 1_000;
 
@@ -96,7 +109,10 @@ export class InviteVoters implements InviteUses {
     this.#options = options;
   }
 
-  /** Starts answering other members' requests. This takes over the network's only call handler. */
+  /**
+   * Starts answering other members' requests about the uses of invitations. The network has only one call handler, so
+   * this replaces any other.
+   */
   serve(): void {
     this.#options.net.onCall((_from, request) => this.#answer(request));
   }
@@ -114,8 +130,8 @@ export class InviteVoters implements InviteUses {
         return started;
       });
     } catch (error) {
-      // Let an admission that has started finish even if the lease was lost, because the joining host may already have
-      // received its response.
+      // If the join is already being processed, let it finish even though exclusive use of the invitation was lost,
+      // because the joining host may already have received its response.
       if (started !== null) return await finishAdmission(started, error);
       const { code, message } = asClusterError(error);
       if (code === 'LEASE_BUSY' || code === 'LEASE_LOST' || code === 'BUSY')
@@ -141,7 +157,7 @@ export class InviteVoters implements InviteUses {
       for (const record of recordsOf(reply)) {
         const member = openAs('member', record)?.record;
         if (member?.invite !== invite) continue;
-        // A parked record, whose issuer has not arrived here yet, still counts as a use of the invitation.
+        // A join record that this host cannot verify yet still counts as a use of the invitation.
         const isKept = ['added', 'known'].includes(roster.add(record).kind);
         if (!isKept) unknown.add(hex(member.hostKey));
       }
@@ -159,7 +175,9 @@ export class InviteVoters implements InviteUses {
     };
   }
 
-  /** Sends a request to all voters. Returns true as soon as a majority, counting this host, has responded. */
+  /**
+   * Sends a request to all hosts in the quorum. Returns true as soon as a majority, counting this host, has responded.
+   */
   async #majority(
     voters: readonly (NodeId | null)[],
     question: VoterRequest,
@@ -184,8 +202,8 @@ export class InviteVoters implements InviteUses {
   }
 
   /**
-   * Sends a request to one voter, with retries. Returns null if it does not respond in time, or if enough other voters
-   * have responded first.
+   * Sends a request to one host in the quorum, with retries. Returns null if it does not respond in time, or if enough
+   * other hosts have responded first.
    */
   async #ask(voter: NodeId, request: Uint8Array, isEnough: () => boolean): Promise<unknown> {
     const { net, clock, log } = this.#options;

@@ -3,7 +3,7 @@
  * contains just its hash. The record also contains a public key derived from the code, and the joining host signs with
  * the private key. A member therefore cannot admit a host without knowing the code.
  *
- * Uses are counted by a majority of voters (see `invite-uses.ts`). Without a quorum, two partitioned members may both
+ * Uses are counted by a quorum of hosts (see `invite-uses.ts`). Without a quorum, two partitioned members may both
  * grant the last use of a code.
  */
 import { timingSafeEqual } from 'node:crypto';
@@ -47,7 +47,10 @@ export function createInvite(options: {
   readonly nowWallMs: number;
   readonly hostName?: string;
   readonly meta?: Readonly<Record<string, string>>;
-  /** Whether to require proof of possession of the code. Set this only if every host in the environment supports it. */
+  /**
+   * Whether the joining host must prove with a signature that it knows the code, instead of sending the code. Set this
+   * only if every host in the environment supports it.
+   */
   readonly isProven?: boolean;
 }): CreatedInvite {
   const code = systemRandom.bytes(codeBytes);
@@ -79,10 +82,13 @@ export function createInvite(options: {
   };
 }
 
-/** The reason why a code was rejected. Only `unknown` may differ from one peer to another. */
+/** The reason why an invitation code was rejected. Trying another member can help only if the reason is `unknown`. */
 export type RejectionReason = CodeError | 'unknown' | 'expired' | 'used-up' | 'revoked';
 
-/** The reasons that complete the INVITE_REFUSED error message. */
+/**
+ * The explanation that is inserted into the INVITE_REFUSED error message, for each reason why an invitation code is
+ * rejected.
+ */
 export const rejectionMessages: Readonly<Record<RejectionReason, string>> = {
   malformed: 'it is not a valid invitation code (expected eight groups of four letters and digits)',
   mistyped: 'it contains a typo (the checksum does not match)',
@@ -101,8 +107,8 @@ export type CodeCheckResult =
 export type PresentedCode = { readonly code: string } | { readonly codeKey: string };
 
 /**
- * Validates an invitation code. `pendingUses` counts admissions in progress that are not in the roster yet. The code's
- * hash is compared with every known invitation in constant time.
+ * Validates an invitation code. `pendingUses` counts joins that are in progress but not recorded yet. The code's hash
+ * is compared with every known invitation in constant time.
  */
 export function checkCode(
   roster: RosterAccess,

@@ -15,8 +15,8 @@ export function writeIssuingKey(stateDir: string, keyPem: string): void {
 }
 
 /**
- * Reads the CA key that matches `caCertificate` from the authority record. Throws STATE_DAMAGED if neither copy
- * matches. See `readMirrored` for `repaired`.
+ * Reads the private key for the cluster's CA certificate. If the file had to be restored from its backup copy, its name
+ * is added to `repaired`. Throws STATE_DAMAGED if neither copy matches the certificate.
  */
 export function readIssuingKey(
   stateDir: string,

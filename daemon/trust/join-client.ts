@@ -2,9 +2,9 @@
  * The client side of joining a cluster. It proves to a member over HTTPS that this host has an invitation code, and
  * receives everything that a new member needs.
  *
- * Everything is verified before use: the connection against the CA certificate that came with the code, the authority
- * record against that certificate, and the new member record against this host's keys. Peers are tried in order, unless
- * one returns an error that the others would repeat.
+ * Everything is verified before use: the connection against the CA certificate that came with the code, the cluster's
+ * founding record against that certificate, and the new member record against this host's keys. Peers are tried in
+ * order, unless one returns an error that the others would repeat.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { request as httpsRequest } from 'node:https';
@@ -57,7 +57,7 @@ export interface Joined {
   readonly hostId: HostId;
   /** This host's member record, with the name, environment and roles that it was given. */
   readonly member: MemberRecord;
-  /** The records to add to the roster, in order. This host's member record comes last. */
+  /** The signed membership records that this host must store, in order. Its own member record comes last. */
   readonly records: readonly SignedBytes[];
   readonly caPem: string;
   readonly issuingKeyPem: string;
@@ -119,7 +119,10 @@ export async function checkInvite(
   });
 }
 
-/** Sends only the derived public key if the code supports that, so that the responding member never learns the code. */
+/**
+ * Returns what to send for an invitation code: only the public key derived from it if the code supports that, so that
+ * the responding member never learns the code.
+ */
 function presentCode(code: string): PresentedCode {
   const codeKey = provenKeyOf(code);
   return codeKey === null ? { code } : { codeKey };
@@ -169,8 +172,8 @@ function describeFailure(error: unknown): string {
 }
 
 /**
- * Verifies that the authority record is self-signed and contains the CA certificate from the invitation, and returns
- * the cluster ID.
+ * Verifies that the cluster's founding record is self-signed and contains the CA certificate from the invitation, and
+ * returns the cluster ID.
  */
 function assertAuthority(check: CheckAnswer, caPem: string): ClusterId {
   const authority = openAuthority(fromBase64(check.authority), caPem);

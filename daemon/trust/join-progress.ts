@@ -1,10 +1,10 @@
 /**
  * Tracks the progress of invited hosts. The invitation may be created on one member, redeemed on a second and watched
- * from a third, so each member publishes the join attempts that it sees in a status fact.
+ * from a third, so each member publishes the join attempts that it sees.
  *
- * Only attempts with an invitation of this cluster are recorded, and never their codes. There is a limit per
- * invitation, so one code cannot displace attempts with other codes unless the fact is full. A host that has joined
- * appears in the roster and does not depend on these records.
+ * Only attempts with an invitation of this cluster are recorded, and never their codes. Each invitation has its own
+ * limit, so attempts with one code do not displace others until the total limit is reached. Membership itself does not
+ * depend on these records.
  */
 import { z } from 'zod';
 import { nameSchema } from '../../crdt/records.ts';
@@ -31,7 +31,7 @@ const attemptSchema = z.looseObject({
   address: z.string().max(64),
   /** The name that the joining host reported, or null if it has not reported one. */
   name: nameSchema.nullable(),
-  /** The hex-encoded host key, or null if only the installer has made contact so far. */
+  /** The joining host's hex-encoded public key, or null if only its install script has made contact so far. */
   node: z
     .string()
     .regex(/^[0-9a-f]{64}$/)
@@ -91,7 +91,8 @@ export function reportedAttempts(
 function withAttempt(known: readonly HostAttempt[], next: HostAttempt): readonly HostAttempt[] {
   const before = known.findLast((one) => isSameHost(one, next));
   if (before === undefined) return [...known, next];
-  // Because of clock skew between members, an installer step may appear to come after the host has already joined.
+  // Keep the 'joined' state: because of clock skew between members, an earlier installation step may appear to come
+  // after it.
   if (before.step === 'joined' && next.step !== 'refused') return known;
   const { name, node } = before;
   const now = { ...next, name: next.name ?? name, node: next.node ?? node };
