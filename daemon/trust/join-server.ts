@@ -42,16 +42,18 @@ export interface AdmissionOptions {
   readonly issuingKeyPem: string;
   /** Returns the members' addresses, starting with this member's. */
   readonly peers: () => readonly PeerHint[];
-  /** Adds the record to the roster, persists it and pushes it to the online members. */
+  /** Stores a new member's record and sends it to the online members. */
   readonly admit: (record: SignedBytes, addresses: readonly string[]) => Promise<void>;
   /**
-   * Resolves when the other members have had time to receive the record. The response to the joining host waits for
-   * this.
+   * Resolves when the other members have had time to receive a new member's record. The response to the joining host
+   * waits for this.
    */
   readonly settled?: () => Promise<void>;
   /**
-   * Called for every attempt, to feed the audit log and the join progress. `outcome` is 'asked', 'checked', 'stopped'
-   * (the installer gave up), 'admitted', 'introduced', 'removed' or the error code of `fault`.
+   * Called for every join attempt, to record it in the audit log and show its progress. `outcome` is 'asked' (the
+   * installer was downloaded), 'checked' (the code is valid), 'stopped' (the installer gave up), 'admitted',
+   * 'introduced' (a member proved its membership), 'removed' (a removed host made contact) or the error code of
+   * `fault`.
    */
   readonly onAttempt: (attempt: JoinAttempt, fault?: ClusterError) => void;
   /** Whether the cluster has ever heard from the given host. */
@@ -80,7 +82,7 @@ export class Admission {
   readonly #asked = new TokenBuckets({ burst: 60, perSecond: 5 });
   /** The keys of the hosts whose join requests are in progress. */
   readonly #joining = new Set<string>();
-  /** Admissions that have been granted but are not in the roster yet, as a map from host key to invitation ID. */
+  /** Join requests that have been approved but not stored yet, as a map from host key to invitation ID. */
   readonly #pending = new Map<string, string>();
   #uses: InviteUses = decideAlone;
 
@@ -89,7 +91,7 @@ export class Admission {
     this.#limits = new JoinRateLimits(() => options.clock.monotonicMs());
   }
 
-  /** Sets how this member agrees with the others on the uses of an invitation. */
+  /** Sets the mechanism that coordinates an invitation's use count with the other members. */
   agreeThrough(uses: InviteUses): void {
     this.#uses = uses;
   }
@@ -192,8 +194,8 @@ export class Admission {
   }
 
   /**
-   * Handles an admission chain from a member that is unknown here. If the sender has been removed, the response
-   * contains the records that prove it. Throws JOIN_REFUSED, INVALID or RATE_LIMITED.
+   * Handles a request in which a member that is unknown here proves its membership. If the sender has been removed, the
+   * response contains the records that prove the removal. Throws JOIN_REFUSED, INVALID or RATE_LIMITED.
    */
   async introduce(body: unknown, address: string): Promise<IntroduceAnswer> {
     return this.#attempt(address, async (attempt) => {
@@ -221,7 +223,8 @@ export class Admission {
       return result;
     } catch (error) {
       const fault = asClusterError(error);
-      // Only a rejected code counts as a guess. A host with a valid code may fail for other reasons.
+      // Only invalid requests and rejected invitation codes count toward the limit on failed attempts. A host with a
+      // valid code may fail for other reasons.
       if (fault.code === 'INVITE_REFUSED' || fault.code === 'INVALID') this.#limits.failed(address);
       this.#options.onAttempt({ ...attempt, outcome: fault.code, reason: fault.message }, fault);
       throw fault;
@@ -251,7 +254,7 @@ export class Admission {
 
   /**
    * Finds and validates the invitation for a code. If the host with `hostKey` is retrying, its earlier use is not
-   * counted. `unknown` lists hosts that used the invitation but are not in the local roster.
+   * counted. `unknown` lists hosts that used the invitation but are not known here yet.
    */
   #invite(
     presented: PresentedCode,
@@ -263,8 +266,7 @@ export class Admission {
       roster.membersEver().map(({ node, record }) => [node, record.invite]),
     );
     const own = members.get(hostKey);
-    // An admission stays pending until the other members have been notified. Do not count it twice once it is in the
-    // roster.
+    // A join stays in the pending list for a moment after its record has been stored, so avoid counting it twice.
     const pendingUses = (id: string): number =>
       [...this.#pending].filter(([key, invite]) => invite === id && !members.has(key)).length +
       [...unknown].filter((key) => !members.has(key) && key !== hostKey).length -
@@ -315,8 +317,8 @@ export class Admission {
 
   /**
    * Validates a repeated join request. It must be signed by the same host, arrive before that host has ever been
-   * online, and use the original code, even if that is now used up. The checks are strict because codes end up in shell
-   * histories and the response contains the CA key.
+   * online, and use the original code, even if that is now used up. The checks are strict because an invitation code
+   * can leak through shell history, and the response contains the cluster's CA key.
    */
   #assertValidRetry(request: JoinRequest, known: SignedBytes): void {
     const member = open(known)?.record as MemberRecord;

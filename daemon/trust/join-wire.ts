@@ -27,7 +27,10 @@ export const checkRequestSchema = z.looseObject({
    * learns the code.
    */
   codeKey: hexKey.optional(),
-  /** The host's key. If this host has already joined with the code, that use is not counted against it. */
+  /**
+   * The joining host's public key. It lets a host that already joined with this code retry even if the invitation is
+   * used up.
+   */
   hostKey: hexKey.optional(),
   /** The name of the joining host. Older releases omit it. */
   name: text.optional(),
@@ -46,9 +49,9 @@ export const checkAnswerSchema = z.looseObject({
   expiresAt: z.number().int(),
   /** A newly generated ID for a host that does not have one yet. */
   hostId: hexId,
-  /** The cluster's signed authority record. */
+  /** The cluster's founding record, which contains its CA certificate and is signed with its root key. */
   authority: base64,
-  /** The invitation ID, which the host includes in its consent and proof signatures. The first release omits it. */
+  /** The invitation ID, which the joining host includes in the data that it signs. The first release omits it. */
   invite: hexId.optional(),
 });
 
@@ -58,11 +61,14 @@ export const joinRequestSchema = z.looseObject({
   codeKey: hexKey.optional(),
   hostKey: hexKey,
   hostId: hexId,
-  /** The host key's signature over `consentBytes`. */
+  /**
+   * The host's consent to join: a signature made with its host key over the cluster ID, its own identity and the
+   * invitation ID (see `consentBytes`).
+   */
   consent: base64,
   /**
-   * The signature over `codeProofBytes`, made with the key derived from the invitation code. Hosts running the first
-   * release omit it.
+   * Proof that the host knows the invitation code: a signature made with the key derived from the code (see
+   * `codeProofBytes`). Hosts running the first release omit it.
    */
   proof: base64.optional(),
   name: text,
@@ -81,8 +87,8 @@ export const joinAnswerSchema = z.looseObject({
   /** The signed member record of the new host. */
   member: base64,
   /**
-   * The roster records needed to verify the member record, in order: authority, operators, sessions, invitations,
-   * members and removals.
+   * The signed records needed to verify the new member's record, in order: the cluster's founding record, operators,
+   * sessions, invitations, members and removals.
    */
   records: z.array(base64).max(200_000),
   /** The cluster's CA key in PKCS #8 PEM format. */

@@ -30,7 +30,10 @@ export class TokenBuckets {
     return bucket.tokens >= 1 ? 0 : Math.ceil(((1 - bucket.tokens) / this.#size.perSecond) * 1_000);
   }
 
-  /** Consumes a token. The balance may go negative, down to minus one full bucket. */
+  /**
+   * Consumes a token from the rate limiter's bucket. The balance may go negative, but by no more than the bucket's
+   * capacity.
+   */
   take(key: string, nowMs: number): void {
     const bucket = this.#filled(key, nowMs);
     bucket.tokens = Math.max(-this.#size.burst, bucket.tokens - 1);
@@ -96,8 +99,8 @@ export class JoinRateLimits {
 }
 
 /**
- * Throttles failed logins. Each failure costs a token from the address's bucket and, over HTTPS, from the operator's.
- * The Unix socket has a separate bucket, so that a remote attacker cannot lock an operator out of the local machine.
+ * Throttles failed logins. Failures are rate limited per client address and, over HTTPS, also per operator. The Unix
+ * socket has its own limit, so that a remote attacker cannot lock an operator out of the local machine.
  */
 export class LoginThrottle {
   readonly #nowMs: () => number;
@@ -118,12 +121,13 @@ export class LoginThrottle {
     );
     if (waitMs > 0)
       throw new ClusterError('LOGIN_THROTTLED', { seconds: Math.ceil(waitMs / 1_000) });
-    // Take the tokens before the attempt and return them on success, so that parallel guesses cannot bypass the limit.
+    // Count the attempt as a failure in advance and undo that on success, so that parallel guesses cannot bypass the
+    // limit.
     this.#perAddress.take(addressOf(from), nowMs);
     if (from.address !== null) this.#perOperator.take(from.operator, nowMs);
   }
 
-  /** Returns the tokens for a login that failed for a reason other than a wrong passphrase. */
+  /** Undoes the rate limit charge for a login that failed for a reason other than a wrong passphrase. */
   refund(from: LoginSource): void {
     this.#perAddress.give(addressOf(from), this.#nowMs());
     if (from.address !== null) this.#perOperator.give(from.operator, this.#nowMs());

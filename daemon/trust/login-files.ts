@@ -19,7 +19,10 @@ import { isCode, readSecretFile, writeSecretFile } from './secret-file.ts';
 /** The maximum number of login files read at startup. Any others are ignored. */
 const loginFilesMax = 100;
 
-/** An unlocked login. Anyone who has `seed` can open sessions until the login expires. */
+/**
+ * An operator's active login, including its private key. Anyone who has `seed` can act as the operator until the login
+ * expires.
+ */
 export interface Login {
   readonly operator: string;
   readonly operatorKey: Uint8Array;

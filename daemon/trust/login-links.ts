@@ -8,7 +8,9 @@ import type { Clock } from '../ports.ts';
 import { systemRandom } from '../random.ts';
 
 export const linkMsMax = 10 * 60_000;
-/** The maximum number of unused links. The oldest is discarded first, so repeated requests cannot block new links. */
+/**
+ * The maximum number of unused login links. The oldest is discarded first, so repeated requests cannot block new links.
+ */
 const linksMax = 16;
 const codeBytes = 24;
 
@@ -19,7 +21,7 @@ interface Link {
 }
 
 export class LoginLinks {
-  /** The unused links, keyed by the hex-encoded SHA-256 hash of their code. */
+  /** The unused login links, keyed by the hex-encoded SHA-256 hash of their code. */
   readonly #links = new Map<string, Link>();
   readonly #clock: Clock;
 

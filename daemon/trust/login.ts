@@ -30,10 +30,13 @@ import { assertStrongPassphrase } from './passphrase.ts';
 export const loginMsMax = defaultConfig.sessionMaxMs;
 /** The maximum number of sessions per daemon. Beyond this, the oldest HTTPS login is closed. */
 const sessionsMax = 1_000;
-/** The maximum number of retired sessions to remember. Each edit that fails because of a full disk retires one. */
+/**
+ * The maximum number of sessions to remember that were closed because one of their edits could not be written, for
+ * example on a full disk.
+ */
 const retiredMax = 64;
 
-/** Generates and certifies a random login key. `operatorKeys` can be discarded afterward. */
+/** Generates a random login key and signs it with the operator's key. `operatorKeys` can be discarded afterward. */
 export function createLogin(options: {
   readonly clusterId: ClusterId;
   readonly operator: string;
@@ -70,7 +73,10 @@ export interface LocalSession {
   readonly keys: KeyPair;
   /** True for a login that is stored on this host and used by the Unix socket; false for logins over HTTPS. */
   readonly isKept: boolean;
-  /** Whether this session shares its login with another session, which stays open when this one closes. */
+  /**
+   * Whether this is an additional session, such as a browser's, under an existing login. Closing it does not end the
+   * login.
+   */
   readonly isBeside: boolean;
 }
 
@@ -103,8 +109,8 @@ export class SessionKeyring {
   }
 
   /**
-   * Opens a new session for a login. The returned `record` must be added to the roster before anything that the session
-   * signs. Throws BUSY.
+   * Opens a new session for a login. The returned `record` must be stored before anything that the session signs.
+   * Throws BUSY.
    */
   open(
     login: Login,
@@ -231,7 +237,7 @@ export class Logins {
           if (held.isKept) dropLogin(options.runDir, held.session.operator, loginKey);
           this.#publishRevocation(held);
         }
-        // Notify listeners before the roster forgets the session, because they look up its operator there.
+        // Notify listeners before the session is forgotten, because they still need to look up its operator.
         options.onEnd?.();
         options.roster.forget(held.session.id);
       },
@@ -267,8 +273,8 @@ export class Logins {
   }
 
   /**
-   * Whether a session created on this host has closed. A retired session still counts as open, so that its pending
-   * requests can receive the actual error.
+   * Whether a session created on this host has closed. A session that was disabled after a failed disk write still
+   * counts as open, so that its pending requests report the disk error instead of a login error.
    */
   isOver(id: SessionId): boolean {
     return this.sessions.get(id) === null && !this.#retired.has(id);
@@ -320,8 +326,8 @@ export class Logins {
   }
 
   /**
-   * Redeems an operator code, sets the new operator's passphrase and logs them in. Throws OPERATOR_CODE_REFUSED,
-   * PASSPHRASE_WEAK or BUSY.
+   * Redeems the one-time code that invites a new operator, sets their passphrase and logs them in. Throws
+   * OPERATOR_CODE_REFUSED, PASSPHRASE_WEAK or BUSY.
    */
   async enter(request: {
     readonly code: string;
@@ -349,7 +355,7 @@ export class Logins {
         signedBy: session.id,
         sign: (bytes) => this.sessions.sign(session.id, bytes),
       });
-      // Check the code again, because someone else may have used it during key derivation.
+      // Check the one-time code again, because someone else may have used it during the slow key derivation.
       openOperatorCode(roster, request.code, wallMs());
       const added = roster.add(made.record);
       if ('reason' in added)
@@ -368,10 +374,9 @@ export class Logins {
   }
 
   /**
-   * Opens an additional session for a browser under a login stored on this host. A separate login would require the
-   * passphrase, whereas a login key can certify any number of sessions. The browser gets its own key, and logging out
-   * there revokes only that key. Revoking the login closes both sessions, so that a copy of the login key is useless.
-   * Returns null if the login is no longer valid.
+   * Opens an additional session for a browser under a login stored on this host, so that no passphrase is needed. The
+   * browser gets its own key, and logging out there revokes only that key. Revoking the login closes the browser's
+   * session too. Returns null if the login is no longer valid.
    */
   openBrowserSession(loginKey: string): EditSession | null {
     const login = readLogins(this.#options).live.find(
@@ -381,8 +386,8 @@ export class Logins {
   }
 
   /**
-   * Logs out one operator, or all operators on this host if null, and returns their names. HTTPS sessions are closed
-   * through their token instead, and browser sessions that share a stored login close with that login.
+   * Logs out one operator, or all operators on this host if null, and returns their names. Browser sessions opened from
+   * these logins close too. Separate logins over HTTPS are not affected.
    */
   logout(operator: string | null): readonly string[] {
     const names = new Set(this.sessions.closeKept(operator));

@@ -1,4 +1,7 @@
-/** Builds the member record for a joining host: chooses its name and roles, and verifies its proofs. */
+/**
+ * Builds the member record for a joining host: chooses its name and roles, and verifies that it owns its key and knows
+ * the invitation code.
+ */
 import { unhex } from '../../crdt/ids.ts';
 import type { ClusterId } from '../../crdt/ids.ts';
 import { codeProofBytes, consentBytes, nameSchema, seal } from '../../crdt/records.ts';
@@ -16,7 +19,7 @@ export interface MemberRecordOptions {
   /** The key pair of the admitting member. */
   readonly hostKeys: KeyPair;
   readonly nowWallMs: number;
-  /** Whether a majority of voters has counted this use of the invitation. */
+  /** Whether a quorum of hosts has counted this use of the invitation. */
   readonly isAgreed: boolean;
 }
 
@@ -58,7 +61,8 @@ export function createMemberRecord(
 }
 
 /**
- * Rejects the ID of a former member, because the new host would inherit that member's settings, including its roles.
+ * Rejects a join request that reuses the host ID of a former member, because the new host would inherit that member's
+ * settings, including its roles.
  */
 function assertFreeId(
   roster: RosterAccess,

@@ -60,7 +60,9 @@ const rejectionMessages: Readonly<
   'name-taken': 'an operator with that name already exists',
 };
 
-/** Validates an operator code and returns its record and keys. Throws OPERATOR_CODE_REFUSED. */
+/**
+ * Validates a one-time code that invites a new operator, and returns its record and keys. Throws OPERATOR_CODE_REFUSED.
+ */
 export function openOperatorCode(
   roster: RosterAccess,
   text: string,
@@ -85,7 +87,7 @@ export function openOperatorCode(
   return { invitation, keys };
 }
 
-/** Returns the keys of operator codes that are used or expired and should be revoked. */
+/** Returns the keys of the operator invitation codes that are used or expired and should be revoked. */
 export function codesToRevoke(roster: RosterAccess, nowWallMs: number): readonly string[] {
   return roster
     .operatorCodes()
@@ -95,7 +97,8 @@ export function codesToRevoke(roster: RosterAccess, nowWallMs: number): readonly
 
 function isUsed(roster: RosterAccess, { publicKey }: OperatorRecord): boolean {
   const key = hex(publicKey);
-  // A code stays used after its operator is removed. Otherwise they could use it to regain access.
+  // An invitation code still counts as used after the operator who redeemed it is removed. Otherwise they could use it
+  // to regain access.
   return roster
     .operatorsEver()
     .some(({ signedBy = '' }) => roster.session(signedBy as SessionId)?.operatorKey === key);

@@ -23,8 +23,8 @@ import type { RosterAccess } from './roster-access.ts';
 export type Sealed = NonNullable<OperatorRecord['sealed']>;
 
 /**
- * OWASP recommends at least 19 MiB and 2 passes for argon2id. With these settings, a login may take a quarter of a
- * second.
+ * The argon2id cost for deriving a key from a passphrase, which takes about a quarter of a second. OWASP recommends at
+ * least 19 MiB and 2 passes.
  */
 const cost = { iterations: 3, memoryKib: 64 << 10, parallelism: 1 } as const;
 /** Records that specify a higher key derivation cost are rejected, because they could be used for denial of service. */
@@ -49,7 +49,7 @@ export async function createOperator(options: {
   readonly passphrase: string;
   readonly isFirst: boolean;
   readonly sign: (bytes: Uint8Array) => Uint8Array;
-  /** The signing session. Omitted when the cluster's root key signs. */
+  /** The ID of the admin session that signs the new operator's record. Omitted when the cluster's root key signs it. */
   readonly signedBy?: string;
   readonly rights?: NonNullable<OperatorRecord['rights']>;
 }): Promise<CreatedOperator> {
@@ -97,7 +97,7 @@ export async function resealOperator(
     readonly operator: string;
     readonly passphrase: string;
     readonly next: string;
-    /** One of the operator's own sessions. */
+    /** The ID of the session that signs the new record. It must belong to the same operator. */
     readonly session: string;
     readonly sign: (bytes: Uint8Array) => Uint8Array;
   },
@@ -120,7 +120,7 @@ export async function resealOperator(
 interface Unsealing {
   readonly operator: string | null;
   readonly passphrase: string;
-  /** False for a login over the network. */
+  /** Whether the login is made locally and stored on this host. False for a login over the network. */
   readonly isKept?: boolean;
 }
 
@@ -233,7 +233,10 @@ interface Cost {
 }
 
 let running = 0;
-/** Local logins have priority, so that remote passphrase guessing cannot lock out local users. */
+/**
+ * The logins that are waiting for key derivation. Local logins have priority, so that remote passphrase guessing cannot
+ * lock out local users.
+ */
 const waiting: Readonly<Record<LoginOrigin, (() => void)[]>> = { here: [], network: [] };
 
 async function derive(
@@ -245,7 +248,8 @@ async function derive(
   if (running >= derivationsMax) {
     if (waiting[origin].length >= derivationsWaitingMax)
       throw new ClusterError('BUSY', { max: derivationsWaitingMax, what: 'logins' });
-    // A finishing derivation passes its slot directly to this one, so `running` does not change.
+    // Wait for a running key derivation to finish. This one then takes its place, so the `running` count stays the
+    // same.
     await new Promise<void>((resume) => waiting[origin].push(resume));
   } else {
     running++;
@@ -260,8 +264,8 @@ async function derive(
 }
 
 /**
- * Prefers the argon2 built into Node.js, which runs on the thread pool and so does not delay liveness probes. If
- * Node.js was built with an OpenSSL that lacks it, hash-wasm produces the same result.
+ * Derives a key with argon2id. Prefers the implementation built into Node.js, which runs on the thread pool and so does
+ * not block the event loop. If Node.js was built with an OpenSSL that lacks it, hash-wasm produces the same result.
  */
 export async function argon2id(
   password: Uint8Array,

@@ -7,7 +7,10 @@ import { ClusterError } from '../errors.ts';
 const lengthMin = 12;
 const lengthMax = 1_024;
 const distinctMin = 6;
-/** The minimum estimated entropy in bits. Each dictionary word, sequence or repetition counts as one character. */
+/**
+ * The minimum estimated entropy of a passphrase, in bits. In the estimate, each dictionary word, sequence or repetition
+ * counts as one character.
+ */
 const bitsMin = 45;
 
 /**
@@ -50,8 +53,8 @@ function guessBits(text: string, names: readonly string[]): number {
   const classes = [/[a-z]/, /[0-9]/, /[A-Z]/, /[^a-zA-Z0-9]/].filter((kind) =>
     kind.test(text),
   ).length;
-  // 2.8 bits per character is between English text (about 1.5) and random letters (4.7). Each character class adds a
-  // little.
+  // Assume 2.8 bits of entropy per character, which is between English text (about 1.5) and random letters (4.7), plus
+  // a little for each character class used.
   return Array.from(rest).length * (2.8 + 0.4 * classes);
 }
 

@@ -1,7 +1,7 @@
 /**
- * Revokes keys that were left unrevoked: used or expired operator codes, and logins whose host was powered off when
- * they expired. Otherwise copies of these keys would stay usable forever. Any daemon with a logged-in operator does
- * this cleanup.
+ * Revokes keys that should have been revoked already: used or expired operator invitation codes, and logins whose host
+ * was powered off when they expired. Otherwise copies of these keys would stay usable forever. Any daemon with a
+ * logged-in operator does this cleanup.
  */
 import type { HostId, SessionId } from '../../crdt/ids.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
@@ -11,8 +11,8 @@ import { codesToRevoke } from './operator-codes.ts';
 import type { RosterAccess, RosterSession } from './roster-access.ts';
 
 /**
- * How long to wait after a login expires. This allows for clock skew, and lets a running host revoke its own logins
- * first.
+ * How long after a login expires other hosts may revoke it. The delay allows for clock skew, and lets the login's own
+ * host revoke it first.
  */
 const graceMs = 3_600_000;
 /** The maximum number of revocations per pass. The rest follow in the next pass. */
@@ -25,8 +25,8 @@ export function pendingRevocations(
     readonly sign: (bytes: Uint8Array) => Uint8Array;
     readonly nowWallMs: number;
     /**
-     * Whether everything signed on that host has been received here. A revocation would invalidate any record that it
-     * does not list.
+     * Whether this host has received everything that was signed on the given host. Until then, that host's logins must
+     * not be revoked, because the changes not yet received would become invalid.
      */
     isHeard(host: HostId): boolean;
   },

@@ -1,6 +1,6 @@
 /**
- * Selects the roster records that prove membership to a host that does not know the members yet. Issuers come before
- * the records that they signed.
+ * Selects the signed records that prove membership to a host that does not know the members yet. Each signer's record
+ * comes before the records that it signed.
  */
 import { hex } from '../../crdt/ids.ts';
 import type { NodeId, SessionId } from '../../crdt/ids.ts';
@@ -10,14 +10,14 @@ import { sessionIdOf } from './identity.ts';
 import type { RosterAccess } from './roster-access.ts';
 
 /**
- * The maximum length of an admission chain. A member that missed more admissions than this must learn about them from
- * other members.
+ * The maximum length of the chain of admitting hosts that is sent as proof of membership. A member that missed more
+ * joins than this must learn about them from other members.
  */
 const chainMax = 64;
 
 /**
- * Returns the records needed to verify every member and removal. Other sessions and unused invitations arrive later
- * through anti-entropy.
+ * Returns the records that a new host needs to verify every member and removal. Other sessions and unused invitations
+ * arrive later through normal replication.
  */
 export function proofOfAll(roster: RosterAccess): readonly SignedBytes[] {
   const used = new Set(roster.membersEver().map(({ record }) => record.invite));
@@ -31,8 +31,8 @@ export function proofOfAll(roster: RosterAccess): readonly SignedBytes[] {
 }
 
 /**
- * Returns a member's admission chain: its record, the invitation, session and operator behind it, and the same for each
- * admitting host.
+ * Returns the records that prove a host's membership: its member record, the invitation, session and operator that
+ * authorized it, and the same for each host in the chain that admitted it.
  */
 export function proofOf(roster: RosterAccess, node: NodeId): readonly SignedBytes[] {
   const members = new Map(roster.membersEver().map((member) => [member.node, member.record]));
@@ -96,7 +96,7 @@ export function proofOfRemoval(roster: RosterAccess, node: NodeId): readonly Sig
   ]);
 }
 
-/** Returns the signed authority record, or null if there is none yet. */
+/** Returns the cluster's signed founding record, or null if this host does not have it yet. */
 export function signedAuthority(roster: RosterAccess): SignedBytes | null {
   return summaries(roster).find(({ kind }) => kind === 'authority')?.signed ?? null;
 }
@@ -110,9 +110,7 @@ interface Summary {
   readonly signed: SignedBytes;
 }
 
-/**
- * Caches parsed records for as long as the roster keeps their bytes, so that each join does not parse them all again.
- */
+/** A cache of parsed membership records, so that each join does not have to parse them all again. */
 const known = new WeakMap<SignedBytes, Summary>();
 
 function summaries(roster: RosterAccess): readonly Summary[] {

@@ -51,9 +51,10 @@ export function createSessionRevocation(
 }
 
 /**
- * Returns one session for each unrevoked login that session `by` may revoke: its operator's own logins, or anyone's for
- * an admin. Expired logins are included, because a copy of their key could still be used. The login of `by` is excluded
- * and must be revoked last, because anything that it signs afterward is invalid.
+ * Lists the unrevoked logins that the session `by` may revoke, each represented by one of its sessions. Operators may
+ * revoke their own logins, and admins anyone's. Expired logins are included, because a copy of their key could still be
+ * used. The login of `by` itself is excluded: it must be revoked last, because anything that it signs afterward is
+ * invalid.
  */
 export function loginsToRevoke(
   roster: Pick<RosterAccess, 'session' | 'sessions' | 'endOf' | 'mayRevokeLoginsOf'>,

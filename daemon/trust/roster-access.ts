@@ -1,6 +1,6 @@
 /**
- * The interface through which this folder uses the roster, the list of members and operators verified by
- * `replication/roster.ts`. The daemon supplies an `add` method that also persists and replicates records.
+ * The interface through which the login and join code accesses the roster (the signed records of members and operators;
+ * see `replication/roster.ts`). The daemon supplies an `add` method that also persists and replicates records.
  */
 import type { Hash, HostId, NodeId, SessionId } from '../../crdt/ids.ts';
 import type {
@@ -13,7 +13,10 @@ import type {
 } from '../../crdt/records.ts';
 
 export interface RosterAccess {
-  /** Returns the cluster's authority record. It is null only while a joining host has not received any records. */
+  /**
+   * Returns the cluster's founding record, with its root public key and CA certificate. It is null only while a joining
+   * host has not received any records.
+   */
   authority(): AuthorityRecord | null;
   /** Returns the current record of each operator, excluding removed operators. */
   operators(): readonly OperatorRecord[];
@@ -23,7 +26,7 @@ export interface RosterAccess {
    * to resolve the conflict.
    */
   disputedOperators(): readonly OperatorRecord[];
-  /** Returns the records of all single-use operator codes, including used and expired ones. */
+  /** Returns the records of all single-use codes for inviting operators, including used and expired ones. */
   operatorCodes(): readonly OperatorRecord[];
   /**
    * Returns all permissions ever granted to the operator with this key. If one permission includes another, only the
@@ -33,8 +36,8 @@ export interface RosterAccess {
   /** Looks up a session, including sessions that only this host knows. */
   session(id: SessionId): RosterSession | null;
   /**
-   * Registers a session on this host only, until it signs something that is stored. Read-only sessions therefore leave
-   * no records. `isGuest` means that the session was created on another host.
+   * Registers a login session in this host's memory. It is persisted and replicated only once it signs something, so
+   * read-only sessions leave no records. `isGuest` means that the session was created on another host.
    */
   meet(signed: SignedBytes, options: { readonly isGuest: boolean }): RosterAdded;
   /** Forgets a locally registered session after it has closed. */
@@ -56,11 +59,11 @@ export interface RosterAccess {
   sessions(): readonly RosterSession[];
   /** Lists everything that a key is known to have signed, for inclusion in its revocation. */
   knownOf(ended: RevocationSubject): NonNullable<RemovalRecord['knew']>;
-  /** Returns every roster record in its signed form. */
+  /** Returns all membership and login records in their signed form, by hash. */
   records(): ReadonlyMap<Hash, SignedBytes>;
   /**
-   * Verifies, stores and replicates a record. The result is `parked` if its issuer is not known yet, and `rejected` if
-   * it can never be valid.
+   * Verifies, stores and replicates a record. The result is `parked` if the record must wait until its signer is known,
+   * and `rejected` if it can never be valid.
    */
   add(signed: SignedBytes): RosterAdded;
 }
@@ -94,7 +97,7 @@ export interface RosterMember {
   readonly node: NodeId;
   readonly host: HostId;
   readonly record: MemberRecord;
-  /** The record's key in `records`. */
+  /** The hash of the signed member record, by which it can be looked up in `records`. */
   readonly hash: Hash;
 }
 
