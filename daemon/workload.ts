@@ -61,14 +61,14 @@ export interface WorkloadOptions {
   readonly hostsFile: string | null;
 }
 
-/**
- * Plugin names, which are also the topics of the status facts that the plugins publish for other hosts and for
- * operations.
- */
+/** Plugin names. Each plugin also publishes its status to other hosts under its name. */
 const dockerName = enginePlugin;
 const storageName = 'storage';
 const purgeMsMax = 300_000;
-/** How long to wait for a run-once lease, which another host may be requesting at the same time. */
+/**
+ * How long to wait for the lease that ensures that a one-time action runs on only one host. Another host may be
+ * requesting it at the same time.
+ */
 const onceMsMax = 5_000;
 /** Cluster changes within this interval are handled in one batch. */
 const changeDebounceMs = 20;
@@ -96,11 +96,14 @@ export class Workload {
   /** The serialized locations of this host's storage after the last reconcile, used to detect changes. */
   #storageLocations: string | undefined = undefined;
   /**
-   * Serialized parts of the most recent desired view, used to detect changes. `ways` covers the routes to services on
-   * all hosts.
+   * Serialized parts of this host's most recent desired state, used to detect changes. `ways` covers the routes to
+   * services on all hosts.
    */
   #viewKeys = { own: '', ways: '', sites: '' };
-  /** IDs that this host had in previous memberships and whose leftovers have been cleaned up. */
+  /**
+   * The IDs that this host had in earlier cluster memberships, for which the leftover resources have already been
+   * removed.
+   */
   readonly #formerHosts = new Set<HostId>();
 
   constructor(options: WorkloadOptions) {
@@ -142,7 +145,8 @@ export class Workload {
       stateDir: (plugin) => store.pluginDir(plugin),
       requestReconcile: (plugin, reason) => {
         log.debug('reconcile.requested', { plugin, reason });
-        // The names plugin may have freed a port that a container is waiting for, so reconcile all plugins.
+        // When the plugin for service names asks for a run, it may have freed a port that a container is waiting for,
+        // so reconcile all plugins.
         this.#reconciler?.request(plugin === namesPlugin.name ? undefined : plugin);
       },
       publish: (topic, value) => {
@@ -150,7 +154,8 @@ export class Workload {
         if (topic === dockerName)
           member.ownFact.publish({ engine: (value as InstancesFact).engine.state });
       },
-      // A quorum grants each epoch at most once, so only one host can ever get exactly this number.
+      // Lets an action run on only one host. Each sequence number (epoch) of a lease is granted at most once, so only
+      // one host can get exactly the requested number.
       once: (lease, number) =>
         leases.holds.withLease(lease, { epochMin: number, waitMs: onceMsMax }, (hold) =>
           Promise.resolve(hold.epoch === number),
@@ -305,8 +310,8 @@ export class Workload {
   }
 
   #afterInitialSync(running: RunningPlugin): RunningPlugin {
-    // Skip views that were built before all hosts had reported their status, because applying one would close ports
-    // that lead to running services.
+    // Do not apply a desired state that was computed before all hosts had reported their status, because it would close
+    // ports that lead to running services.
     return withReconcile(running, async (view, signal) =>
       view.isEarly === true
         ? {
@@ -332,7 +337,7 @@ export class Workload {
 
   /**
    * Handles a cluster change by requesting a reconcile only from the plugins whose desired state changed. Hosts publish
-   * status facts constantly, so reconciling on every change would make them trigger each other forever.
+   * status updates constantly, so reconciling on every change would make them trigger each other forever.
    */
   #onClusterChange(): void {
     if (this.#changeTimer !== null) return;
@@ -348,7 +353,8 @@ export class Workload {
       const own = `${member.node.committedPlan()?.pointerHash ?? ''} ${JSON.stringify(rest)}`;
       const ways = JSON.stringify([routes, siteNames]);
       const sites = JSON.stringify(balancer ?? null);
-      // Every container start in the cluster changes the service routes, which do not affect the storage plugin.
+      // Service routes change whenever any container in the cluster starts. The storage plugin does not use them, so
+      // skip it if nothing else changed.
       if (own !== this.#viewKeys.own) this.#reconciler?.request();
       else if (ways !== this.#viewKeys.ways) this.#reconciler?.requestOthers(storageName);
       else if (sites !== this.#viewKeys.sites) this.#reconciler?.request(balancerTopic);
@@ -400,7 +406,8 @@ export class Workload {
   }
 
   /**
-   * Removes the cgroup gates, firewall rules and service names of previous memberships once their containers are gone.
+   * Removes the cgroups, firewall rules and service names left over from this host's earlier cluster memberships, once
+   * their containers are gone.
    */
   #clearFormerHosts(): void {
     for (const { clusterId, hostId } of this.#docker?.formerHosts() ?? []) {
@@ -467,8 +474,8 @@ export class Workload {
     this.#storageLocations = grounds;
     if (plugin === dockerName && this.#docker !== null) {
       this.#clearFormerHosts();
-      // Publish the engine state immediately, because a host without a container engine is denied leases and the
-      // plugin's own fact may arrive later.
+      // Publish the container engine's state immediately. A host cannot acquire leases until it reports a working
+      // engine, and the Docker plugin may publish its own status only later.
       member.ownFact.publish({ engine: this.#docker.engineState() });
       this.#options.leases.onDockerOutcome(outcome);
     }
