@@ -10,12 +10,13 @@ import type { VoterLease } from './voter-lease.ts';
 import type { EventContext } from '../event-context.ts';
 
 /**
- * Maximum number of responses held back for a pending write. Further ones are dropped, and the proposer retransmits.
+ * The maximum number of a voter's responses that wait for a disk write. Further ones are dropped, and the requesting
+ * host retransmits its request.
  */
 const heldBackMax = 64;
 
 export class AcceptorResponses {
-  /** Maps the token of each pending write to the lease that is waiting for it. */
+  /** Maps the id of each pending disk write to the lease whose responses are waiting for it. */
   readonly #writes = new Map<number, VoterLease>();
 
   /** Sends a response, or holds it back while the lease has a pending write. `lease` is null for an unknown lease. */
@@ -24,7 +25,10 @@ export class AcceptorResponses {
     else if (lease.held.length < heldBackMax) lease.held.push({ to, message });
   }
 
-  /** Persists any changes to the lease's epoch, owner, unfenced hosts or park. Must be called before responding. */
+  /**
+   * Writes any changes in the lease's durable state to disk: its epoch, its holder, the previous holders that may still
+   * be running, and whether it is parked (never expires). Must be called before responding.
+   */
   save(lease: VoterLease, turn: EventContext): void {
     const records: DurableRecord[] = [];
     const owner = lease.maxOwner;
@@ -52,8 +56,8 @@ export class AcceptorResponses {
   }
 
   /**
-   * Sends the responses that were waiting for a completed write. Returns false if the token belongs to another
-   * component.
+   * Sends the responses that were waiting for a completed disk write. Returns false if another component started that
+   * write.
    */
   onPersisted(token: number, isSilent: boolean, turn: EventContext): boolean {
     const lease = this.#writes.get(token);

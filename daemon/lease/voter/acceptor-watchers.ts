@@ -1,7 +1,7 @@
 /**
- * The notifications that a voter sends on its own. It tells waiting candidates that a grant expired or was released,
- * and tells a host that its parked lease is blocking another. A candidate that misses a notification retries later
- * anyway.
+ * The notifications that a voter sends on its own. It tells waiting hosts that a lease expired or was released, and
+ * reminds a host that has reserved a lease indefinitely when that blocks another host. A host that misses a
+ * notification retries later anyway.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { AcceptorResponses } from './acceptor-responses.ts';
@@ -11,9 +11,12 @@ import type { LeaseName, Owner } from '../model.ts';
 import type { VoterLease } from './voter-lease.ts';
 import type { EventContext } from '../event-context.ts';
 
-/** A candidate's watch expires after this long unless it is repeated. */
+/** A host's subscription to notifications about a lease expires after this long unless the host repeats it. */
 const watchMs = 10_000;
-/** Minimum interval between notifications about a parked lease, to the host that parked it and to the other voters. */
+/**
+ * The minimum interval between reminders that a lease is parked (reserved indefinitely), whether to its holder or to
+ * the other voters.
+ */
 const parkHintMs = 1_000;
 
 export interface WatcherPorts {
@@ -43,7 +46,10 @@ export class Watchers {
     if (atMs < this.#dueMs) this.#dueMs = atMs;
   }
 
-  /** Registers a candidate's watch and immediately reports the lease's state, even if the watcher list is full. */
+  /**
+   * Subscribes a host to notifications about the lease, and immediately reports the lease's state to it, even if the
+   * subscriber list is full.
+   */
   add(from: HostId, lease: VoterLease, turn: EventContext): void {
     const watchers = (lease.watchers ??= new Map());
     if (!watchers.has(from) && watchers.size >= leaseLimits.candidatesMax)
@@ -56,7 +62,7 @@ export class Watchers {
     else turn.send(from, this.#expired(lease));
   }
 
-  /** Notifies watchers of grants that have expired. */
+  /** Notifies subscribed hosts of leases that have expired. */
   tick(seats: Iterable<VoterLease>, isSilent: boolean, turn: EventContext): void {
     if (turn.monoMs < this.#dueMs) return;
     let dueMs = Infinity;
@@ -73,7 +79,7 @@ export class Watchers {
     this.#dueMs = dueMs;
   }
 
-  /** Notifies the lease's watchers that its grant expired or was released. */
+  /** Notifies the subscribed hosts that the lease has expired or was released. */
   notifyExpired(lease: VoterLease, turn: EventContext): void {
     lease.isExpiryReported = true;
     if (!lease.watchers) return;
@@ -84,8 +90,8 @@ export class Watchers {
   }
 
   /**
-   * Reminds the host that parked the lease. If it has lost track of the park, for example in a reboot, it responds by
-   * ending it.
+   * Reminds a host that it has parked the lease (reserved it indefinitely). A host that has forgotten this, for example
+   * in a reboot, responds by giving the lease up.
    */
   hintPark(lease: VoterLease, turn: EventContext): void {
     if (!lease.parked || turn.monoMs < lease.parkHintAtMs) return;
@@ -94,8 +100,8 @@ export class Watchers {
   }
 
   /**
-   * Tells the other voters to admit the host that parked the lease, now that it is back. Some may never have learned of
-   * the park and may no longer consider that host a candidate.
+   * Tells the other voters that the requesting host has the lease reserved and is back, so that they accept its
+   * requests. They may have missed the reservation and may no longer consider that host eligible.
    */
   passOnPark(from: HostId, lease: VoterLease | null, turn: EventContext): void {
     if (lease?.parked?.owner.host !== from || turn.monoMs < lease.parkPassedOnAtMs) return;

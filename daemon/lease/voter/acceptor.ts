@@ -1,20 +1,22 @@
 /**
  * The Paxos acceptor for leases, which tracks one voter's promises and grants. Anything that expires on its own is kept
- * in memory. State that must never regress is stored on disk: the highest epoch with its owner, and parked leases.
+ * in memory. State that must never regress is stored on disk: each lease's highest epoch (a counter that increases with
+ * every new holder) with its holder, and which leases are parked.
  *
  * In PaxosLease, a grant is a vote that expires on the voter's own clock, so it need not be remembered for longer than
- * that. A voter that loses its state abstains until every grant that it may have lost has expired.
+ * that. A voter that loses its state does not vote until every grant that it may have lost has expired.
  *
- * Based on M. Trencseni, "PaxosLease Revisited" (2026), which fixes the 2012 paper: another owner's live grant is never
- * replaced, regardless of ballot, and an owner is a session rather than a host. Our changes:
- * - A `prepare` that meets another owner's live grant gets no promise, so waiting candidates never disturb renewals.
+ * Based on M. Trencseni, "PaxosLease Revisited" (2026), which fixes the 2012 paper: an unexpired grant to another
+ * holder is never replaced, regardless of ballot, and a holder is a session of the guard process rather than a host.
+ * Our changes:
+ * - A `prepare` request gets no promise while another holder's grant is valid, so waiting hosts never disturb renewals.
  * - Grants carry epochs that only increase. An epoch change is synced to disk before the voter responds; renewals need
  *   no write.
  * - A release clears all grants up to its ballot, not only the exact one, because this voter may have missed the last
  *   renewal.
- * - A park is a durable grant that never expires. Only the same host or a forced takeover can end it. When that host
- *   returns, voters that store the park tell the others, so it can reclaim the lease even if it is no longer a
- *   candidate and some voters never saw the park.
+ * - A parked lease is a durable grant that never expires. Only the same host or a forced takeover can end it. When that
+ *   host returns, the voters that store the grant tell the others, so that the host can reclaim the lease even if it is
+ *   no longer eligible and some voters never saw the grant.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { AcceptorResponses } from './acceptor-responses.ts';
@@ -32,13 +34,13 @@ import type { LocalGrant } from '../status.ts';
 import type { EventContext } from '../event-context.ts';
 
 /**
- * After a release, hosts other than the chosen successor are rejected as busy for this long. This is best effort, not a
- * guarantee.
+ * After a lease is handed over, voters reject all hosts except the chosen successor for this long. This is best effort,
+ * not a guarantee.
  */
 export const reservationMs = 500;
 /**
- * How long another voter's report of a parked lease stays valid. That voter repeats it while the parking host keeps
- * asking.
+ * How long to trust another voter's report that a host has a lease reserved. That voter repeats the report as long as
+ * the host keeps requesting the lease.
  */
 const parkedElsewhereMs = 10_000;
 
@@ -48,13 +50,16 @@ export interface AcceptorOptions {
   readonly isEligible: (name: LeaseName, host: HostId, isForced: boolean) => boolean;
   /** Returns how much longer other hosts must wait after the lease expires without being released. */
   readonly lockDelayMs: (name: LeaseName) => number;
-  /** Whether the lease is in the environment's desired state. Only leases that are not can be evicted. */
+  /**
+   * Whether the lease is in the environment's desired state. A voter may forget only leases that are not, to make room
+   * for new ones.
+   */
   readonly isListed: (name: LeaseName) => boolean;
   /** Whether the lease is no longer configured and `host` is no longer a member. See `hintParks`. */
   readonly isAbandonedBy: (name: LeaseName, host: HostId) => boolean;
-  /** Whether this voter intends to leave a two-voter configuration. */
+  /** Whether this voter is one of two and a voter change is pending, in which case lease renewals need both voters. */
   readonly isFull: () => boolean;
-  /** Returns the maximum exclusion period of the active voter configuration. */
+  /** Returns the longest lease duration that the active voter configuration allows. */
   readonly ttlMsMax: () => number;
   readonly env: () => string;
   /** Whether this voter has lost durable state. See `voter-memory.ts`. */
@@ -63,7 +68,7 @@ export interface AcceptorOptions {
   readonly voters: () => readonly HostId[];
 }
 
-/** The acceptor state that `volatile()` returns. It contains only plain values. */
+/** The voter's in-memory state, in a serializable form that is saved for a restart of the guard process. */
 export interface AcceptorState {
   readonly silentUntilMs: number;
   readonly floorRest: Epoch;
@@ -90,7 +95,10 @@ export class Acceptor {
     this.#leases.restore(records);
   }
 
-  /** Restores the volatile state saved during this boot, including grants and promises. */
+  /**
+   * Restores the in-memory state that an earlier guard process saved during this boot, including which leases it had
+   * granted or promised.
+   */
   resume(state: AcceptorState): void {
     this.#silentUntilMs = state.silentUntilMs;
     this.#leases.resume(state.seats, state.floorRest);
@@ -102,19 +110,23 @@ export class Acceptor {
     return { silentUntilMs: this.#silentUntilMs, floorRest, seats: this.#leases.volatile() };
   }
 
-  /** Discards all grants and promises, and abstains until the given time. */
+  /** Forgets which leases this voter has granted or promised, and stops voting until the given time. */
   silence(untilMs: number): void {
     this.#silentUntilMs = Math.max(this.#silentUntilMs, untilMs);
     this.forget();
   }
 
-  /** Discards all grants and promises, but keeps epochs and parked leases. */
+  /**
+   * Forgets which leases this voter has granted or promised. Epoch counters and parked leases, which never expire, are
+   * kept.
+   */
   forget(): void {
     this.#leases.forget();
   }
 
   /**
-   * Discards parked leases recorded before this voter lost state. The other voters store those that are still valid.
+   * Discards this voter's records of parked (never expiring) leases, which may be outdated because it lost state. The
+   * other voters store those that are still valid.
    */
   dropParks(turn: EventContext): void {
     for (const lease of this.#leases.all()) {
@@ -137,10 +149,11 @@ export class Acceptor {
   }
 
   /**
-   * Returns true if this voter stores a parked lease that new voters would need to know about. Also notifies each
-   * parking host, because a park that its host has lost track of blocks others. The park of a lease that is no longer
-   * configured is ignored only once its host has left the cluster. Until then, the host may still run the workload, and
-   * the lease may be configured again.
+   * Returns true if this voter stores a parked (never expiring) lease, which new voters would not know about. Also
+   * reminds the holder of each, because a holder that has forgotten its lease blocks other hosts.
+   *
+   * A lease that is no longer configured still counts until its holder has left the cluster, because the holder may
+   * still run the workload, and the lease may be configured again.
    */
   hintParks(turn: EventContext): boolean {
     let hasPark = false;
@@ -166,7 +179,10 @@ export class Acceptor {
     return { owner: lease.owner, epoch: lease.maxEpoch, remainMs, state: 'active' };
   }
 
-  /** Returns the newest grant that this voter has made since boot, even if it has ended, or null if there is none. */
+  /**
+   * Returns the holder and epoch that this voter most recently voted for since boot, even if that lease has ended, or
+   * null if there is none.
+   */
   lastGrant(name: LeaseName): LastGrant | null {
     const lease = this.#leases.get(name);
     if (!lease?.maxOwner || (lease.granted === null && lease.released === null)) return null;
@@ -174,8 +190,8 @@ export class Acceptor {
   }
 
   /**
-   * Whether this voter has a live, unparked grant to another host. If so, this host is among the first to learn of its
-   * expiry or release.
+   * Whether this voter has currently granted the lease, with an expiry time, to another host. If so, this host is among
+   * the first to learn of its expiry or release.
    */
   refusesUs(name: LeaseName, turn: EventContext): boolean {
     const seen = this.isSilent(turn) ? null : this.peek(name, turn.monoMs);
@@ -187,8 +203,8 @@ export class Acceptor {
   }
 
   /**
-   * Applies the epoch floors of a voter configuration. No write is needed, because the configuration is already
-   * durable.
+   * Raises each lease's highest known epoch to the value recorded in a voter configuration. No disk write is needed,
+   * because the configuration is already stored.
    */
   raiseFloors(floors: readonly LeaseFloor[], rest: Epoch): void {
     this.#leases.raiseFloors(floors, rest);
@@ -197,8 +213,8 @@ export class Acceptor {
   // ---- Messages ---------------------------------------------------------------------------------------------------------
 
   /**
-   * Handles a Paxos prepare request. The core has verified that the sender owns the ballot, that this host is a voter,
-   * and that both use the same configuration.
+   * Handles a Paxos prepare request. The caller has verified that the ballot is the sender's own, that this host is a
+   * voter, and that both use the same voter configuration.
    */
   onPrepare(from: HostId, message: Prepare, turn: EventContext): void {
     const ballot = message.ballot;
@@ -252,13 +268,15 @@ export class Acceptor {
     }
     const { ballot, epoch, purpose } = message;
     lease.promised = ballot;
-    // Drop promises that are still held back for a disk write, because they must not be sent after this grant.
+    // Discard any Paxos promises that are still waiting for a disk write. They describe the state before this grant, so
+    // they must not be sent after it.
     if (lease.held.length > 0)
       lease.held = lease.held.filter((each) => each.message.kind !== 'promise');
     if (message.exclusionMs > 0) {
       if (lease.owner === null || !isSameOwner(lease.owner, ballot))
         lease.owner = { host: from, session: ballot.session };
-      // Never shorten a grant. The owner may miss the response to a shorter renewal and keep relying on the longer one.
+      // A renewal never shortens the lease, because the holder may miss the response and keep relying on the earlier,
+      // later expiry time.
       const isSameTenure = lease.granted !== null && isSameOwner(lease.granted, ballot);
       const untilMs = turn.monoMs + message.exclusionMs;
       lease.granted = ballot;
@@ -312,8 +330,8 @@ export class Acceptor {
   }
 
   /**
-   * Temporarily admits a host whose parked lease another voter stores. A delayed copy of this message only admits that
-   * host for a while.
+   * Handles another voter's report that a host has the lease reserved, by treating that host as eligible for a while.
+   * The time limit makes a delayed copy of the report harmless.
    */
   onParkElsewhere(from: HostId, { name, owner }: Learn, turn: EventContext): void {
     const lease = this.#options.voters().includes(from)
@@ -324,12 +342,15 @@ export class Acceptor {
     lease.parkedElsewhereUntilMs = turn.monoMs + parkedElsewhereMs;
   }
 
-  /** Sends the responses that were waiting for a completed write. Returns false if the write was not the acceptor's. */
+  /**
+   * Sends the voter's responses that were waiting for a completed disk write. Returns false if another component
+   * started that write.
+   */
   onPersisted(token: number, turn: EventContext): boolean {
     return this.#responses.onPersisted(token, this.isSilent(turn), turn);
   }
 
-  /** Notifies watchers of grants that have expired. */
+  /** Notifies subscribed hosts of leases that have expired. */
   tick(turn: EventContext): void {
     this.#watchers.tick(this.#leases.all(), this.isSilent(turn), turn);
   }
@@ -337,8 +358,8 @@ export class Acceptor {
   // ---- Rules ------------------------------------------------------------------------------------------------------------
 
   /**
-   * The host that parked a lease may reclaim it even if it is no longer a candidate. Otherwise only force could end the
-   * park.
+   * Whether the host may acquire the lease. A host that has reserved the lease indefinitely may reclaim it even if it
+   * is otherwise no longer eligible, because only a forced takeover could end the reservation instead.
    */
   #isEligible({ name, isForced }: Prepare | Accept, host: HostId, turn: EventContext): boolean {
     if (this.#options.isEligible(name, host, isForced)) return true;
@@ -363,7 +384,8 @@ export class Acceptor {
     const { ballot, epoch, purpose } = message;
     if (!(message.exclusionMs <= this.#options.ttlMsMax())) return 'ttl';
     const isOfOwner = lease.maxOwner !== null && isSameOwner(lease.maxOwner, ballot);
-    // An owner keeps its lease even if it is no longer a candidate. Moving the lease requires a handover.
+    // The current holder may renew its lease even if it is no longer eligible to acquire it. Moving the lease requires
+    // a handover.
     const isContinued = purpose !== 'acquire' && (isOfOwner || lease.parked?.owner.host === from);
     if (!isContinued && !isEligible) return 'denied';
     if (this.#blockedMs(lease, ballot, turn.monoMs) > 0) return 'busy';
@@ -388,8 +410,8 @@ export class Acceptor {
   }
 
   /**
-   * Returns how much longer another owner's grant excludes this requester, or 0 if none does. This is the central
-   * safety rule.
+   * Returns how much longer this voter must refuse the requester because it granted the lease to someone else, or 0 if
+   * it need not. This is the rule that prevents two holders.
    */
   #blockedMs(lease: VoterLease, asker: Ballot, monoMs: number): number {
     const granted = lease.granted;
@@ -409,9 +431,10 @@ export class Acceptor {
 }
 
 /**
- * Whether the request ends a park. A renewal does, because the lease has a deadline again, and so do a forced takeover
- * and a host disowning its park. An `unpark` or `acquire` by the parking host does not: it may fail while the workload
- * keeps running without a deadline, so every voter keeps the park until one has succeeded.
+ * Whether the request makes a voter drop its record that the lease is parked (never expires). A renewal does, because
+ * the lease has a deadline again. So do a forced takeover and a request from the holder to give the lease up. An
+ * `unpark` or `acquire` request from the holder does not, because it may fail while the workload keeps running without
+ * a deadline.
  */
 function endsPark(message: Accept): boolean {
   return message.purpose === 'renew' || message.exclusionMs === 0 || message.isForced;

@@ -1,4 +1,7 @@
-/** A voter's state for one lease: its promise, its grant, and the durable values that must never regress. */
+/**
+ * A voter's state for one lease: its Paxos promise, to whom it has granted the lease, and the values that it keeps on
+ * disk.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Message } from '../wire/messages.ts';
 import type { Ballot, Epoch, LeaseName, Owner } from '../model.ts';
@@ -14,7 +17,7 @@ export interface HeldResponse {
 export interface VoterLease {
   readonly name: LeaseName;
   promised: Ballot | null;
-  /** The ballot of the current grant, which is live until `untilMs`. */
+  /** The Paxos ballot of the request that this voter last granted. The lease is valid until `untilMs`. */
   granted: Ballot | null;
   owner: Owner | null;
   untilMs: number;
@@ -22,17 +25,19 @@ export interface VoterLease {
   maxOwner: Owner | null;
   isReleased: boolean;
   /**
-   * The hosts still to be fenced, as last reported by the owner of `maxEpoch`, or null if this voter learned that epoch
-   * indirectly.
+   * Earlier holders that may still be running, as last reported by the most recent holder, or null if this voter did
+   * not grant the lease to that holder itself.
    */
   unfenced: readonly HostId[] | null;
   /**
-   * The ballot up to which a session released its grants. Delayed copies of those `accept` messages do not revive them.
+   * The Paxos ballot with which the holder released the lease. Delayed requests with this ballot or an earlier one are
+   * rejected, so that they cannot revive the lease.
    */
   released: Ballot | null;
   parked: { readonly owner: Owner; readonly epoch: Epoch } | null;
   /**
-   * The host that parked the lease according to another voter, which stores that park. Valid only for a limited time.
+   * The host that has the lease reserved indefinitely, according to another voter. Valid only until
+   * `parkedElsewhereUntilMs`.
    */
   parkedElsewhere: HostId | null;
   parkedElsewhereUntilMs: number;
@@ -40,7 +45,10 @@ export interface VoterLease {
   reservedUntilMs: number;
   watchers: Map<HostId, number> | null;
   isExpiryReported: boolean;
-  /** The earliest times at which the parking host and the other voters are next notified of the park. */
+  /**
+   * The earliest times at which to remind the holder, and the other voters, that the lease is parked (reserved
+   * indefinitely).
+   */
   parkHintAtMs: number;
   parkPassedOnAtMs: number;
   /** The values that were last submitted for writing to disk. */
@@ -83,7 +91,10 @@ export function newVoterLease(name: LeaseName, floorRest: Epoch): VoterLease {
   };
 }
 
-/** Compares both host and session, because a guard that restarted without its state is a different owner. */
+/**
+ * Whether two lease holders are the same. Compares the session as well as the host, because a guard process that
+ * restarted without its state counts as a different holder.
+ */
 export function isSameOwner(a: Owner, b: Owner): boolean {
   return a.session === b.session && a.host === b.host;
 }

@@ -1,7 +1,7 @@
 /**
- * A voter's bounded state for all leases. Grants and promises last as long as the guard, while the highest epochs and
- * parked leases are permanent. Evicting a lease raises a shared epoch floor, below which no evicted lease can start
- * again.
+ * A voter's state for all leases, limited in size. Grants and promises are kept in memory, while each lease's highest
+ * epoch and any indefinite reservation are kept on disk. When a lease is evicted to make room, its epoch is merged into
+ * one shared minimum for all evicted leases, so that the epoch is never reused.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DurableRecord } from '../core-api.ts';
@@ -28,7 +28,10 @@ export type VoterLeaseState = readonly [
 export interface VoterLeasePorts {
   /** Returns how much longer other hosts must wait after the lease expires without being released. */
   lockDelayMs(name: LeaseName): number;
-  /** Whether the lease is in the environment's desired state. Only leases that are not can be evicted. */
+  /**
+   * Whether the lease is in the environment's desired state. A voter may forget only leases that are not, to make room
+   * for new ones.
+   */
   isListed(name: LeaseName): boolean;
 }
 
@@ -61,9 +64,10 @@ export class VoterLeases {
   }
 
   /**
-   * Evicts a lease that is no longer configured and raises the shared epoch floor to its epoch. Losing its promise is
-   * safe, because mutual exclusion depends on grants. The lease with the lowest epoch goes first, so that the high
-   * epochs of jobs do not raise the floor for all others.
+   * Makes room by forgetting a lease that is no longer configured, and raises the minimum epoch for all unknown leases
+   * to that lease's epoch. Forgetting its Paxos promise is safe, because mutual exclusion depends only on grants. The
+   * lease with the lowest epoch goes first, so that the very high epochs of job leases do not raise the minimum for all
+   * others.
    */
   #evictOne(turn: EventContext): boolean {
     let lowest: VoterLease | null = null;
@@ -81,7 +85,8 @@ export class VoterLeases {
       this.#floorRest = maxEpoch;
       records.unshift({ kind: 'floor-rest', epoch: maxEpoch });
     }
-    // Write both records atomically. Dropping the lease without raising the floor would allow its epochs to be reused.
+    // Write both records atomically. Forgetting the lease without raising the minimum epoch would allow its epochs to
+    // be reused.
     turn.persist(records);
     return true;
   }
@@ -123,8 +128,8 @@ export class VoterLeases {
         this.raiseFloors(record.chosen.config.floors, record.chosen.config.floorRest);
       }
     }
-    // A voter configuration may list a lease that has since been evicted, with an outdated epoch. Raise it to the
-    // shared floor.
+    // A voter configuration may list an outdated epoch for a lease that this voter has since evicted. Raise it to the
+    // minimum epoch that covers all evicted leases.
     for (const lease of this.#byName.values()) {
       if (lease.savedOwner !== null || lease.maxEpoch >= this.#floorRest) continue;
       lease.maxEpoch = this.#floorRest;
@@ -133,7 +138,10 @@ export class VoterLeases {
     }
   }
 
-  /** Restores the volatile state saved during this boot, including grants and promises. */
+  /**
+   * Restores the in-memory state that an earlier guard process saved during this boot, including which leases it had
+   * granted or promised.
+   */
   resume(states: readonly VoterLeaseState[], floorRest: Epoch): void {
     this.#floorRest = Math.max(this.#floorRest, floorRest);
     for (const saved of states) {
@@ -170,12 +178,15 @@ export class VoterLeases {
     return seats;
   }
 
-  /** The epoch floor for all leases that were evicted. */
+  /** The epoch that a new holder must exceed for any lease that this voter no longer tracks individually. */
   get floorRest(): Epoch {
     return this.#floorRest;
   }
 
-  /** Discards all grants and promises, but keeps epochs and parked leases. */
+  /**
+   * Forgets which leases this voter has granted or promised. Epoch counters and parked leases, which never expire, are
+   * kept.
+   */
   forget(): void {
     for (const lease of this.#byName.values()) {
       lease.promised = null;
@@ -207,8 +218,8 @@ export class VoterLeases {
   }
 
   /**
-   * Applies the epoch floors of a voter configuration. No write is needed, because the configuration is already
-   * durable.
+   * Raises each lease's highest known epoch to the value recorded in a voter configuration. No disk write is needed,
+   * because the configuration is already stored.
    */
   raiseFloors(floors: readonly LeaseFloor[], rest: Epoch): void {
     for (const floor of floors) {
@@ -221,7 +232,7 @@ export class VoterLeases {
     }
     this.#floorRest = Math.max(this.#floorRest, rest);
     for (const lease of this.#byName.values()) {
-      // The shared floor for evicted leases has no owner.
+      // Leases that the configuration does not list get its shared minimum epoch, for which no holder is known.
       if (lease.maxEpoch < rest && !floors.some((floor) => floor.name === lease.name)) {
         lease.maxEpoch = rest;
         lease.maxOwner = null;

@@ -1,12 +1,12 @@
 /**
- * Tracks whether a voter's log has lost records from the middle. Such a voter cannot honor its promises, so it abstains
- * from both lease and configuration votes until they no longer matter, which is when:
- * - a configuration newer than any it may have known removes or adds it, because an added voter learns a majority's
- *   epoch floors; or
- * - an operator forces new voters, because epochs then jump above everything that was ever granted.
+ * Tracks whether a voter's on-disk log has lost records. Such a voter cannot honor its earlier votes, so it votes on
+ * neither leases nor voter changes until those votes no longer matter, which is when:
+ * - a configuration newer than any it may have known removes or adds it, because an added voter learns the current
+ *   lease epochs from a majority; or
+ * - an operator forcibly replaces the voters, because epochs then jump above everything that was ever granted.
  *
- * The condition is reported to users as `hasForgotten`. The voter still takes part in a forced reconfiguration that
- * lists it as a survivor. Otherwise an environment could never recover after its only voter lost state.
+ * The condition is reported to users as `hasForgotten`. The voter still takes part in a forced replacement that lists
+ * it as a survivor. Otherwise an environment could never recover after its only voter lost state.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DurableRecord, LinkMark } from '../core-api.ts';
@@ -15,7 +15,7 @@ import { chainLimits, compareRefs } from '../chain/voter-config.ts';
 
 export class VoterMemory {
   #isLost = false;
-  /** The newest configuration that the voter had acted on, or null if even that is unknown. */
+  /** The newest voter configuration that this voter had used before it lost state, or null if even that is unknown. */
   #beyond: LinkMark | null = null;
 
   constructor(durable: readonly DurableRecord[], env: string) {
@@ -30,7 +30,7 @@ export class VoterMemory {
     return this.#isLost;
   }
 
-  /** The longest exclusion period that this voter may have granted and lost track of, or 0 if it lost nothing. */
+  /** The longest lease duration that this voter may have granted before it lost state, or 0 if it lost nothing. */
   get ttlMsMax(): number {
     if (!this.#isLost) return 0;
     return this.#beyond?.ttlMsMax ?? chainLimits.ttlMsMax;
@@ -42,8 +42,8 @@ export class VoterMemory {
   }
 
   /**
-   * Whether this configuration makes the voter's lost promises irrelevant. `tookPart` means that it was a survivor in
-   * the forced reconfiguration that created it.
+   * Whether a voter that lost its state may vote again under this configuration. `tookPart` means that the
+   * configuration comes from a forced replacement of the voters in which it took part.
    */
   endsBy(chosen: ChosenConfig, self: HostId, tookPart: boolean): boolean {
     if (!this.#isLost) return false;

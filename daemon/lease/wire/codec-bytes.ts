@@ -70,12 +70,12 @@ export class ByteWriter {
 }
 
 /**
- * Thrown for an enum value from a newer release. The message that contains it is skipped, like a message of an unknown
- * kind.
+ * Thrown when a peer that runs a newer release sends an enum value that this release does not know. The message is
+ * skipped, like a message of an unknown kind.
  */
 export class UnknownEnumValue extends Malformed {}
 
-/** Reads values from a frame, and never past the end of the current part. */
+/** Reads values from a network frame, and never past the end of the length-prefixed section that is being read. */
 export class ByteReader {
   readonly #bytes: Uint8Array;
   #at = 0;

@@ -3,8 +3,8 @@ import type { Message } from './messages.ts';
 
 export const codecLimits = Object.freeze({
   /**
-   * Limits on the definition tables for one direction of a connection. The writer resets all tables before any would
-   * overflow.
+   * Limits on how many repeated values (such as lease names) one direction of a connection may define for later
+   * reference by index. The sender resets all tables before any would overflow.
    */
   envsMax: 64,
   linksMax: 256,
@@ -66,8 +66,11 @@ export const kinds = {
   stopping: 17,
 } as const satisfies Record<Message['kind'], number>;
 
-/** The kinds of frame parts that define a value. A value is sent once per connection and then referenced by index. */
+/**
+ * The type codes of the frame sections that define a repeated value, such as a lease name. The value is sent once per
+ * connection and then referenced by index.
+ */
 export const definitions = { forget: 64, env: 65, link: 66, owner: 67, name: 68 } as const;
 
-/** The highest number that a kind of frame part can ever have. */
+/** The highest type code that a section of a frame can ever have. */
 export const kindMax = 127;

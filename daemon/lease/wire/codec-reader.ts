@@ -33,8 +33,8 @@ import { chainLimits } from '../chain/voter-config.ts';
 const { counterMax, nameCharsMax, frameBytesMax, unfencedMax } = leaseLimits;
 
 /**
- * Decodes one direction of a connection and keeps its table of definitions. Each definition is validated once and then
- * referenced by index.
+ * Decodes one direction of a connection. Repeated values, such as lease names, are sent and validated once, kept in a
+ * table, and then referenced by index.
  */
 export class MessageReader {
   readonly #envs: string[] = [];
@@ -50,8 +50,9 @@ export class MessageReader {
   }
 
   /**
-   * Reads one part of a frame. Returns null for a definition, or for a message with an unknown kind, enum value or
-   * flag. Ignoring such a message only delays a newer guard, whereas acting on part of it could do more harm.
+   * Reads one section of a frame. Returns null if it only defines a value for later reference, or is a message with an
+   * unknown kind, enum value or flag. Ignoring such a message only delays the newer peer that sent it, whereas acting
+   * on part of it could do more harm.
    */
   part(from: ByteReader): Message | null {
     const kind = from.number(kindMax);
@@ -136,7 +137,7 @@ export class MessageReader {
     };
   }
 
-  /** Decodes the messages that carry no lease ballot. */
+  /** Decodes the messages that are not part of a Paxos round: notifications, subscriptions and handover steps. */
   #hint(kind: number, from: ByteReader): Message | null {
     switch (kind) {
       case kinds.learn: {
@@ -288,7 +289,7 @@ function add<T>(table: T[], max: number, value: T): void {
   table.push(value);
 }
 
-/** Reads an index and returns the definition that the peer sent for it earlier. */
+/** Reads an index and returns the value that the peer sent earlier under that index. */
 function readReference<T>(table: readonly T[], from: ByteReader): T {
   if (table.length === 0) throw new Malformed('reference to a missing definition');
   return table[from.number(table.length - 1)]!;

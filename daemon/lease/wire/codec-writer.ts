@@ -1,6 +1,6 @@
 /**
- * Encodes messages as frame parts, each preceded by definitions of any values that it uses for the first time. See
- * `codec.ts`.
+ * Encodes messages for another guard process. Repeated values, such as lease names, are sent once, before the first
+ * message that uses them, and then referenced by index. See `codec.ts`.
  */
 import { unhex } from '../../../crdt/ids.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -21,7 +21,7 @@ import type { Ballot, LeaseName, Owner } from '../model.ts';
 
 type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
-/** Encodes one direction of a connection and tracks which definitions the peer has already received. */
+/** Encodes one direction of a connection and tracks which repeated values the peer already knows by index. */
 export class MessageWriter {
   /** The frame that is being built. */
   readonly frame = new ByteWriter();
@@ -117,7 +117,10 @@ export class MessageWriter {
     if (unfenced !== null) this.#hosts(unfenced);
   }
 
-  /** Writes a list of hosts. It must be the last field of a part. */
+  /**
+   * Writes a list of hosts. It must be the last field of a message, because the reader detects its presence by the
+   * bytes that remain.
+   */
   #hosts(hosts: readonly HostId[]): void {
     this.#part.number(hosts.length);
     for (const host of hosts) this.#part.raw(bytesOf(host, 16));
@@ -241,7 +244,10 @@ export class MessageWriter {
     this.#part.number(place);
   }
 
-  /** Adds a definition to the frame, ahead of the message that is being written, and returns its index. */
+  /**
+   * Writes a new repeated value to the frame, ahead of the message that uses it, and returns the index by which
+   * messages refer to it.
+   */
   #define(
     table: Map<string, number>,
     key: string,
@@ -256,7 +262,7 @@ export class MessageWriter {
     return place;
   }
 
-  /** Resets the definition tables if they lack capacity for everything that one message could define. */
+  /** Resets the tables of values referenced by index if the next message could overflow them. */
   #ensureCapacity(): void {
     const { envsMax, linksMax, ownersMax, namesMax, watchNamesMax } = codecLimits;
     const hasRoom =

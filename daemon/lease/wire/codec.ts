@@ -71,7 +71,8 @@ export class FrameEncoder {
     for (const message of messages.flatMap(parts)) {
       const before = frame.length;
       this.#writer.message(message);
-      // A message that overflows the frame starts the next one, together with its definitions.
+      // A message that does not fit in the current frame starts the next one, together with the values that it
+      // introduces.
       if (frame.length - start > frameBytesSoft) end(before);
       if (++count === leaseLimits.messagesPerFrameMax) end(frame.length);
     }
@@ -97,7 +98,7 @@ export class FrameDecoder {
 
   /**
    * Decodes a frame, skipping messages of unknown kinds. Never throws on invalid input. After one frame is rejected,
-   * all later ones are too, because the definition tables may no longer match the sender's.
+   * all later ones are too, because the tables of values referenced by index may no longer match the sender's.
    */
   decode(bytes: Uint8Array): readonly Message[] | { readonly rejected: string } {
     if (this.#fault === null && bytes.length > leaseLimits.frameBytesMax)

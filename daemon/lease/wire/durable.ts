@@ -1,17 +1,18 @@
 /**
- * The storage format of a guard's state: the log that survives a reboot, and the slots that survive a process restart.
+ * The storage format of a guard process's state: the log that survives a reboot, and the snapshots that survive a
+ * process restart.
  *
  * - A log is a sequence of frames, one per batch. A batch's records are kept or lost together.
  * - A frame is `marker:4 length:u32 sum:8 payload`. Numbers are little-endian, and the checksum covers the length and
  *   payload.
  * - A batch is `version:1` followed by a JSON list of records.
- * - A slot is one frame with the JSON object `{seq, bootId, state}`.
+ * - A snapshot (slot) is one frame with the JSON object `{seq, bootId, state}`.
  *
  * A crash may truncate the last frame. It was never reported durable, so it is dropped. An invalid frame followed by
  * intact ones indicates later corruption. The frames before it are kept and those after it are dropped, because the
  * last record for each kind and key wins and a gap could let an older one win. The guard then adds a 'forgotten'
- * record. A voter could grant again what it has lost, so it abstains until it is removed and added again
- * (`voter-memory.ts`).
+ * record. A voter that has lost records could grant the same lease or epoch twice, so it does not vote until it is
+ * removed and added again (`voter-memory.ts`).
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import type { DurableRecord } from '../core-api.ts';
@@ -150,7 +151,7 @@ function damageAt(bytes: Uint8Array, at: number): 'torn-tail' | 'corrupt' {
     if (bytes[next] === marker[0] && frameAt(bytes, next) !== null) return 'corrupt';
   }
   const rest = bytes.subarray(at);
-  // Everything after the last written byte is zero.
+  // Bytes that never reached the disk read as zeros, so the last nonzero byte marks the end of what was written.
   const written = rest.findLastIndex((byte) => byte !== 0) + 1;
   const isMarked = marker.every((byte, i) => i >= written || rest[i] === byte);
   if (!isMarked) return 'corrupt';
@@ -199,7 +200,7 @@ function readRecord(value: unknown): DurableRecord | null {
     case 'chosen':
       return { kind: 'chosen', chosen: chosenConfig(all['chosen']) };
     case 'chain':
-      // The voter chain validates this state itself and handles the case where it is unreadable.
+      // Leave validation of this record to `readChainState`, whose caller handles an unreadable one.
       return { kind: 'chain', state: fields(all['state']) };
     case 'intent':
       return { kind: 'intent', n: generation(all['n']), isOn: readBoolean(all['isOn']) };

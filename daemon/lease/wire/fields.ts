@@ -153,8 +153,8 @@ export function linkMark(value: unknown): LinkMark {
 }
 
 /**
- * Parses the voter chain's stored state. Returns null if it is unreadable, which means that the voter's promises are
- * unknown.
+ * Parses the stored state of this voter's votes on voter changes. Returns null if it is unreadable, which means that
+ * the voter no longer knows what it promised.
  */
 export function readChainState(value: unknown): ChainState | null {
   try {
