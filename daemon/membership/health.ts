@@ -1,7 +1,8 @@
 /**
- * The upper bound of Lifeguard's local health multiplier, which measures how likely it is that this node itself is the
- * problem. A node that misses responses, is suspected by others or sees its timers fire late probes more slowly and
- * waits longer before suspecting other members.
+ * The maximum local health score (from the Lifeguard extensions to SWIM). The score estimates how likely it is that
+ * this node, rather than its peers, is the problem. It rises when the node misses responses, is suspected by others or
+ * runs its timers late. With a higher score, the node probes less often and waits longer before suspecting other
+ * members.
  */
 export const healthScoreMax = 8;
 
@@ -21,7 +22,7 @@ export class LocalHealth {
     this.#score = Math.max(0, this.#score - 1);
   }
 
-  /** Scales a probe interval or probe timeout by the local health multiplier. */
+  /** Lengthens a probe interval or probe timeout in proportion to how unhealthy this node is. */
   scaled(durationMs: number): number {
     return durationMs * (this.#score + 1);
   }

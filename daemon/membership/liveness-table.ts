@@ -1,6 +1,6 @@
 /**
- * Tracks each member's liveness as seen from this node, and contains all rules for changing it (invariants 1 to 3 in
- * `membership.ts`). Every change is queued as a rumor to be gossiped.
+ * Tracks whether each member is alive, as seen from this node, and contains all rules for changing that status
+ * (invariants 1 to 3 in `membership.ts`). Every change is queued to be gossiped to other nodes.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -32,9 +32,15 @@ export interface LivenessTableOptions {
   readonly onChange: (change: StatusChange) => void;
 }
 
-/** The number of confirmations after which the minimum suspicion timeout applies ("k" in the Lifeguard paper). */
+/**
+ * Once this many other nodes confirm that a member is unresponsive, the shortest timeout for declaring it dead applies
+ * ("k" in the Lifeguard paper).
+ */
 const confirmationsWantedMax = 2;
-/** Roughly this many members probe a suspect themselves, regardless of cluster size. */
+/**
+ * Roughly this many members send their own probe to a member that is suspected of being down, regardless of cluster
+ * size.
+ */
 const checkersWanted = 8;
 
 export class LivenessTable {
@@ -50,7 +56,7 @@ export class LivenessTable {
     this.#incarnation = options.incarnation;
   }
 
-  /** This node's SWIM incarnation number. */
+  /** This node's incarnation number: the SWIM counter that it raises to refute reports that it is down. */
   get incarnation(): number {
     return this.#incarnation;
   }
@@ -87,7 +93,10 @@ export class LivenessTable {
     this.rumours.forget(id);
   }
 
-  /** Returns the rumor that announces that this node has left. The node has to refute it after its next start. */
+  /**
+   * Returns the gossip update that announces that this node has left. After its next start, the node has to override it
+   * with a higher incarnation number.
+   */
   leave(): Rumor {
     this.#incarnation++;
     return { node: this.#options.self, status: 'left', incarnation: this.#incarnation, from: null };
@@ -131,8 +140,9 @@ export class LivenessTable {
   }
 
   /**
-   * Refutes a rumor that this node is not alive. A higher incarnation number must come from before a restart, so
-   * counting continues from there.
+   * Handles gossip about this node, and refutes any claim that it is not alive by raising its incarnation number (a
+   * SWIM version counter). A number higher than the current one must come from before a restart, so counting continues
+   * from there.
    */
   #onRumorAboutSelf(rumor: Rumor): void {
     if (rumor.incarnation < this.#incarnation) return;
@@ -160,8 +170,8 @@ export class LivenessTable {
       this.#confirm(member, by);
       return;
     }
-    // At the same incarnation, only an alive member can become suspect. A higher incarnation proves that the member has
-    // been alive since.
+    // Ignore a suspicion about a member that is already dead or has left, unless it has a higher incarnation number,
+    // which proves that the member has been alive since.
     if (member.status !== 'alive' && isSameIncarnation) return;
     this.#suspect(member, claim);
     // Verify another node's suspicion with a probe from this node. In a large cluster only a random subset of nodes
@@ -171,8 +181,8 @@ export class LivenessTable {
   }
 
   /**
-   * Handles a rumor that a member is dead. Unless this node already suspects the member, the rumor counts only as a
-   * suspicion (invariant 1).
+   * Handles gossip that a member is dead. Unless this node already suspects the member, it only starts suspecting it,
+   * because a single report is never enough to declare a member dead.
    */
   #onDead(member: Member, claim: { incarnation: number; by: NodeId; nowMs: number }): void {
     const { incarnation, nowMs } = claim;
@@ -184,8 +194,8 @@ export class LivenessTable {
     const { suspicion } = member;
     if (suspicion === null || incarnation > member.incarnation) this.#onSuspect(member, claim);
     else if (wasHeardSince(member, suspicion.sinceMs)) this.#options.probe(member, nowMs);
-    // Do not trust an early repeat: a host that returns from a partition reports every other member as dead, and does
-    // so more than once.
+    // Do not declare the member dead so soon after the first report, but only shorten its timeout. A host that returns
+    // from a partition wrongly reports every other member as dead, and does so more than once.
     else if (nowMs - suspicion.sinceMs < suspicion.minMs / 2)
       member.suspicion = { ...suspicion, maxMs: suspicion.minMs };
     else this.#setStatus(member, 'dead', incarnation, claim.by);
@@ -199,8 +209,8 @@ export class LivenessTable {
       const { suspicion } = member;
       if (suspicion === null || deadlineMs(suspicion) > nowMs) continue;
       if (wasHeardSince(member, suspicion.sinceMs)) {
-        // The suspect is still sending frames but has not refuted the suspicion, perhaps because it never received it.
-        // Restart the timeout for as long as frames keep arriving.
+        // The suspected member is still sending messages but has not refuted the suspicion, perhaps because it never
+        // learned of it. Restart the timeout for as long as messages keep arriving.
         member.suspicion = { ...suspicion, sinceMs: nowMs };
         this.#options.probe(member, nowMs);
       } else {
@@ -287,7 +297,7 @@ export class LivenessTable {
   }
 }
 
-/** Builds a rumor that describes this node's current view of a member. */
+/** Builds a gossip update that describes this node's current view of a member. */
 export function claimAbout(member: Member): Rumor {
   const { id, status, incarnation, suspicion } = member;
   return { node: id, status, incarnation, from: suspicion?.accuser ?? null };

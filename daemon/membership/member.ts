@@ -7,17 +7,14 @@ import type { Suspicion } from './suspicion.ts';
 
 export interface Member {
   readonly id: NodeId;
-  /**
-   * The member's liveness. It starts as 'dead', with incarnation `neverHeard`, until something is known about the
-   * member.
-   */
+  /** The member's liveness. It is 'dead' until this node first learns anything about the member. */
   status: Liveness;
   incarnation: number;
-  /** When the last frame from this member arrived, or null if none has since the daemon started. */
+  /** When the last message from this member arrived, or null if none has since the daemon started. */
   lastHeardMs: number | null;
   lastProbedMs: number;
   isConnected: boolean;
-  /** The current suspicion. It is non-null exactly when the status is 'suspect'. */
+  /** The details of the suspicion that this member is down. Non-null exactly when the status is 'suspect'. */
   suspicion: Suspicion | null;
 }
 
@@ -29,8 +26,8 @@ export function newMember(id: NodeId, random: Random): Member {
     status: 'dead',
     incarnation: neverHeard,
     lastHeardMs: null,
-    // Use a random time before any real probe, so that nodes that start together do not all probe the same member
-    // first.
+    // Start with a random last-probed time in the past, so that nodes that start together do not all probe the same
+    // member first.
     lastProbedMs: -1 - random.next(),
     isConnected: false,
     suspicion: null,

@@ -3,18 +3,20 @@
  * I/O. `daemon/docs/internals/membership.md` describes how it differs from the papers.
  *
  * In each probe interval, every node pings the member that it has not heard from for the longest time. A failed probe
- * makes the member a suspect, and this is gossiped. The suspect either refutes the suspicion with a higher incarnation
- * number or is eventually declared dead. Any authenticated frame shows that its sender is alive.
+ * makes the member a suspect, and this is gossiped. The suspect either refutes the suspicion by raising its incarnation
+ * number (a version counter for its own status) or is eventually declared dead. Any authenticated message shows that
+ * its sender is alive.
  *
  * Invariants:
  * 1. A member becomes 'dead' only after this node has suspected it. A single report from another node is never enough.
- * 2. A rumor with a lower incarnation is ignored. 'alive' overrides 'suspect', 'dead' and 'left' only with a higher
+ * 2. Gossip with a lower incarnation is ignored. 'alive' overrides 'suspect', 'dead' and 'left' only with a higher
  *    incarnation.
- * 3. Only a member itself increments its incarnation, and it refutes every rumor that it is not alive.
+ * 3. Only a member itself increments its incarnation, and it refutes every report that it is not alive.
  * 4. Time during which this node was starved of CPU does not count against any member.
- * 5. Nodes that are not in the roster are never listed, answered or gossiped about.
+ * 5. Nodes that are not cluster members are never listed, answered or gossiped about.
  *
- * This file handles scheduling and messages, `liveness-table.ts` the state transitions, and `prober.ts` the probes in flight.
+ * This file handles scheduling and messages, `liveness-table.ts` the state transitions, and `prober.ts` the probes in
+ * flight.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Liveness } from '../../crdt/model.ts';
@@ -49,8 +51,8 @@ export interface MembershipOptions {
   readonly random: Random;
   readonly log: Log;
   /**
-   * The initial incarnation number, 0 by default. A value that increases with each start avoids a refutation after a
-   * restart.
+   * The initial SWIM incarnation number (the version of this node's status), 0 by default. If it increases with each
+   * start, the node need not refute old reports that it is down.
    */
   readonly incarnation?: number;
   /** Sends a message to one member on a best-effort basis. The caller wraps the body in its own frame. */
@@ -64,22 +66,24 @@ export interface MembershipOptions {
 export interface MemberStatus {
   readonly node: NodeId;
   readonly status: Liveness;
-  /** The member's incarnation number, or -1 if nothing is known about the member yet. */
+  /**
+   * The member's SWIM incarnation number (the version of its status), or -1 if nothing is known about the member yet.
+   */
   readonly incarnation: number;
   readonly lastHeardMs: number | null;
   readonly isConnected: boolean;
 }
 
-/** The interval and fanout for actively gossiping new rumors. Nothing is sent when there are none. */
+/** How often, and to how many members, new liveness updates are gossiped. Nothing is sent when there are none. */
 const gossipIntervalMs = 200;
 const gossipFanout = 3;
-/** The maximum number of rumors piggybacked on one probe message. */
+/** The maximum number of liveness updates piggybacked on one probe message. */
 const piggybackMax = 6;
-/** How often to send the full membership state (or a sample) to one member, in case a rumor was lost. */
+/** How often to send the full membership state (or a sample) to one member, in case a gossiped update was lost. */
 const syncIntervalMs = 30_000;
 /**
- * Caps the health penalty for one period of CPU starvation, so that a long stall does not slow down probing for minutes
- * afterward.
+ * The most that one period of CPU starvation adds to this node's health score. A higher score slows down probing, and a
+ * long stall should not do that for minutes afterward.
  */
 const starvedHealthMax = 3;
 
@@ -114,7 +118,7 @@ export class Membership {
     });
   }
 
-  /** This node's incarnation number, which increases with each refutation. */
+  /** This node's SWIM incarnation number, which increases each time it refutes a report that it is down. */
   get incarnation(): number {
     return this.#table.incarnation;
   }
@@ -295,8 +299,8 @@ export class Membership {
     const quietMs = nowMs - (member.lastHeardMs ?? Number.NEGATIVE_INFINITY);
     member.lastHeardMs = nowMs;
     this.#prober.heard(member.id);
-    // A member that is not considered alive is sending frames. Probe it so that it learns of its status and can refute
-    // it, but not on every frame.
+    // A member that is considered suspect, dead or gone has sent a message. Probe it so that it learns of that status
+    // and can refute it, but not after every message.
     if (member.status === 'alive' || quietMs < this.#options.config.probeTimeoutMs) return;
     this.#probe(member, nowMs);
   }
@@ -393,8 +397,8 @@ export class Membership {
   }
 
   /**
-   * Picks the rumors to attach to a message. A message to a suspect always starts with the suspicion, so that it can
-   * refute it quickly (Lifeguard's buddy system).
+   * Picks the liveness updates to attach to a message. A message to a member that is suspected of being down always
+   * starts with that suspicion, so that the member can refute it quickly (Lifeguard's buddy system).
    */
   #piggyback(to: Member): Rumor[] {
     const sendsMax = rumorSendsMax(this.#table.size + 1);
@@ -407,8 +411,8 @@ export class Membership {
   }
 
   /**
-   * Recomputes the next deadline. A task that an event has just made due is scheduled for now rather than in the past,
-   * which `#noticeStarvation` would mistake for a stall.
+   * Recomputes the time of the next scheduled task. A task that has just become due is scheduled for now, because
+   * `#noticeStarvation` would mistake a time in the past for a stall of this process.
    */
   #updateDeadline(nowMs: number): void {
     if (this.#hasLeft) return;

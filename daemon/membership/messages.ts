@@ -16,7 +16,7 @@ export interface Rumor {
 }
 
 export type Message =
-  /** Requests an ack with the sequence number `q`. `i` is the sender's incarnation. */
+  /** Requests an acknowledgment with the sequence number `q`. `i` is the sender's SWIM incarnation number. */
   | { readonly k: 'ping'; readonly q: number; readonly i: number; readonly r: readonly Rumor[] }
   /** Responds to a ping. For an indirect probe, `n` is the probed member and `i` is that member's incarnation. */
   | {
@@ -28,7 +28,10 @@ export type Message =
     }
   /** Asks the receiver to probe member `n` on the sender's behalf. */
   | { readonly k: 'ask'; readonly q: number; readonly n: NodeId; readonly r: readonly Rumor[] }
-  /** Reports that the target of an indirect probe did not respond to the helper. */
+  /**
+   * Sent by a node that was asked to probe a member on another node's behalf, to report that the member did not
+   * respond.
+   */
   | { readonly k: 'nack'; readonly q: number; readonly r: readonly Rumor[] }
   | { readonly k: 'gossip'; readonly r: readonly Rumor[] }
   /** The sender's view of all members, or a sample of them. Sent on connect and then periodically. */
@@ -37,11 +40,11 @@ export type Message =
 /** A message in the form in which it is encoded as CBOR. */
 export type SwimBody = Readonly<Record<string, unknown>>;
 
-/** A message with more rumors than this is rejected. */
+/** A message with more liveness updates than this is rejected. */
 export const rumorsPerMessageMax = 64;
 /**
- * Higher incarnation numbers are rejected. No honest node gets this far, and incrementing must still give an exact
- * integer.
+ * The highest accepted SWIM incarnation number. A correct node never counts this far, and the limit ensures that adding
+ * 1 still gives an exact integer.
  */
 export const incarnationMax = 2 ** 48;
 

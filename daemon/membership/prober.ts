@@ -52,11 +52,14 @@ interface Relay {
 /** The maximum number of concurrent probes. Members that are skipped are probed in a later round. */
 const probesMax = 64;
 /**
- * The maximum number of concurrent probes for other nodes. Further requests are ignored, which worsens the requester's
- * local health score.
+ * The maximum number of concurrent probes on behalf of other nodes. Further requests are ignored, so the requester gets
+ * no answer and rates its own health as worse.
  */
 const relaysMax = 64;
-/** A helper times out slightly before the requester does, so that its nack arrives in time. */
+/**
+ * A probe on behalf of another node uses this fraction of the normal timeout, so that a failure report reaches the
+ * requester before its own timeout.
+ */
 const relayShare = 0.8;
 
 export class Prober {
@@ -137,7 +140,10 @@ export class Prober {
     for (const probe of this.#probes.values()) if (probe.q === q) probe.nacks++;
   }
 
-  /** Handles a response forwarded by a helper. Returns true if it completed a probe in flight. */
+  /**
+   * Handles a member's response that was forwarded by a node that probed it on this node's behalf. Returns true if it
+   * completed a probe in flight.
+   */
   onRelayedAck(target: NodeId, q: number): boolean {
     if (this.#probes.get(target)?.q !== q) return false;
     this.heard(target);

@@ -13,7 +13,10 @@ interface Waiting {
 export class RumorQueue {
   readonly #waiting = new Map<NodeId, Waiting>();
 
-  /** Queues a rumor, replacing any older one about the same member. The queue therefore never outgrows the roster. */
+  /**
+   * Queues a liveness update for gossip, replacing any older one about the same member. The queue therefore has at most
+   * one entry per member.
+   */
   add(rumour: Rumor): void {
     this.#waiting.delete(rumour.node);
     this.#waiting.set(rumour.node, { rumour, sent: 0 });
@@ -28,8 +31,8 @@ export class RumorQueue {
   }
 
   /**
-   * Picks up to `max` rumors to send, skipping any about `except`. A rumor is dropped after it has been picked
-   * `sendsMax` times.
+   * Picks up to `max` liveness updates to gossip, skipping any about the node `except`. An update is dropped after it
+   * has been picked `sendsMax` times.
    */
   take(options: {
     readonly max: number;
@@ -39,7 +42,8 @@ export class RumorQueue {
     const chosen: Waiting[] = [];
     for (const waiting of this.#waiting.values()) {
       if (waiting.rumour.node === options.except) continue;
-      // Insertion sort is cheapest here, because `max` is small while the queue may be as long as the roster.
+      // Insertion sort is cheapest here, because `max` is small while the queue may have an entry for every cluster
+      // member.
       let at = chosen.length;
       while (at > 0 && (chosen[at - 1] as Waiting).sent > waiting.sent) at--;
       if (at >= options.max) continue;
@@ -54,7 +58,7 @@ export class RumorQueue {
   }
 }
 
-/** Returns how many times each rumor is sent: a constant plus the integer log2 of the cluster size. */
+/** Returns how many times each liveness update is gossiped: a constant plus the integer log2 of the cluster size. */
 export function rumorSendsMax(members: number): number {
   return 3 + (32 - Math.clz32(members));
 }

@@ -54,7 +54,10 @@ export function deadlineMs(suspicion: Suspicion): number {
   return suspicion.sinceMs + suspicionTimeoutMs({ ...suspicion, confirmations });
 }
 
-/** Adds a confirmation to a suspicion. Returns null if `by` was already counted or there are enough confirmations. */
+/**
+ * Records that the node `by` also suspects the member of being down. Returns null if that node was already counted or
+ * there are enough confirmations.
+ */
 export function confirmed(suspicion: Suspicion, by: NodeId): Suspicion | null {
   const { accuser, confirmedBy, confirmationsWanted } = suspicion;
   if (by === accuser || confirmedBy.has(by) || confirmedBy.size >= confirmationsWanted) return null;

@@ -28,26 +28,35 @@ interface LeaseHeader extends ConfigRef {
 
 export interface Prepare extends LeaseHeader {
   readonly kind: 'prepare';
-  /** True if an operator declared the parking host dead. This overrides a parked lease, but never a live grant. */
+  /**
+   * True if an operator declared the holder dead. Voters then override a parked lease, which would never expire, but
+   * still wait for an ordinary lease to expire.
+   */
   readonly isForced: boolean;
 }
 
 export interface PromiseReply extends LeaseHeader {
   readonly kind: 'promise';
-  /** False if the voter promised nothing because another owner's lease is live. */
+  /** False if the voter refuses the request because the lease is held by or reserved for someone else. */
   readonly isOpen: boolean;
-  /** The voter's live grant, regardless of its owner, or null if there is none. */
+  /** The unexpired lease that this voter has granted, to whichever host, or null if there is none. */
   readonly live: { readonly owner: Owner; readonly epoch: Epoch; readonly remainMs: number } | null;
   readonly maxEpoch: Epoch;
   readonly maxEpochOwner: Owner | null;
-  /** True if the owner of `maxEpoch` released the lease or there was no owner, so that no host needs to be fenced. */
+  /**
+   * True if the last holder released the lease or there has been no holder, so that no previous holder can still be
+   * running.
+   */
   readonly isReleased: boolean;
   readonly promisedCounter: number;
-  /** The owner that parked the lease, if any. No other owner can acquire it until it is unparked or forced. */
+  /**
+   * The holder that has parked the lease (reserved it indefinitely), if any. No one else can acquire it until that
+   * holder resumes it or an operator forces a takeover.
+   */
   readonly parkedBy: Owner | null;
   /**
-   * The hosts still to be fenced, as last reported by the owner of `maxEpoch` (see `Accept`), or null if this voter
-   * learned that epoch indirectly.
+   * Earlier holders that may still be running, as last reported by the most recent holder (see `Accept`), or null if
+   * this voter did not grant the lease to that holder itself.
    */
   readonly unfenced: readonly HostId[] | null;
 }
@@ -57,15 +66,15 @@ export interface Accept extends LeaseHeader {
   readonly purpose: 'acquire' | 'renew' | 'park' | 'unpark';
   readonly epoch: Epoch;
   /**
-   * The requested exclusion period `D_A`, at most the configuration's `ttlMsMax`. 0 is allowed only with `unpark`, and
-   * ends a park without granting the lease.
+   * How long the voter should refuse other hosts (`D_A` in the protocol), at most the configuration's `ttlMsMax`. 0 is
+   * allowed only with `unpark`, and ends an indefinite reservation without granting the lease.
    */
   readonly exclusionMs: number;
   /** True for a forced takeover, as in `Prepare`. */
   readonly isForced: boolean;
   /**
-   * With `fence: command`, the hosts of previous owners that have not been fenced yet (at most
-   * `leaseLimits.unfencedMax`). The workload cannot run until the list is empty, and the next owner inherits it.
+   * With `fence: command`, the previous holders that the fence command has not yet confirmed to be off (at most
+   * `leaseLimits.unfencedMax`). The workload cannot run until the list is empty, and the next holder inherits it.
    */
   readonly unfenced: readonly HostId[];
 }
@@ -74,8 +83,8 @@ export interface Accepted extends LeaseHeader {
   readonly kind: 'accepted';
   readonly purpose: Accept['purpose'];
   /**
-   * True if this acceptor intends to leave a two-voter configuration, so that renewals need a full majority from now
-   * on.
+   * True if the sender is one of two voters and a voter change is pending. From now on, renewals need both voters
+   * instead of one.
    */
   readonly isFull: boolean;
 }
@@ -99,18 +108,19 @@ export interface ConfigRequest extends ConfigRef {
   readonly kind: 'config-ask';
 }
 
-/** Releases a lease. Sent only after the holder's gate was verified empty. */
+/** Releases a lease. Sent only after the holder has verified that all of the workload's processes are gone. */
 export interface Release extends LeaseHeader {
   readonly kind: 'release';
   /**
-   * The host that the voters reserve the lease for during `reservationMs`, by rejecting all others as busy. Safety does
+   * The host that is to receive the lease in a handover. Voters reject all other hosts for `reservationMs`. Safety does
    * not depend on this.
    */
   readonly successor: HostId | null;
 }
 
 /**
- * A hint about who holds a lease, for candidates, operators and load balancers. It never allows a workload to start.
+ * An informational message about who holds a lease, for waiting hosts, operators and load balancers. It never allows a
+ * workload to start.
  */
 export interface Learn {
   readonly kind: 'learn';
@@ -123,7 +133,8 @@ export interface Learn {
 }
 
 /**
- * Asks a voter to notify the sender when these leases expire. Must be repeated, because a watch lasts only `watchMs`.
+ * Asks a voter to notify the sender when these leases expire. Must be repeated, because the subscription lasts only
+ * `watchMs`.
  */
 export interface Watch {
   readonly kind: 'watch';
@@ -139,8 +150,8 @@ export interface Expired {
 }
 
 /**
- * Announces that a voter is shutting down cleanly, so that holders that would lose their quorum can still park their
- * leases.
+ * Announces that a voter is shutting down cleanly. Holders that would be left without a quorum can then still park
+ * their leases, so that they need no renewal.
  */
 export interface Stopping {
   readonly kind: 'stopping';
@@ -176,15 +187,15 @@ export interface Handover {
   readonly reason: string;
 }
 
-// ---- Reconfiguration: durable single-decree Paxos in which the voters of configuration n choose n + 1 ------------
+// ---- Changing the voters: the current voters choose the next ones, using Paxos ----
 
 interface ChainHeader extends ConfigRef {
   readonly ballot: Ballot;
 }
 
 /**
- * The Paxos prepare request for the next voter configuration. With two voters, it also makes each record its intent to
- * reconfigure.
+ * The Paxos prepare request for the next voter configuration. If there are two voters, it also makes lease renewals
+ * need both until the change is finished or abandoned.
  */
 export interface ChainPrepare extends ChainHeader {
   readonly kind: 'chain-prepare';
@@ -193,11 +204,14 @@ export interface ChainPrepare extends ChainHeader {
 export interface ChainPromise extends ChainHeader {
   readonly kind: 'chain-promise';
   readonly isOpen: boolean;
-  /** Milliseconds until the voter may vote, if it joined this configuration or recorded its intent too recently. */
+  /**
+   * Milliseconds until the voter may vote on this change. It must first wait for leases that were granted under earlier
+   * rules to expire.
+   */
   readonly waitMs: number;
   readonly promised: Ballot | null;
   readonly accepted: { readonly ballot: Ballot; readonly config: VoterConfig } | null;
-  /** The voter's epoch floors, for inclusion in the next configuration. */
+  /** The highest epoch of each lease that this voter knows, so that the next voters continue above it. */
   readonly floors: readonly LeaseFloor[];
   readonly floorRest: Epoch;
 }
@@ -235,8 +249,9 @@ export type Message =
   | ChainAccepted;
 
 /**
- * The message kinds that show that the sender is not abstaining, including a holder's hints. None of them gets a
- * response. A lost hint is harmless, because a waiting host queries its voters again.
+ * The message kinds that count as evidence that the sender is voting. They also include a holder's announcements of its
+ * lease. None of them gets a response, and a lost announcement is harmless, because a waiting host queries its voters
+ * again.
  */
 export const responseKinds: ReadonlySet<Message['kind']> = new Set([
   'promise',
