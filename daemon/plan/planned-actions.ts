@@ -32,7 +32,7 @@ export interface PlanTransition {
   /** The active plan, or null if none was ever committed and no managed containers are running. */
   readonly before: Planned | null;
   readonly after: Planned;
-  /** The steps between the two plans, which supply the reasons. */
+  /** The steps between the two plans. Their `reason` texts are reused to explain what happens to each instance. */
   readonly steps: readonly PlanStep[];
   readonly clusterId: ClusterId;
   readonly sha256: (bytes: Uint8Array) => Uint8Array;
@@ -64,7 +64,8 @@ export interface InstanceAction<T extends PlacedInstance = PlacedInstance> {
 
 export interface ActionPredictor {
   /**
-   * Whether the plan may affect the named service. If not, all its instances stay as they are and `verdicts` omits it.
+   * Whether the plan may affect the named service. If not, all its instances stay as they are, and no actions are
+   * predicted for them.
    */
   concerns(service: string): boolean;
   /**
@@ -98,7 +99,10 @@ export function createActionPredictor(transition: PlanTransition): ActionPredict
   };
 }
 
-/** Returns the names of services whose running or waiting rollout has just been made immediate. */
+/**
+ * Returns the names of services whose unfinished rollout an operator has just told to replace all instances
+ * immediately.
+ */
 function newlyImmediateServices(
   before: PlanInputs,
   { changes = [], services }: PlanInputs,
@@ -168,7 +172,8 @@ function instancePredictor(
     const lease = leaseNameOfService(service.id, after.inputs);
     if (lease !== null && stayed(lease, instance.host) && !stays(lease, instance.host))
       return action('handed-over', handoverReason(after.inputs, instance.host));
-    // An instance that was taken over from a dead host gets the same action as it would on that host.
+    // A substitute that runs for a dead host does not count as moved, unless the plan also moves the instance away from
+    // that dead host.
     const isMoved = lease === null && home !== instance.host && home !== planned;
     // A removed host stops its instances immediately, without waiting for replacements.
     if (isMoved && !members.has(instance.host)) return action('handed-over', hostIsGone);
@@ -187,8 +192,8 @@ function handoverReason({ hosts }: PlanInputs, id: HostId): string {
 }
 
 /**
- * Returns a test for whether a holder can keep its lease, because it is still eligible or no other host could take
- * over. The planned placement is irrelevant, since votes decide who holds a lease.
+ * Returns a function that checks whether a lease's holder can keep it, because the holder is still eligible or no other
+ * host could take over. The host named in the plan is irrelevant, since the voting hosts decide who holds a lease.
  */
 function holdersOf({ inputs, plan }: Planned): (lease: LeaseName, holder: HostId) => boolean {
   let committed: PlanInputs | null = null;
@@ -220,8 +225,8 @@ function servicesOf({ inputs }: Planned, names: ReadonlySet<string>): ReadonlyMa
 }
 
 /**
- * Returns a test for whether an instance's container would be recreated. Hashes are computed only for services that
- * have changed.
+ * Returns a function that checks whether the plan would recreate an instance's container. Spec hashes are computed only
+ * for services that have changed.
  */
 function recreationCheck(
   before: Planned,
@@ -251,7 +256,7 @@ function recreationCheck(
     const wanted = revisionOf(service, imageOf(service, later), sha256);
     const running = runs?.(instance);
     if (running === wanted && !isOtherAround(service, was)) return false;
-    // A retry of the same version recreates the instances where it had failed.
+    // When a rollout of the same version is retried, the instances on which that version had failed are recreated.
     const isSame = wanted === revisionOf(was, imageOf(was, earlier), sha256);
     const isRetried = isSame && earlier.changeOf(service) !== later.changeOf(service);
     if ((isRetried || hurried.has(service.name)) && running !== undefined) return true;
@@ -266,7 +271,10 @@ function recreationCheck(
   };
 }
 
-/** Returns everything that a service's settings can refer to, except the addresses of other services. */
+/**
+ * Returns the cluster data that templates in a service's settings can refer to: cluster port numbers, host names and
+ * host metadata. Addresses of other services are handled separately.
+ */
 function referenceContext({ numbers, hosts }: PlanInputs): readonly unknown[] {
   return [numbers, hosts.map(({ id, name, meta }) => [id, name, meta])];
 }
@@ -296,8 +304,8 @@ class PlanIndex {
 }
 
 /**
- * Marks services for recreation when they refer to the address of a dependency with `onChange: restart` and that
- * address changes.
+ * Marks a service's instances for recreation if its settings contain the address of a dependency with `onChange:
+ * restart` and that address changes.
  */
 function withFollowers<T extends PlacedInstance>(
   judged: ReadonlyMap<string, readonly InstanceAction<T>[]>,
@@ -312,7 +320,8 @@ function withFollowers<T extends PlacedInstance>(
   });
   if (followed.length === 0) return judged;
   const out = new Map(judged);
-  // Recreation can propagate along a chain of services, which cannot be longer than the number of services.
+  // Repeat, because recreating one service can change its address and so recreate others. Such a chain is at most as
+  // long as the number of services.
   for (let round = 0; round < followed.length; round++) {
     const late = followed.filter(({ name, others }) => {
       const other = others.find(({ service }) => isAddressNew(out.get(service)));
@@ -334,7 +343,10 @@ function withFollowers<T extends PlacedInstance>(
   return out;
 }
 
-/** A service's address is that of its first healthy instance. */
+/**
+ * Whether a service's address may change. The address is that of its first instance, so it may change unless that
+ * instance stays as it is.
+ */
 function isAddressNew(judged: readonly InstanceAction[] = []): boolean {
   const [first] = judged.toSorted((a, b) => compareSlots(a.instance.slot, b.instance.slot));
   return first !== undefined && first.action !== 'stays';

@@ -123,7 +123,10 @@ function describeChange({ steps, was, is }: Change): string {
   ].join(', ');
 }
 
-/** Lists the hosts of the steps. An empty host name means that no host has acquired the lease yet. */
+/**
+ * Lists the hosts on which plan steps happen. A step has an empty host name if a lease decides the host and no host has
+ * acquired that lease yet.
+ */
 function formatHosts(steps: readonly PlanStep[]): string {
   const hosts = [...new Set(steps.map(({ host }) => host))].filter((host) => host !== '');
   return hosts.length === 0 ? `the host that acquires ${steps[0]?.lease ?? 'it'}` : listed(hosts);
@@ -168,7 +171,7 @@ function describeReload({ was, is, after }: Change): string | null {
   const turns = isRollingUpdate(service, after.inputs)
     ? `${most === 1 ? 'one' : most} at a time`
     : 'all at once';
-  // A changed value may affect any file.
+  // If a configuration value changed, assume that every file of the service changes, because any template may use it.
   const former = new Map(was.service.given?.files.map((file) => [file.name, file]));
   const isSameButFiles = isSameValue(
     { ...was.service.given, files: [] },
@@ -210,7 +213,8 @@ function describeRollout(
   const { onFailure = updateDefaults.onFailure } = service.update ?? {};
   const mayBeDone = isJob(service) && service.ports.length === 0;
   const failing = `if ${count === 1 ? 'it' : 'the first'} ${mayBeDone ? 'fails' : 'does not become ready'}`;
-  // A version that was never ready in all its slots is not a rollback target.
+  // The rollback target is the last version with which all instances were ready, which is not always the previous
+  // version.
   const change = inputs.changes?.find((one) => one.service === service.id);
   const { former, formerImage = null } = change ?? {};
   const isFormer =

@@ -4,33 +4,45 @@ import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { DesiredJobRun } from '../../plugins/api.ts';
 import type { Grants, Holder } from './leases.ts';
 
-/**
- * Lease state for planning. Every result is only a hint about the current state and is queried again after each change.
- */
+/** The lease state that the planner reads. Results may be stale, and are queried again after each change. */
 export interface PlanningLeases {
   /**
-   * Returns the leases that the local guard holds with an open gate, and their epochs. Frozen leases and leases being
-   * handed over are excluded, because their services must not be started.
+   * Returns the leases under which this host may run services now, each with its epoch (a number that increases with
+   * every new holder). Frozen leases and leases being handed over are excluded, because their services must not be
+   * started.
    */
   held(): ReadonlyMap<LeaseName, Epoch>;
   /**
-   * Returns the lease holders according to the trusted status facts of all hosts. The claim with the highest epoch
-   * wins, and a parked lease counts as held.
+   * Returns the lease holders according to the status that hosts last published. If several claim a lease, the most
+   * recent grant (highest epoch) wins. A parked lease (held without renewal across a restart) counts as held.
    */
   holders(): ReadonlyMap<LeaseName, Holder>;
-  /** Returns the leases as granted by a quorum of voters, or null if no quorum has reported. */
+  /**
+   * Returns the state of each lease according to a majority of the voting hosts, or null if no majority has reported.
+   */
   grants(): Grants | null;
-  /** Returns the current voters. Empty or omitted if they are unknown. */
+  /** Returns the hosts that currently vote on leases. Empty or omitted if they are unknown. */
   voters?(): readonly HostId[];
-  /** Returns the epoch of the `planner/<env>` lease if the local guard holds it, and otherwise null. */
+  /**
+   * If this host holds the lease that allows it to plan automatically (`planner/<env>`), returns that lease's epoch, a
+   * number that increases with every new holder. Otherwise returns null.
+   */
   plannerLease(): Epoch | null;
-  /** Returns, by service, the job runs for which this host creates containers. Omitted if this host runs no jobs. */
+  /**
+   * Returns, for each job, the execution that this host should create a container for. Omitted if this host runs no
+   * jobs.
+   */
   jobTurns?(): ReadonlyMap<ObjectId, DesiredJobRun>;
-  /** The path `<run>/guard/lease`, which has one directory per gate containing `epoch` and `lease.json`. */
+  /**
+   * The directory `<run>/guard/lease`, in which the guard process keeps one subdirectory per lease with the files
+   * `epoch` and `lease.json`.
+   */
   readonly leaseRoot: string;
 }
 
-/** The lease state for nodes without a guard process, in which no lease is held. */
+/**
+ * The lease state for a daemon that runs without the guard process (which manages leases), and so never holds a lease.
+ */
 export const noLeases: PlanningLeases = Object.freeze({
   held: () => new Map<LeaseName, Epoch>(),
   holders: () => new Map<LeaseName, Holder>(),

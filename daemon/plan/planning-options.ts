@@ -25,29 +25,30 @@ export interface PlanningOptions {
   hosts(): readonly HostView[];
   committed(): CommittedPlan | null;
   isMergePending(): boolean;
-  /** Whether this host has rejected a higher plan that other hosts may be following. */
+  /** Whether this host has rejected a plan that would supersede its own and that other hosts may be following. */
   isRefusing(): boolean;
   /** Whether other hosts plan with features of a newer release that this host does not fully support. */
   isBehind(): boolean;
-  /** Returns the 'docker' status facts of all hosts. */
+  /** Returns the container status that each host last published. */
   facts(): readonly FactEntry[];
-  /** Returns the status facts for any other topic. If omitted, there are assumed to be none. */
+  /** Returns the status that each host last published on the given topic. If omitted, there is assumed to be none. */
   factsOf?(topic: string): readonly FactEntry[];
   /** Returns the hosts that have files for each storage, as reported by `members`. */
   filesOf(storage: readonly Storage[], members: readonly HostView[]): readonly StorageFiles[];
   /** The file that records which hosts have volume data for which instances, if there is one. */
   readonly dataFile?: DataFile;
   /**
-   * Whether all these members consider volume data when planning, which the first release did not. Defaults to true.
+   * Whether all these hosts run a release whose planner keeps services on the hosts where their volumes have data. The
+   * first release did not. Defaults to true.
    */
   isDataKnown?(members: readonly HostView[]): boolean;
-  /** The instances' volume data. If omitted, it is read from `dataFile`. */
+  /** Which hosts have volume data for which instances. If omitted, it is read from `dataFile`. */
   readonly kept?: VolumeData;
   hasLivePeer(): boolean;
   hasGateway(): boolean;
   readonly leases: PlanningLeases;
   /**
-   * Reads the 'turns' (rollout step) facts of all hosts and publishes this host's. If omitted, each host replaces its
+   * Reads the rollout status that all hosts publish, and publishes this host's. If omitted, each host replaces its
    * instances without coordination.
    */
   readonly turns?: {
@@ -58,7 +59,10 @@ export interface PlanningOptions {
   };
   /** Returns another host's advertised address and API port, or null if they are unknown. */
   reach(host: HostId): { readonly address: string; readonly apiPort: number } | null;
-  /** Commits a plan. `planEpoch` is the epoch of the planner lease. */
+  /**
+   * Commits a plan. `planEpoch` is the epoch of the planner lease, which increases whenever another host takes over
+   * planning.
+   */
   commit(proposal: {
     readonly inputs: PlanInputs;
     readonly plan: Plan;

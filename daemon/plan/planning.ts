@@ -51,16 +51,16 @@ export class Planning {
   readonly #watcher: Rollouts;
   #placements: readonly Placement[] = [];
   /**
-   * The placements from which `#placements` was derived. The committed plan can be newer, and mixing the two would drop
-   * an instance.
+   * The placements on all hosts as of the last evaluation, from which this host's own were derived. The committed plan
+   * can be newer, and combining data from both could stop an instance by mistake.
    */
   #evaluatedPlaces: readonly Placement[] | null = null;
   #failoverDueMs = Number.POSITIVE_INFINITY;
   readonly #departures = new Departures();
 
   /**
-   * Pass the node's real `watcher` when planning a hypothetical state. A new one has observed no instances and would
-   * consider no rollout complete.
+   * When planning a hypothetical state, pass the daemon's real rollout tracker as `watcher`. A new tracker has observed
+   * no instances and would consider every rollout unfinished.
    */
   constructor(options: PlanningOptions, watcher?: Rollouts) {
     this.#options = options;
@@ -119,8 +119,8 @@ export class Planning {
   }
 
   /**
-   * Commits a plan that records completed and rolled-back rollouts, because status facts alone do not survive a power
-   * failure.
+   * Commits a plan that records which rollouts have completed or been rolled back. The status that hosts publish also
+   * shows this, but would be lost in a power failure.
    */
   #commitRolloutResults({ inputs }: CommittedPlan, turned: RolloutResults): void {
     if (turned.size === 0) return;
@@ -197,8 +197,8 @@ export class Planning {
   }
 
   /**
-   * Returns the committed placements adjusted for failover as seen from this host. Slots of dead hosts are shown where
-   * they now run, and exclusive services where their lease is held.
+   * Returns the committed placements, adjusted to where instances really run as far as this host knows: instances of
+   * dead hosts are listed on the hosts that took them over, and exclusive services on their lease holder.
    */
   effective(): readonly Placement[] {
     const hosts = new Map(this.hosts.members().map((host) => [host.id as string, host]));

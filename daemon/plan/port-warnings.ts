@@ -1,6 +1,6 @@
 /**
- * Warns about cluster-wide ports that route to a different service on some host, or that may keep a process from
- * listening.
+ * Warns when a port published on every host reaches a different service on some host or address, or may keep a
+ * host-network process from listening.
  */
 import {
   areNarrowPortsUnknown,
@@ -49,7 +49,10 @@ function ownersOf(services: readonly Service[]): Owners {
   );
 }
 
-/** This is only a warning, because many images declare ports that they never use. */
+/**
+ * Warns if a host-network service's image exposes a port that another service publishes on every host. This is not an
+ * error, because many images expose ports that they never use.
+ */
 function imagePortWarning(
   { name }: Service,
   key: string,

@@ -3,7 +3,7 @@ import type { HostId } from '../../crdt/ids.ts';
 import type { Placement, Slot } from '../../crdt/plan.ts';
 
 export class PreviousPlacements {
-  /** Stores a single placement directly, because most services have one instance and need no map. */
+  /** The previous placements by service. A service with one instance, as most have, is stored without an inner map. */
   readonly #places = new Map<string, Placement | Map<Slot, HostId>>();
 
   constructor(placements: readonly Placement[]) {

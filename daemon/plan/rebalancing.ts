@@ -154,7 +154,8 @@ function moveOf(
 ): Rebalancing | null {
   const { id } = service;
   const count = (load: Load | undefined): number => load?.byService.get(id) ?? 0;
-  // Skip instances on dead hosts. They already run elsewhere and will return when their host does.
+  // Do not rebalance instances that are assigned to dead hosts. They already run on substitute hosts and will return
+  // when their own host does.
   const crowded = own.filter(({ host }) => hosts.get(host)?.host.isAlive === true);
   const [from] = crowded.toSorted(
     (a, b) =>

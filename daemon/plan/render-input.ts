@@ -35,7 +35,7 @@ export interface LiveInstance {
   readonly ports?: ReadonlyMap<string, number>;
 }
 
-/** The result of a job that has finished; see `InstanceFact`. */
+/** The result of a finished job: the ID of what it ran, and how its process exited. */
 export interface EndedJob {
   readonly work: string;
   readonly end: InstanceExit;
@@ -49,9 +49,9 @@ export interface InstanceRollout {
   /** Whether this host is replacing the instance right now. */
   readonly isBusy: boolean;
   readonly mayBegin: boolean;
-  /** Whether the target revision was tried on this host and did not become ready. */
+  /** Whether the version being rolled out was tried on this host and did not become ready. */
   readonly hasRefused: boolean;
-  /** Whether the target revision is ready on some host. */
+  /** Whether the version being rolled out is ready on some host. */
   readonly isProven: boolean;
   /** The lease that ensures one-time actions run only once per rollout of the service. */
   readonly lease: LeaseName;
@@ -69,7 +69,8 @@ export interface RenderInput {
     readonly advertise: string;
   };
   /**
-   * This host's placements: planned slots, slots taken over in a failover, and exclusive services that may run here.
+   * The instances that this host should have: those that the plan assigns to it, those taken over from dead hosts, and
+   * those of exclusive services that may run here.
    */
   readonly placements: readonly Placement[];
   /** The environment's storage that is present on this host. */
@@ -83,16 +84,25 @@ export interface RenderInput {
   /** The environment's feature level. Defaults to the first level. */
   readonly envLevel?: number | undefined;
   readonly inputs: PlanInputs;
-  /** The index of each service's own address; see `EnvView`. Omitted if services have no addresses of their own. */
+  /**
+   * Each service's index into the list of service IP addresses; see `EnvView`. Omitted if services have no addresses of
+   * their own.
+   */
   readonly addresses?: ReadonlyMap<string, number> | undefined;
   readonly live: readonly LiveInstance[];
-  /** The leases that the local guard holds with an open gate, and their epochs. */
+  /**
+   * The leases under which this host may run services now, each with its epoch (a number that increases with every new
+   * holder).
+   */
   readonly held: ReadonlyMap<LeaseName, Epoch>;
-  /** The lease holders according to the status facts of all hosts. The claim with the highest epoch wins. */
+  /**
+   * The lease holders according to the status that hosts last published. If several claim a lease, the most recent
+   * grant (highest epoch) wins.
+   */
   readonly holders: ReadonlyMap<LeaseName, Holder>;
   /**
-   * For each exclusive service, the name of a host that still runs an instance from before the service came under its
-   * lease.
+   * For each service that has just become exclusive, the name of another host that still runs an instance created
+   * without the lease.
    */
   readonly heldBackBy: ReadonlyMap<ObjectId, string>;
   /** Jobs that have finished on other hosts, by instance name. Omitted if there are none. */
@@ -102,9 +112,12 @@ export interface RenderInput {
    * immediately.
    */
   readonly changing?: (placement: Placement) => InstanceRollout | null;
-  /** The job runs for which this host creates containers; see `PlanningLeases`. */
+  /** For each job, the execution that this host should create a container for. */
   readonly jobTurns?: ReadonlyMap<ObjectId, DesiredJobRun> | undefined;
-  /** The directory in which the guard process keeps one lease directory per gate. */
+  /**
+   * The directory in which the guard process, which manages this host's leases, keeps one subdirectory of state files
+   * per lease.
+   */
   readonly leaseRoot: string;
   /** Returns the address of another host's daemon, or null if it is unknown. */
   reach(host: HostId): { readonly address: string; readonly apiPort: number } | null;

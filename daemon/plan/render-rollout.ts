@@ -1,7 +1,7 @@
 /**
- * Chooses the spec for an instance during a rollout. A running instance keeps its spec until its rollout step. An
- * instance that is not running starts with the new spec if that is ready elsewhere, and otherwise with the previous
- * one. Pure.
+ * Chooses the old or new spec for an instance during a rollout. A running instance keeps its spec until the rollout
+ * coordinator permits its replacement. An instance that is not running starts with the new spec if that is ready
+ * elsewhere, and otherwise with the previous one. Pure.
  */
 import { updateDefaults } from '../../crdt/kinds/update.ts';
 import type { DesiredInstance } from '../../plugins/api.ts';
@@ -61,7 +61,8 @@ function keepsOtherSpec(
   if (hasRefused) return !goal.wanted.isFormer;
   if (isBusy) return false;
   if (runs?.isActive === true) return runs.spec !== wanted.spec && runs.spec === other.spec;
-  // During a rollback, the other version is the one that failed, so do not start it.
+  // A stopped instance starts with the old version until the new one has proved to work. During a rollback it always
+  // gets the rollback target, because the other version is the one that failed.
   return !isProven && !goal.wanted.isFormer;
 }
 
@@ -71,7 +72,8 @@ function beforeOf(
   render: (description: VersionedSpec) => DesiredInstance,
 ): Pick<NonNullable<DesiredInstance['replacement']>, 'before'> {
   const { update: { before } = {}, isExclusive, follows } = wanted.service;
-  // Skip the command for these services, because the old instance would still be writing to its files.
+  // Do not run `update.before` for exclusive services or services with storage, because the old instance would still be
+  // writing to its files.
   if (isExclusive === true || follows !== undefined) return {};
   if (before === undefined || change === null || change.isDone === true || wanted.isFormer)
     return {};

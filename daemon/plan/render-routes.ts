@@ -13,9 +13,9 @@ import type { FixedPort, RoutePort, ServiceRoute } from '../../plugins/api.ts';
 import type { LiveInstance, RenderInput } from './render-input.ts';
 
 /**
- * Routes traffic to healthy instances, or to all running ones if none is healthy. Suspect hosts are avoided while
- * others are available, which keeps most requests away from a host that has just died. Failover instances are used only
- * if no planned instance is available.
+ * Routes traffic to healthy instances, or to all running ones if none is healthy. Hosts that have stopped responding
+ * are avoided while others are available, which keeps most requests away from a host that has just died. Substitutes
+ * started by a failover are used only if no planned instance is available.
  */
 export function renderRoutes(
   input: RenderInput,
@@ -38,11 +38,11 @@ export function renderRoutes(
       const live = (byService.get(service.name) ?? []).map((instance) =>
         service.networkMode === 'host' ? { ...instance, address: instance.hostAddress } : instance,
       );
-      // Route only to running instances, because packets to an unassigned address wait a second for neighbor
-      // resolution.
+      // Route only to running instances. A container that is not running does not answer ARP requests, so each packet
+      // to it would wait a second.
       const targets = targetsOf(live.filter((instance) => instance.isRunning));
-      // A stopped local instance gets no traffic, so its port routes to the service that has that port on all other
-      // hosts.
+      // Ignore the local instance of a stopped service. If another service publishes the same port on every host, the
+      // port then reaches that service here too.
       const own = live.filter(
         ({ host, isRunning }) => host === input.self.id && (isRunning || service.isEnabled),
       );
@@ -101,7 +101,10 @@ function portsInHostNetwork(input: RenderInput): ReadonlySet<string> {
   );
 }
 
-/** Returns port overrides for local containers that were created before their service's container port changed. */
+/**
+ * Returns the old port number of local containers that were created before their service's container port changed, by
+ * container address.
+ */
 function insideOf(
   { name, container }: ServicePort,
   own: readonly LiveInstance[],

@@ -7,7 +7,7 @@ import type { ObjectId } from '../../crdt/ids.ts';
 import type { DesiredInstance, DesiredMount, DesiredJobRun } from '../../plugins/api.ts';
 
 /**
- * Returns the mounts for the storage that a service follows: each declared part at its target path, or otherwise the
+ * Returns the mounts for a service's storage: each subdirectory listed in `mounts` at its target path, or otherwise the
  * whole storage at the same path as on the host.
  */
 export function mountsOf(
@@ -37,7 +37,8 @@ export function mountsOf(
 }
 
 /**
- * Returns the mounts for files that are shipped with the service and stored in its storage so that they are writable.
+ * Returns the mounts for uploaded files that containers may write to. Each is copied into the service's storage and
+ * mounted from there.
  */
 function keptFiles({ carries = {}, keeps = {} }: Service, storage: string): DesiredMount[] {
   return Object.entries(keeps).flatMap(([target, text]): DesiredMount[] => {
@@ -107,7 +108,10 @@ export function jobTurnOf(
   return { run: turn, replacement: { mayBegin: false, isNewFirst: false, ...none } };
 }
 
-/** Omits `settings` if there are none, so that the hashes of containers without them do not change. */
+/**
+ * Returns the container settings of a service as `{ settings }`. The property is omitted if there are none, so that the
+ * spec hashes of such containers stay the same as in older releases.
+ */
 export function containerOf(service: Service): Pick<DesiredInstance, 'settings'> {
   const {
     mounts: _mounted,
@@ -121,8 +125,8 @@ export function containerOf(service: Service): Pick<DesiredInstance, 'settings'>
 }
 
 /**
- * Returns the mounts without their storage initialization settings. Those apply only once, so changing them later must
- * not recreate the container.
+ * Returns the mounts as they count toward a container's spec hash, without their initial contents. Those are only used
+ * once, so changing them later must not recreate the container.
  */
 export function hashedMounts({ mounts }: Pick<DesiredInstance, 'mounts'>): object {
   if (mounts === undefined) return {};
