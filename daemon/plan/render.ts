@@ -85,8 +85,8 @@ export function renderView(given: RenderInput): DesiredView {
 }
 
 /**
- * Whether another host has a ready instance in this slot. Always false for exclusive services, which are handed over
- * through their lease.
+ * Whether another host runs a ready copy of this instance. Always false for exclusive services, which move only by
+ * handing over their lease.
  */
 function isServedElsewhere(
   { service, serviceName, slot }: Placement,
@@ -125,8 +125,8 @@ export function emptyView(host: {
 }
 
 /**
- * Returns the host on which a lease's services may run. It is this host only while the local guard confirms it,
- * regardless of earlier reports.
+ * Returns the host on which a lease's services may run. That is this host only while its guard process confirms that it
+ * holds the lease, whatever status it published earlier.
  */
 function placeOf(lease: LeaseName, { self, held, holders }: RenderInput): HostId | null {
   const holder = holderOf(lease, { self: self.id, held, holders });
@@ -182,7 +182,10 @@ function replicationOf(
   return { replication, retention, ...(intervalMs === undefined ? {} : { intervalMs }) };
 }
 
-/** Returns the service's lease and cgroup gate, or null if the service is not exclusive. */
+/**
+ * Returns the service's lease and the cgroup that is frozen when that lease is lost, or null if the service is not
+ * exclusive.
+ */
 function renderLease(
   service: Service,
   input: RenderInput,
@@ -303,8 +306,8 @@ function renderInstance(
   };
   if (lease === null) return { ...shape, ...applied };
   const heldBackBy = input.heldBackBy.get(service.id);
-  // The cgroup gate, not the desired state, controls whether an exclusive instance runs here, because the gate can open
-  // sooner.
+  // An exclusive instance has the same desired state whether or not this host holds the lease. Whether it runs is
+  // controlled by freezing and thawing its cgroup, which takes effect sooner than a change of desired state.
   return {
     ...shape,
     exclusive: {
@@ -352,8 +355,8 @@ function resolveRef(
 }
 
 /**
- * Returns the service's DNS name. If the dependency has `onChange: restart`, returns the host address of its first
- * healthy instance instead.
+ * Resolves `{{services.NAME.address}}`. This is normally the service's DNS name, but if it is a dependency with
+ * `onChange: restart`, it is the host address of its first healthy instance.
  */
 function addressOf(target: string, consumer: Service, input: RenderInput): string {
   const isFollowing = consumer.dependsOn.some(

@@ -17,8 +17,8 @@ import { reservedBy, usableMemory } from './capacity.ts';
 interface ReplacementOrder {
   readonly order: 'start-first' | 'stop-first';
   /**
-   * Why the old instance must stop first, as a phrase that follows 'stop-first: '. Null for the usual start-first
-   * order.
+   * Why the old instance must stop before the new one starts, such as 'it uses the host network'. Null if the new one
+   * starts first, as usual.
    */
   readonly why: string | null;
 }
@@ -43,8 +43,8 @@ export function orderOf(
 }
 
 /**
- * Whether the service's instances are replaced in rollout steps. They are replaced all at once if a live host runs an
- * older release or an operator requested it.
+ * Whether the service's instances are replaced gradually. They are replaced all at once if a live host runs an older
+ * release or an operator requested it.
  */
 export function isRollingUpdate(service: Service, { hosts, changes }: PlanInputs): boolean {
   const change = changes?.find((one) => one.service === service.id);
@@ -84,7 +84,10 @@ function stopFirstReason(service: Service, inputs: PlanInputs): string | null {
   return service.update?.order === 'stop-first' ? 'its configuration requires it' : null;
 }
 
-/** Compose services are exclusive implicitly, so explain the restriction without using that word. */
+/**
+ * Explains why a service that runs on only one host at a time must stop before its replacement starts. Compose users
+ * never set `exclusive` themselves, so their message avoids that word.
+ */
 function exclusiveReason(service: Service): string {
   if (!isComposeService(service)) return 'it is exclusive';
   return service.mounts === undefined

@@ -1,10 +1,13 @@
-/** Reads the instances that a host reports. The facts were validated on arrival; see `crdt/facts/instances-fact.ts`. */
+/**
+ * Reads the instances from the container status that a host publishes. The status was validated on arrival; see
+ * `crdt/facts/instances-fact.ts`.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { InstanceFact, InstancesFact, VolumeFact } from '../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { EndedJob } from './render-input.ts';
 
-/** Returns the instances in a 'docker' status fact, or an empty list if there is no fact. */
+/** Returns the instances in a host's published container status, or an empty list if it has published none. */
 export function reportedInstances(value: unknown): readonly InstanceFact[] {
   return (value as InstancesFact | null | undefined)?.instances ?? [];
 }

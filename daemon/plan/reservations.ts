@@ -1,4 +1,4 @@
-/** Indexes the capacity, ports and names already reserved by the placements in a plan's inputs. */
+/** Indexes the CPU, memory and ports that are already reserved on each host by the placements in a plan's inputs. */
 import { compareText } from '../../crdt/codec.ts';
 import { claimsWith } from '../../crdt/addresses/host-claims.ts';
 import type { Claimed, ClaimsOf } from '../../crdt/addresses/host-claims.ts';
@@ -19,8 +19,8 @@ export class Reservations {
   /** Explains why a host is ineligible; see `obstaclesOf`. */
   readonly obstacleTo: (what: Placeable, host: PlanHost) => string | null;
   /**
-   * Maps each port or name that only one service per host can use (see `host-claims.ts`) to the services that claim it
-   * and their planned hosts.
+   * Maps each port or similar resource that only one service per host can use (see `host-claims.ts`) to the services
+   * that need it and their planned hosts.
    */
   readonly claims = new Map<string, Map<Service, Claimed & { readonly hosts: Set<HostId> }>>();
   readonly #byHost = new Map<HostId, Reserved>();
@@ -83,7 +83,9 @@ export class Reservations {
   }
 }
 
-/** Caches the reservations index. Plan inputs are immutable and are queried frequently. */
+/**
+ * Caches the per-host resource reservations computed from a plan's inputs, which are immutable and queried frequently.
+ */
 const reservations = new WeakMap<PlanInputs, Reservations>();
 
 export function reservationsOf(inputs: PlanInputs): Reservations {

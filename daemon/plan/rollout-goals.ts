@@ -19,8 +19,8 @@ export interface VersionedSpec {
 export interface Goal {
   readonly wanted: VersionedSpec;
   /**
-   * The spec that instances keep until their rollout step, or after rejecting the target spec. Null if no rollout is in
-   * progress.
+   * The spec that is being replaced. An instance keeps it until its turn in the rollout, or if the new spec failed on
+   * its host. Null if no rollout is in progress.
    */
   readonly other: VersionedSpec | null;
   readonly change: ServiceChange | null;
@@ -40,7 +40,7 @@ export class Goals {
     this.#changes = new Map((inputs.changes ?? []).map((change) => [change.service, change]));
   }
 
-  /** Yields the goals of services with a rollout in progress. */
+  /** Yields the target and outgoing specs of each service with a rollout in progress. */
   *open(): Generator<Goal> {
     for (const change of this.#changes.values()) {
       const goal = change.isDone === true ? null : this.of(change.service);
@@ -48,7 +48,10 @@ export class Goals {
     }
   }
 
-  /** Returns the goal for a service, or null if the service is not in the plan. */
+  /**
+   * Returns a service's target spec and, during a rollout, the spec being replaced. Returns null if the service is not
+   * in the plan.
+   */
   of(id: ObjectId): Goal | null {
     const known = this.#known.get(id);
     if (known !== undefined) return known;
@@ -77,7 +80,10 @@ export class Goals {
   }
 }
 
-/** Whether the previous spec can still run. It cannot once a lease or storage has been added or removed. */
+/**
+ * Whether a service's previous spec can still be run. It cannot if the service has since become or stopped being
+ * exclusive, or now uses different storage.
+ */
 function isReplaceable(now: Service, former: Service): boolean {
   return now.isExclusive === former.isExclusive && now.follows === former.follows;
 }

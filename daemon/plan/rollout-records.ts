@@ -55,7 +55,8 @@ export function rolloutsAfter(
       const isRestart = isSameVersion({ service, image: imageOf(service, next.images) }, former);
       const earlier = isRestart ? rollbackTargetOf(change, was, committed.images) : null;
       const made = earlier === null ? former : { ...former, earlier };
-      // During a rollback, a long-running service may briefly have no ready instance.
+      // Treat the service as long-running if it was already being updated gradually or has a ready instance. During a
+      // rollback, it may briefly have no ready instance.
       const serves = (): boolean =>
         usesRolloutSteps(was, change) ||
         known.isServing(was.id, revision(was, committed)) ||
@@ -68,9 +69,9 @@ export function rolloutsAfter(
 }
 
 /**
- * Whether the service is updated in rollout steps. Jobs and stopped services are not, because they handle no traffic. A
- * service that is allowed to exit (such as any Compose service without a restart policy) still counts as long-running
- * if it was running when it was changed; its rollout is then open or rolled back.
+ * Whether the service's instances are replaced gradually. Jobs and stopped services are not, because they handle no
+ * traffic. A service that is allowed to exit (such as any Compose service without a restart policy) is replaced
+ * gradually only if it was running when it was changed, which shows in its rollout being unfinished or rolled back.
  */
 export function usesRolloutSteps(
   service: Service,
@@ -94,7 +95,8 @@ function isRetried(change: ServiceChange | undefined, was: Service, service: Ser
   if (change === undefined) return false;
   const mayHaveHalted = change.isDone !== true && was.update?.onFailure === 'halt';
   const mayHaveFailed = change.isDone !== true && change.isFirst === true;
-  // The rollout may still be progressing, so a longer timeout alone must not run its `before` command a second time.
+  // The rollout may not have failed at all and may still be progressing. If it has a `before` command, retry only when
+  // that command changes, so that a longer timeout does not run it a second time.
   const trialOf = ({ update }: Service) => update?.before ?? update?.healthTimeoutMs;
   return change.isBack === true
     ? !isSameValue(was.update, service.update)
@@ -135,8 +137,8 @@ function isSameVersion(
 }
 
 /**
- * Marks the open rollouts of the named services as immediate, so that each host replaces its instances without waiting
- * for rollout steps. Returns the inputs unchanged if there are no such rollouts.
+ * Marks the unfinished rollouts of the named services as immediate, so that each host replaces its instances without
+ * waiting for its turn. Returns the inputs unchanged if there are no such rollouts.
  */
 export function replacedAtOnce(inputs: PlanInputs, names: readonly string[]): PlanInputs {
   const { services, changes = [] } = inputs;
@@ -165,8 +167,8 @@ function initialRollout(
 }
 
 /**
- * Returns a rollout record with the version to roll back to, or null if there is none. A version that was never ready
- * in all its slots does not qualify, unless it is the first version and is still starting.
+ * Returns a rollout record with the version to roll back to, or null if there is none. A version qualifies only if all
+ * its instances have been ready, or if it is the first version and is still starting.
  */
 function rolloutRecordFor(
   was: Service,
@@ -181,8 +183,8 @@ function rolloutRecordFor(
   const isGood =
     change === undefined
       ? (isJob(was) && !mayBeLongRunning(was, committed)) ||
-        // After a reboot, a version that has been running for a year is indistinguishable from one that is starting for
-        // the first time.
+        // Accept a version that is still starting as a rollback target. After a reboot, one that has worked for a year
+        // looks the same as one that is starting for the first time.
         known.isComingUp?.(was.id, revision) === true ||
         (known.isServing(was.id, revision) && known.isMostlyUnhealthy?.(was.id, revision) !== true)
       : change.isBack !== true && (change.isDone === true || known.isComplete?.(was.id) === true);

@@ -1,5 +1,6 @@
 /**
- * The rollout step protocol: a running instance is replaced only after its slot is granted a step (a `Turn`). Pure.
+ * The protocol that coordinates rollouts. A running instance is replaced only after its slot (its position in the
+ * service, such as `web-2`) is granted a *step*, the permission to replace it (`Turn`). Pure.
  *
  * The rollout coordinator, which holds the planner lease, grants steps in a *term* made of the lease epoch and its
  * daemon's run number. Each host follows the highest term that it has seen and reports that term. It also reports a
@@ -13,35 +14,40 @@
  * counted all the others.
  *
  * The coordinator counts a step until it learns the outcome, even if the step is no longer wanted. To make that
- * possible, each step names its host's current *ticket*, which is consumed by the first step that is accepted or
- * revoked. A step that arrives late, twice, or from before a daemon restart is therefore invalid.
+ * possible, each step names its host's current *ticket*, a one-time token that is consumed by the first step that is
+ * accepted or revoked. A step that arrives late, twice, or from before a daemon restart is therefore invalid.
  */
 import type { GivenTurns, Term, Turn } from '../../crdt/facts/rollout-steps-fact.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import { slotKey } from './failover-input.ts';
 
-/** The maximum number of rollout steps that one coordinator grants at a time. Further slots wait. */
+/**
+ * The maximum number of instance replacements that the rollout coordinator permits at a time. Further instances wait.
+ */
 export const grantedStepsMax = 1_000;
 /**
- * How long a slot stays busy after its step is invalidated. The replacement may have just started, which becomes
- * visible only when the instance stops.
+ * How long an instance still counts as being replaced after the rollout's target version changes. Its replacement may
+ * have just started, which becomes visible only when the instance stops.
  */
 const lingerMs = 3_000;
 
 export interface RollingSlot {
-  /** The slot's key; see `slotKey`. */
+  /** Identifies the instance as '<service ID>/<slot>'. */
   readonly key: string;
   readonly host: HostId;
-  /** Whether the slot's host is reachable and reports the instance as ready. */
+  /** Whether the instance's host is reachable and reports it as ready. */
   readonly isServing: boolean;
-  /** Whether the slot's container matches the target spec. */
+  /** Whether the instance's container already has the spec being rolled out. */
   readonly fits: boolean;
-  /** Whether the slot has an outdated container. A slot without a container needs no rollout step. */
+  /**
+   * Whether the instance has an outdated container. An instance without a container can be created without the rollout
+   * coordinator's permission.
+   */
   readonly isDue: boolean;
-  /** Whether the target revision was tried in this slot and did not become ready. */
+  /** Whether the version being rolled out was tried for this instance and did not become ready. */
   readonly hasRefused: boolean;
   /**
-   * Whether the rollout has stopped waiting for the slot, because its host has been dead for longer than any
+   * Whether the rollout has stopped waiting for the instance, because its host has been dead for longer than any
    * replacement takes.
    */
   readonly isGivenUp: boolean;
@@ -49,12 +55,15 @@ export interface RollingSlot {
 
 export interface RollingService {
   readonly id: ObjectId;
-  /** The target revision for all slots. */
+  /** The revision (spec hash) that all instances of the service should run. */
   readonly revision: string;
   readonly maxUnavailable: number;
-  /** Whether the revision has been ready somewhere for long enough that other slots may be updated. */
+  /** Whether the new revision has been ready somewhere for long enough that other instances may be updated. */
   readonly isProven: boolean;
-  /** Whether the rollout is paused by a freeze, a closed maintenance window or a dependency's rollout. */
+  /**
+   * Whether the rollout is paused because an operator froze it, its maintenance window is closed, or a dependency is
+   * being updated first.
+   */
   readonly isHeld: boolean;
   readonly slots: readonly RollingSlot[];
 }
@@ -62,11 +71,14 @@ export interface RollingService {
 export interface RolloutParticipant {
   readonly heeds: Term;
   readonly ticket: string;
-  /** The slots that the host is replacing, with their target revisions. */
+  /** The instances that the host is replacing, with their target revisions. */
   readonly busy: ReadonlyMap<string, string>;
-  /** The new versions that passed monitoring on the host; see `TurnsFact`. */
+  /** The new versions that stayed ready on the host for their whole monitoring period; see `TurnsFact`. */
   readonly passed?: readonly string[] | undefined;
-  /** Whether the host is reachable and all its known facts come from the same daemon run. */
+  /**
+   * Whether the host is reachable, and its rollout status and container status were both published since its daemon
+   * last started.
+   */
   readonly isHeard: boolean;
   /** Whether the host has been dead for longer than any replacement takes. Defaults to false. */
   readonly isGone?: boolean;
@@ -80,12 +92,13 @@ export interface HostStep {
 interface Situation {
   readonly term: Term;
   readonly hosts: ReadonlyMap<HostId, RolloutParticipant>;
-  /** The steps granted in this term whose outcome is not known yet. */
+  /** The instance replacements that this coordinator has permitted and whose outcome is not known yet. */
   readonly open: ReadonlyMap<string, HostStep>;
 }
 
 /**
- * Returns the rollout steps that are granted from now on. `given` contains the steps granted earlier in the same term.
+ * Returns the permissions to replace instances that the rollout coordinator should now publish. `given` contains those
+ * that it has already granted since it became the coordinator.
  */
 export function nextSteps(now: {
   readonly term: Term;
@@ -115,8 +128,8 @@ function placeOf(host: HostId, slot: string): string {
 }
 
 /**
- * Returns the slots that are granted a step, each with whether the step is free (exempt from `maxUnavailable`); see
- * `Turn`.
+ * Chooses the instances of a service that may be replaced now. Each maps to true if it is exempt from `maxUnavailable`
+ * because it is not ready anyway; see `Turn`.
  */
 function stepsOf(
   service: RollingService,
@@ -142,7 +155,8 @@ function stepsOf(
     turnOf(slot) !== undefined || busyWith(slot) !== undefined || !heeds(slot) || !slot.isServing;
   const missing = new Set(slots.filter((slot) => !slot.isGivenUp && isMissing(slot)));
   const isTaken = (slot: RollingSlot): boolean => turned.has(slot) || busyWith(slot) === revision;
-  // The revision may already be on trial on a failover host that no longer has the slot, or on an unreachable host.
+  // Only one instance may try a new revision until it has proved to work. It may already be running on a host that took
+  // the instance over temporarily, or on an unreachable host.
   const isTriedByStandIn = (): boolean =>
     [...hosts.values()].some(
       ({ busy, isHeard }) =>
@@ -163,8 +177,9 @@ function stepsOf(
     if (slots.some((other) => other !== slot && other.host === slot.host && isTaken(other)))
       continue;
     const others = unplanned + missing.size - Number(missing.has(slot));
-    // A slot that is not ready can try an unproven version at no cost, and needs no step for a proven one. It may
-    // become ready again at any time.
+    // Enforce `maxUnavailable`, except that an instance that is not ready may be the first to try a new version, since
+    // no availability is lost. Once the version is known to work, such an instance gets no exemption: it is updated
+    // without permission if it is broken, and could otherwise become ready again at any time.
     if ((slot.isServing || isProven) && others >= maxUnavailable) continue;
     turned.set(slot, others >= maxUnavailable);
     missing.add(slot);
@@ -173,8 +188,8 @@ function stepsOf(
 }
 
 /**
- * Counts slots that are being replaced but are not in the coordinator's plan. They may reappear in a later plan, or in
- * a concurrent plan from the other side of a network partition.
+ * Counts a service's instances that are being replaced but are not in the rollout coordinator's plan. They may reappear
+ * in a later plan, or in a concurrent plan from the other side of a network partition.
  */
 function unplannedOf(
   { id, slots }: RollingService,
@@ -195,26 +210,29 @@ function isSameTerm(a: Term, b: Term): boolean {
   return a[0] === b[0] && a[1] === b[1];
 }
 
-/** The state of a local slot, as reported by this host's container engine. */
+/** The rollout state of an instance on this host, as reported by the container engine. */
 export interface OwnSlot {
-  /** The slot's target revision. */
+  /** The revision (spec hash) that the instance should run. */
   readonly revision: string;
   readonly isServing: boolean;
   readonly isDue: boolean;
-  /** Whether the slot runs a new version that is still in its monitoring period. */
+  /** Whether the instance runs a new version that is still in its monitoring period. */
   readonly isWatched: boolean;
 }
 
 export interface BusySlot {
-  /** The target revision of the slot's rollout step. */
+  /** The revision that this host was permitted to update the instance to. */
   readonly revision: string;
-  /** When the target changed to a different revision, or null if it is still current. */
+  /** When the rollout's target changed to a different revision, or null if this revision is still the target. */
   readonly isVoidSinceMs: number | null;
 }
 
 export interface ParticipantState {
   readonly heeds: Term;
-  /** The number of tickets consumed so far. */
+  /**
+   * How many one-time tokens this host has used up by accepting permissions to replace instances, or by having them
+   * revoked. The current token is derived from this count.
+   */
   readonly tickets: number;
   readonly busy: ReadonlyMap<string, BusySlot>;
 }
@@ -226,8 +244,8 @@ export const initialParticipantState: ParticipantState = {
 };
 
 /**
- * Updates the rollout steps that this host has accepted. `heard` contains all known grants from any coordinator, and
- * `ticket` is the host's current ticket.
+ * Updates which instances this host is replacing, from the permissions that rollout coordinators have published
+ * (`heard`). Only permissions that carry the host's current one-time token (`ticket`) are accepted.
  */
 export function acceptSteps(
   before: ParticipantState,
@@ -248,17 +266,19 @@ export function acceptSteps(
       return left === null ? [] : [[key, left] as const];
     }),
   );
-  // Monitored slots are busy even after a daemon restart, which loses the record of their rollout step.
+  // An instance whose new version is still being monitored counts as being replaced, even if a daemon restart has lost
+  // the record of the permission to replace it.
   for (const [key, { isWatched, revision }] of now.own)
     if (isWatched && !busy.has(key)) busy.set(key, { revision, isVoidSinceMs: null });
-  // Ignore steps from a coordinator that has been superseded.
+  // Ignore permissions from a rollout coordinator that a newer one has replaced.
   if (newest === null || newest.term[0] < before.heeds[0]) return { ...before, busy };
   let isUsedUp = false;
   for (const [key, revision, ticket, isFree] of newest.turns) {
     if (ticket !== now.ticket) continue;
     const slot = now.own.get(key);
     const isTaken = slot?.revision === revision && slot.isDue;
-    // Decline a free step if the slot is ready, because the coordinator acted on an outdated report.
+    // Decline a permission that was granted only because the instance was not ready, if it is ready now. The
+    // coordinator acted on an outdated report.
     const isDeclined = isFree === true && slot?.isServing === true;
     if (isTaken && !isDeclined) busy.set(key, { revision, isVoidSinceMs: null });
     isUsedUp ||= isTaken || revision === '';
@@ -278,7 +298,7 @@ function stillBusy(
   return own.isServing && nowMs - sinceMs >= lingerMs ? null : { revision, isVoidSinceMs: sinceMs };
 }
 
-/** Returns the next time at which a slot with an invalidated step can stop being busy. */
+/** Returns the next time at which an instance whose rollout target has changed can stop counting as being replaced. */
 export function lingersUntilMs({ busy }: ParticipantState): number {
   const ends = [...busy.values()].flatMap(({ isVoidSinceMs }) =>
     isVoidSinceMs === null ? [] : isVoidSinceMs + lingerMs,

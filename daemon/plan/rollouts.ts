@@ -1,7 +1,7 @@
 /**
- * Runs rollouts on one node and decides which local instances to replace now. On the rollout coordinator (the holder of
- * the planner lease), it also grants rollout steps and decides on rollbacks. `rollout-steps.ts` explains rollout steps and why
- * they never take down too many instances.
+ * Runs rollouts on one host and decides which local instances to replace now. On the rollout coordinator (the holder of
+ * the planner lease), it also permits replacements on all hosts and decides on rollbacks. `rollout-steps.ts` explains
+ * the protocol and why it never takes down too many instances.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
@@ -51,7 +51,7 @@ import { MonitoredSlots } from './monitored-slots.ts';
 import type { ServingSlot } from './monitored-slots.ts';
 import { waitsUntilMs } from './windows.ts';
 
-/** The topic of the status fact that carries rollout steps. */
+/** The topic under which hosts publish their rollout status, including permissions to replace instances. */
 export const rolloutStepsTopic = 'turns';
 
 /** How long a rollout must remain complete before a plan records it as done. */
@@ -84,7 +84,10 @@ export class Rollouts {
   #inputs: PlanInputs | null = null;
   #goals: Goals | null = null;
   #own: ParticipantState = initialParticipantState;
-  /** The rollout steps that this host granted in its latest term and that have not been acknowledged yet. */
+  /**
+   * The permissions to replace instances that this host has granted as the rollout coordinator, and that their hosts
+   * have not acknowledged yet.
+   */
   #granted: readonly HostStep[] = [];
   #grantedEpoch = -1;
   readonly #watched = new MonitoredSlots();
@@ -114,9 +117,9 @@ export class Rollouts {
   }
 
   /**
-   * Whether rollouts are coordinated in steps. If any member runs an older release without rollout steps, each host
-   * replaces its instances independently. A member that has not reported yet, as after a network partition, is waited
-   * for.
+   * Whether rollouts are coordinated between hosts. If any host runs an older release that does not support this, each
+   * host replaces its instances independently. A host that has not reported its release yet, as after a network
+   * partition, is assumed to support it.
    */
   isInTurns(): boolean {
     const members = this.#hosts.members().filter(({ liveness }) => liveness !== 'dead');
@@ -131,8 +134,8 @@ export class Rollouts {
   }
 
   /**
-   * Accepts rollout steps, and grants them if this host holds the planner lease. Returns true if the set of instances
-   * that this host should replace has changed.
+   * Accepts permissions to replace local instances, and grants such permissions if this host is the rollout
+   * coordinator. Returns true if the set of instances that this host should replace has changed.
    */
   evaluate(look: RolloutInput): boolean {
     this.dueMs = Number.POSITIVE_INFINITY;
@@ -183,7 +186,8 @@ export class Rollouts {
         : known?.busy.has(key) === true;
       const hasStep = this.#granted.some((one) => one.host === host.id && one.turn[0] === key);
       const version = `${serviceId} ${revision}`;
-      // A host's instance report may arrive before the report that marks those instances as busy.
+      // Require the host to confirm that a new version passed monitoring. Its report that the instance is ready may
+      // arrive before its report that the instance is still being monitored.
       const isConfirmed = !tried.has(version) || known?.passed?.includes(version) !== false;
       if ((isOwn || known?.isHeard === true) && !isBusy && !hasStep && isConfirmed)
         proven.add(version);
@@ -192,8 +196,8 @@ export class Rollouts {
   }
 
   /**
-   * Returns the new versions that have passed monitoring on this host; see `TurnsFact.passed`. A slot counts as busy
-   * while it is monitored.
+   * Returns the new versions that have stayed ready on this host for their whole monitoring period; see
+   * `TurnsFact.passed`. Until then, their instances count as still being replaced.
    */
   #passedHere(tried: ReadonlySet<string>): readonly string[] {
     if (tried.size === 0) return [];
@@ -274,7 +278,8 @@ export class Rollouts {
           out.set(id, { isBack: true, ...this.#refusalOf(goal, failed) });
         continue;
       }
-      // If the previous version also fails in a slot, the rollback can do nothing more there, so ignore that slot.
+      // During a rollback, do not wait for instances on which the previous version fails too, since nothing more can be
+      // done for them.
       const left = slots.filter((slot) => !failed.some((one) => isAt(one, slot)));
       if (goal.wanted.service.isEnabled && !isComplete({ ...service, slots: left }, goal)) continue;
       const sinceMs = this.#settledSince.get(id) ?? nowMs;
@@ -313,8 +318,8 @@ export class Rollouts {
   }
 
   /**
-   * Returns the epoch in which this host may grant rollout steps, or null. A single-host environment needs no votes,
-   * because no other host can have a later epoch than the last one seen here.
+   * Returns the planner lease's epoch if this host may coordinate rollouts, or else null. The only host of an
+   * environment may do so without the lease and uses the last epoch it saw, since no other host can have a later one.
    */
   #epoch(): number | null {
     const epoch = this.#options.leases.plannerLease();
@@ -330,7 +335,8 @@ export class Rollouts {
     if (epoch !== this.#grantedEpoch) [this.#grantedEpoch, this.#granted] = [epoch, []];
     const due = this.#options.envView().isFrozen ? [] : this.#due(look);
     const term: Term = [epoch, this.#run()];
-    // The coordinator follows its own term immediately.
+    // The rollout coordinator also takes part as an ordinary host. It counts as obeying itself at once, unless it
+    // already knows of a newer coordinator.
     const self: RolloutParticipant = {
       heeds: this.#own.heeds[0] > epoch ? this.#own.heeds : term,
       ticket: this.#ticket(),
@@ -344,8 +350,8 @@ export class Rollouts {
       hosts: new Map([...others, [this.#options.self, self]]),
       given: this.#granted.filter(({ host }) => members.has(host)),
     });
-    // Announce the term while any rollout is open, because a restarted daemon does not report its slots until it learns
-    // of a term.
+    // Keep announcing this host as the coordinator while any rollout is unfinished, because a restarted daemon does not
+    // publish its rollout status until it hears from a coordinator.
     const isOpen = this.goals(look.committed).open().next().done !== true;
     if (due.length === 0 && this.#granted.length === 0 && !isOpen) return null;
     return { term, turns: this.#granted.map(({ turn }) => turn) };
@@ -355,7 +361,10 @@ export class Rollouts {
     return this.#options.turns?.run ?? 0;
   }
 
-  /** Returns this host's current ticket, which is unique across all hosts and daemon runs. */
+  /**
+   * Returns the one-time token that the rollout coordinator must include to let this host replace an instance. It is
+   * unique across all hosts and daemon restarts.
+   */
   #ticket(): string {
     return `${this.#options.self.slice(0, 8)}.${this.#run()}.${this.#own.tickets}`;
   }
@@ -400,7 +409,8 @@ export class Rollouts {
       slots.get(service)?.push({
         key,
         host,
-        // Keep waiting if the slot had a rollout step, because the rollout itself may have crashed the host.
+        // Keep waiting for a dead host if it had been permitted to replace this instance, because the new version
+        // itself may have crashed the host.
         isGivenUp: hasOthers && this.#isGone(host, nowMs) && !this.#hasStep(key, host),
         ...stateOf(isLive ? report?.instance : undefined, goal),
       });
@@ -476,7 +486,7 @@ export class Rollouts {
     return lease === null || this.#options.leases.held().has(lease);
   }
 
-  /** Whether the slot was granted a rollout step, or its host last reported it as busy. */
+  /** Whether a host has been permitted to replace this instance, or last reported that it was replacing it. */
   #hasStep(key: string, host: HostId): boolean {
     return (
       this.#granted.some((one) => one.host === host && one.turn[0] === key) ||
@@ -484,7 +494,7 @@ export class Rollouts {
     );
   }
 
-  /** Returns the latest rollout facts of the other hosts, including unreachable ones. */
+  /** Returns the rollout status that each other host last published, including unreachable hosts. */
   #facts(): readonly {
     readonly host: HostId;
     readonly fact: TurnsFact;
@@ -497,7 +507,8 @@ export class Rollouts {
       const host = members.get(owner);
       if (host === undefined || host.id === this.#options.self || value === null) return [];
       const isAlive = host.liveness === 'alive';
-      // After a daemon restart, either the rollout fact or the instance fact may still be from the previous run.
+      // Check that the host's rollout status and container status are from the same daemon run. After a restart, either
+      // may still be from the previous one.
       const isWhole = runs.get(owner) === run;
       return [{ host: host.id, fact: value as TurnsFact, isAlive, isWhole }];
     });
@@ -531,8 +542,8 @@ export class Rollouts {
   }
 
   /**
-   * Publishes this host's rollout fact. It runs in the same tick that computes the desired state, so the fact is
-   * published before any instance is replaced.
+   * Publishes this host's rollout status. This happens in the same synchronous pass that computes the desired state, so
+   * the status is published before any instance is replaced.
    */
   #publish(gives: GivenTurns | null, passed: readonly string[]): void {
     if (this.#own.heeds[1] === 0 && gives === null) return;

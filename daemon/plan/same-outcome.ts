@@ -9,8 +9,8 @@ import { committedInputs, leaseSubjects } from './leases.ts';
 type Outcome = Pick<CommittedPlan, 'inputs' | 'plan'>;
 
 /**
- * Compares the placements of two plans, and also the hosts that may hold each lease, since an exclusive service has
- * only one placement.
+ * Whether two plans have the same placements and allow the same hosts to hold each lease. The latter matters because
+ * the placement of an exclusive service does not show which hosts could take it over.
  */
 export function isSameOutcome(a: Outcome, b: Outcome): boolean {
   return isSamePlacements(a.plan.placements, b.plan.placements) && mayHoldKey(a) === mayHoldKey(b);

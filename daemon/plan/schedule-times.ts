@@ -21,7 +21,8 @@ type Offset = (wallMs: number) => number;
 /** Returns the first scheduled time after `afterMs`, or null if there is none within 40 years. */
 export function nextTime(schedule: Schedule, afterMs: number, offsetAt: Offset): number | null {
   const today = Math.floor((afterMs + offsetAt(afterMs)) / dayMs);
-  // Start from yesterday, because a time skipped by a clock change may be due today.
+  // Start from yesterday, because a run whose time was skipped by a daylight saving change is postponed and may fall on
+  // today.
   for (let day = today - 1; day <= today + daysMax; day += 1) {
     if (!isDay(schedule, day)) continue;
     const found = firstOf(schedule, day * dayMs, afterMs, offsetAt);
