@@ -37,7 +37,10 @@ export class SlotPlacer {
     this.#rooms = rooms;
   }
 
-  /** Keeps the placements that are still valid and returns the slots that need a host. */
+  /**
+   * Keeps a service's instances on their previous hosts where that is still valid, and returns the instances that need
+   * a host.
+   */
   keep(service: Service): OpenSlot[] {
     return service.count.perRole === undefined
       ? this.#keepPerHost(service)
@@ -87,15 +90,18 @@ export class SlotPlacer {
     return files !== null && (files.storage !== null || files.keepers.hosts?.has(host.id) === true);
   }
 
-  /** Whether the service's files are explicitly assigned to another host. */
+  /**
+   * Whether the service must leave this host because its files are on another one, for example the host that an
+   * operator chose to initialize its storage.
+   */
   #isNamedElsewhere(service: Service, { host }: Load): boolean {
     const { isNamed, hosts } = this.#hosts.files.of(service)?.keepers ?? {};
     return isNamed === true && hosts?.has(host.id) === false;
   }
 
   /**
-   * Whether the instance must leave its host. Conflicts always force a move, a drain moves every movable service, and
-   * missing capacity moves only services that are `relocatable: yes`.
+   * Whether the instance must leave its host. A conflict, such as over a port, always forces a move. Draining the host
+   * moves every service that can move, and lack of capacity moves only those that are `relocatable: yes`.
    */
   #mustMove(service: Service, load: Load): boolean {
     if (this.#hosts.clash(service, load) !== null) return true;
@@ -200,8 +206,8 @@ export class SlotPlacer {
   }
 
   /**
-   * Returns each host's reason for rejecting the slot, eligible hosts first and sorted by name. The list is shared by
-   * all unplaced slots of a service.
+   * Returns why each host cannot take an instance, eligible hosts first and sorted by name. The list is shared by all
+   * unplaced instances of a service.
    */
   #reasons({ service, host }: OpenSlot): Unplaceable['perHost'] {
     const known = host === null ? this.#reasonsOf.get(service.id) : undefined;

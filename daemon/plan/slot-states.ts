@@ -1,4 +1,4 @@
-/** Derives a slot's rollout progress from what its host reports about the instance. Pure. */
+/** Derives an instance's rollout progress from what its host reports about it. Pure. */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import { usesRolloutSteps } from './rollout-records.ts';
 import { hasRejectedTarget } from './rollout-goals.ts';
@@ -45,8 +45,8 @@ export function isServing({ state, health, isLeaving, isDone }: InstanceFact): b
 }
 
 /**
- * Whether a rollout is complete. It is not complete during the monitoring period, even if the first updated instance is
- * also the last.
+ * Whether a rollout is complete: all instances run the new version and are ready. The version must also have passed its
+ * monitoring period, even if the service has only one instance.
  */
 export function isComplete({ slots, isProven }: RollingService, goal: Goal): boolean {
   const isWatched = !isProven && goalUsesSteps(goal);

@@ -1,6 +1,7 @@
 /**
- * Handles two-host clusters, in which by default only one host votes on leases. An exclusive service on the voter
- * depends on that host alone, while on the other host it depends on both. The planner therefore prefers the voter.
+ * Handles two-host clusters, in which by default only one host votes on leases. An exclusive service on the voting host
+ * stops only if that host fails, whereas on the other host it stops if either fails. The planner therefore prefers the
+ * voting host.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel, soleVoterLevel } from '../../crdt/levels.ts';
@@ -9,8 +10,8 @@ import { leaseSubjects } from './leases.ts';
 import type { LeaseSubject } from './leases.ts';
 
 /**
- * Returns the only voter of a two-host cluster. Returns null for any other setup, or if either host's release does not
- * support this preference.
+ * In a two-host cluster where only one host votes on leases, returns that host. Returns null for any other setup, or if
+ * either host's release is too old to prefer it for exclusive services.
  */
 export function soleVoterOf({
   hosts,

@@ -23,7 +23,10 @@ interface StepContext {
   readonly holderOf: (lease: LeaseName) => HostId | null;
 }
 
-/** An instance located on its host in the previous plan, or on its lease holder if it has one. */
+/**
+ * An instance and the host it runs on before the plan is applied: its lease holder if it has one, or else its host in
+ * the previous plan.
+ */
 interface Placed extends PlacedInstance {
   /** The display name of the instance's lease, or null if the plan decides where it runs. */
   readonly lease: string | null;

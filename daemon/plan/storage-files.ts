@@ -1,6 +1,6 @@
 /**
- * Determines which hosts may start services on a storage, based on the files that they have. It is a pure function of
- * status facts, so the planner and every guard agree.
+ * Determines which hosts may start the services that use a storage, based on the files that those hosts have. The
+ * result depends only on the status that hosts publish, so the planner and the lease logic on every host agree.
  *
  * Local storage exists on only one host. A service stays with the host that used the files last, dead or alive. A
  * service that has never run starts on the host that has files; if several do, it waits until an operator chooses one.
@@ -15,11 +15,14 @@ import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
 export interface FileOwners {
   /** The hosts that may start the service, or null if no host has files and any may start it. */
   readonly hosts: ReadonlySet<HostId> | null;
-  /** Why other hosts may not start the service, as a phrase that follows a host name. */
+  /**
+   * Why another host may not start the service, such as 'does not have the files of db'. Messages put the host name in
+   * front of it.
+   */
   readonly why: string;
   /**
-   * Whether an operator chose the host and the files have not been used since, in which case the service leaves any
-   * other host. Defaults to false.
+   * Whether an operator chose the host and the service has not run since. The service then moves there from any other
+   * host. Defaults to false.
    */
   readonly isNamed?: boolean;
 }
@@ -42,7 +45,7 @@ export interface FileOwnersInput {
    * omitted, no host is waited for.
    */
   readonly awaited?: () => readonly Pick<PlanHost, 'id' | 'name' | 'isAlive'>[];
-  /** The number of instances that follow the storage. Each has its own files. */
+  /** The number of instances that use the storage. Each has its own files on its host. */
   readonly count: number;
 }
 
@@ -55,7 +58,8 @@ export function fileOwnersOf(input: FileOwnersInput): FileOwners {
   const newest = Math.max(files?.use ?? 0, begin?.use ?? 0, ...reported.map(({ use }) => use));
   if (newest === 0) return initialHostsOf(input, reported);
   const last = reported.filter(({ use }) => use === newest).map(({ host }) => host);
-  // The operator's choice applies only until the first run, after which the host itself reports that it used the files.
+  // An operator's choice of host applies only until the service first runs there. After that, the host itself reports
+  // that it used the files last.
   if (begin?.use === newest && last.length === 0)
     return { ...chosen([begin.host], input, ''), isNamed: true };
   return chosen(last, input, 'have each used their own files');
@@ -88,7 +92,8 @@ function chosen(
       .join(' and ');
   const names = namesOf(found);
   const todo = `choose a host with \`trellis storage init ${name} --on HOST\``;
-  // Files on other hosts may be outdated, or their host may have lost its record of using them.
+  // Other hosts may have files too. Those may be outdated, or the host may just have lost its record of using them, so
+  // the message only says that they are not known to be the latest.
   const others = (files?.hosts ?? []).flatMap(({ host, hasFiles }) =>
     hasFiles && !found.includes(host) ? [host] : [],
   );
@@ -108,8 +113,8 @@ function chosen(
 }
 
 /**
- * Groups the hosts' storage facts by storage, sorted. `uses` contains the latest use number that members remember for
- * each storage.
+ * Groups by storage what the hosts have reported about their files, sorted by storage ID. For each storage, `uses` has
+ * the highest known value of the counter that a host raises when it starts using it.
  */
 export function filesOf(
   storage: readonly Pick<Storage, 'id'>[],
@@ -119,8 +124,8 @@ export function filesOf(
   const reported = new Map<string, FilesReport[]>();
   for (const [host, fact] of facts)
     for (const { id, use, hasFiles } of fact.storage) {
-      // Hosts on older releases do not report these fields, and are waited for like hosts that have not reported at
-      // all.
+      // Hosts on older releases do not report whether they have files or used them. Treat them as not having reported
+      // yet.
       if (use === undefined || hasFiles === undefined) continue;
       reported.set(id, [...(reported.get(id) ?? []), { host, use, hasFiles }]);
     }

@@ -30,8 +30,8 @@ function servicesWithoutHosts({ services, hosts }: PlanInputs): PlanInputs['serv
 }
 
 /**
- * Builds an unplaceable entry for a per-host service that has no placements. Returns null if the service needs no
- * per-host instance.
+ * Explains, host by host, why a service that should run on every host of its role runs on none. Returns null if it is
+ * not such a service or needs no instances.
  */
 export function unplaceableEntry(
   service: Service,

@@ -20,7 +20,7 @@ export type DataOfHost = ReadonlyMap<string, string>;
 /** The maximum number of instances remembered per host, which is also the most that a host reports. */
 const instancesMax = 1_000;
 
-/** A file that stores the latest contents on disk. */
+/** Access to the file in which the locations of volume data are saved across daemon restarts. */
 export interface DataFile {
   read(): string | null;
   keep(text: string): void;
@@ -29,8 +29,8 @@ export interface DataFile {
 const read = new WeakMap<object, DataOfHost | null>();
 
 /**
- * Extracts volume data from a 'docker' status fact. Returns null if the host has not checked its volumes or its release
- * does not report them.
+ * Extracts, from a host's published container status, the instances that have data in its volumes. Returns null if the
+ * host has not checked its volumes or its release does not report them.
  */
 export function reportedData(value: unknown): DataOfHost | null {
   const fact = value as InstancesFact | null | undefined;
@@ -49,8 +49,8 @@ function readData({ volumes }: InstancesFact): DataOfHost | null {
 }
 
 /**
- * Whether all hosts consider volume data when planning. A host on an older release would reject plans that keep
- * services with their volumes, and compute different ones.
+ * Whether all hosts run a release whose planner keeps services on the hosts where their volumes have data. A host on an
+ * older release would reject such plans and compute different ones.
  */
 export function isDataKnown(
   node: Pick<NodeApi, 'env' | 'fact'>,
@@ -65,8 +65,8 @@ export function isDataKnown(
 }
 
 /**
- * Whether volume data can tie the service to a host. False for services that follow a storage, which contains their
- * files, and for per-host services, where each instance has its own data.
+ * Whether data in volumes declared by its image can tie a service to a host. False for services that use a Trellis
+ * storage, which contains their files, and for per-host services, where each instance has its own data.
  */
 export function mayKeepData(service: Pick<Service, 'follows' | 'count' | 'isExclusive'>): boolean {
   const isOne = service.count.perRole !== undefined || service.isExclusive === true;
@@ -91,8 +91,8 @@ export class VolumeData {
   }
 
   /**
-   * Updates the records from status facts. `hosts` lists all members that have not left. Records of other hosts are
-   * dropped, because removing a host abandons its data.
+   * Updates which hosts have volume data for which instances, from the status that the hosts published. `hosts` lists
+   * all current members. Entries for other hosts are dropped, because removing a host abandons its data.
    */
   look(hosts: readonly Pick<HostView, 'id' | 'node'>[], facts: readonly FactEntry[]): void {
     // An empty list means that the members are not known yet, not that all of them have left.

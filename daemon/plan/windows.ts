@@ -70,7 +70,10 @@ export function formatNextWindow(
   return `${formatDayTime(weekdayOf(day), minutes)} ${zone}`;
 }
 
-/** Like `waitsUntilMs`, but returns the latest time for a group of services that move together. */
+/**
+ * Returns the wall clock time until which a group of services that move together must wait for their maintenance
+ * windows (the latest of their opening times), or null if all are open.
+ */
 export function waitTogetherUntilMs(
   services: readonly Pick<Service, 'window'>[],
   environment: { readonly window?: string },
@@ -80,7 +83,10 @@ export function waitTogetherUntilMs(
   return waits.length === 0 ? null : Math.max(...waits);
 }
 
-/** Caches window phases, which are queried for every instance on every evaluation but stay the same for hours. */
+/**
+ * Caches whether each maintenance window is open and until when. This is queried for every instance on every evaluation
+ * but stays the same for hours.
+ */
 const phases = new WeakMap<ZoneOffset, Map<string, Phase>>();
 const phasesMax = 1_000;
 

@@ -139,8 +139,8 @@ function servingOn(
 }
 
 /**
- * Returns the pool's HTTP health check, or null. It is disabled while two versions with different check paths are
- * running, because either path would fail on the other version.
+ * Returns the HTTP health check that the load balancer runs against a service, or null. There is none while two
+ * versions with different check paths are running, because either path would fail on the other version.
  */
 function checkOf(service: Service, port: ServicePort, inputs: PlanInputs): DesiredPool['check'] {
   const { kind, port: name, path = '/', timeoutMs = 0 } = service.health ?? {};

@@ -18,8 +18,8 @@ export function siteNames(
   const addresses = new Map<string, string | null>();
   return sites.flatMap((one) => {
     const { place, tls, role } = one;
-    // Skip sites with a path, since the rest of the domain may be served elsewhere, and plain HTTP sites behind a
-    // proxy, which may be what provides HTTPS.
+    // Resolve only domains that Trellis serves completely. Skip sites with a path, since the rest of the domain may be
+    // served elsewhere, and plain HTTP sites behind an external proxy, since clients may need that proxy for HTTPS.
     if (place.kind === 'tcp' || place.path !== '' || (tls === 'off' && hasProxy)) return [];
     const address = addresses.get(role) ?? nearest(role, around);
     addresses.set(role, address);

@@ -10,7 +10,10 @@ import type { SiteRequest } from '../../../plugins/balancer-api.ts';
 /** The site settings to use in health checks, by service name and container port. */
 export type SiteRequests = ReadonlyMap<string, Readonly<Record<number, SiteRequest>>>;
 
-/** If several sites use one port, the first by name is chosen, and a wildcard site only if there is no other. */
+/**
+ * Chooses the site whose domain is sent in the health checks of each service port. If several sites use one port, the
+ * first by name is chosen, and a wildcard site only if there is no other.
+ */
 export function siteRequests(sites: readonly ResolvedSite[]): SiteRequests {
   const requests = new Map<string, Record<number, SiteRequest>>();
   const rank = ({ site }: ResolvedSite): number => Number(isWildcard(site.name));

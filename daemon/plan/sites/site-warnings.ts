@@ -26,8 +26,8 @@ export function siteWarnings(inputs: PlanInputs): readonly string[] {
 }
 
 /**
- * Warns if a service drains for less time than its site's timeout. The defaults alone cause no warning, since nothing
- * then suggests long requests.
+ * Warns if a service's old instances get less time to finish requests during a rollout than its site's timeout allows.
+ * There is no warning if both settings are the defaults, since nothing then suggests long requests.
  */
 function shortDrain({ site, place, service }: ResolvedSite): readonly string[] {
   const given = service?.update?.drainMs;
@@ -48,7 +48,7 @@ function isStickyIneffective({ site, service }: ResolvedSite, hosts: readonly Pl
 }
 
 /**
- * Warns about services with a fixed port that a load balancer on the same host needs. The service would receive that
+ * Warns about services that publish a port which a load balancer on the same host needs. The service would receive that
  * traffic instead of the load balancer.
  */
 export function portClashes(inputs: PlanInputs): readonly string[] {
