@@ -275,8 +275,8 @@ export class Acceptor {
     if (message.exclusionMs > 0) {
       if (lease.owner === null || !isSameOwner(lease.owner, ballot))
         lease.owner = { host: from, session: ballot.session };
-      // A renewal never shortens the lease, because the holder may miss the response and keep relying on the earlier,
-      // later expiry time.
+      // A renewal never shortens the lease, because the holder may miss the response and keep relying on the
+      // previous expiry time.
       const isSameTenure = lease.granted !== null && isSameOwner(lease.granted, ballot);
       const untilMs = turn.monoMs + message.exclusionMs;
       lease.granted = ballot;

@@ -1,12 +1,10 @@
 /**
- * The storage format of a guard process's state: the log that survives a reboot, and the snapshots that survive a
- * process restart.
+ * The format of the log in which a guard process stores the state that must survive a reboot.
  *
  * - A log is a sequence of frames, one per batch. A batch's records are kept or lost together.
  * - A frame is `marker:4 length:u32 sum:8 payload`. Numbers are little-endian, and the checksum covers the length and
  *   payload.
  * - A batch is `version:1` followed by a JSON list of records.
- * - A snapshot (slot) is one frame with the JSON object `{seq, bootId, state}`.
  *
  * A crash may truncate the last frame. It was never reported durable, so it is dropped. An invalid frame followed by
  * intact ones indicates later corruption. The frames before it are kept and those after it are dropped, because the
