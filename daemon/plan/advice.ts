@@ -1,6 +1,7 @@
 /**
  * Computes recommendations by planning a slightly different cluster and comparing the result with the current plan.
- * Recommendations are never applied automatically; each names the command that applies it.
+ * Recommendations are never applied automatically; each names the command that applies it. All functions in this module
+ * are pure.
  */
 import { firstOf, listed } from '../../crdt/listed.ts';
 import { inMiB } from '../../crdt/mebibytes.ts';

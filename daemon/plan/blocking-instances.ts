@@ -1,6 +1,6 @@
 /**
  * Finds instances that are no longer planned on a host but occupy memory or ports that another instance there is
- * waiting for.
+ * waiting for. All functions in this module are pure.
  */
 import { claimsWith, mayShare } from '../../crdt/addresses/host-claims.ts';
 import type { ObjectId } from '../../crdt/ids.ts';

@@ -1,4 +1,7 @@
-/** Cancels moves in which the original instance is still ready and its replacement is not. */
+/**
+ * Cancels moves in which the original instance is still ready and its replacement is not. All functions in this module
+ * are pure.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
 import { leaseNameOfService } from './leases.ts';

@@ -1,6 +1,6 @@
 /**
  * Delays new instances on this host until departing instances have stopped, if running both would exceed the host's
- * memory. Instances that are already running are not affected.
+ * memory. Instances that are already running are not affected. All functions in this module are pure.
  */
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { Placement, PlanHost, PlanInputs } from '../../crdt/plan.ts';

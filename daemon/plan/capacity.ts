@@ -1,4 +1,4 @@
-/** Helpers for host capacity and per-host instance limits. */
+/** Helpers for host capacity and per-host instance limits. All functions in this module are pure. */
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanHost } from '../../crdt/plan.ts';
 import { joinedServices } from '../../crdt/containers/shared-namespaces.ts';

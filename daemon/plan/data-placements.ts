@@ -1,4 +1,7 @@
-/** Keeps instances on the hosts where their local volumes contain data; see `volume-data.ts`. */
+/**
+ * Keeps instances on the hosts where their local volumes contain data; see `volume-data.ts`. All functions in this
+ * module are pure.
+ */
 import { compareText } from '../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { Service } from '../../crdt/objects.ts';

@@ -1,7 +1,7 @@
 /**
  * Defers moves until a maintenance window opens. While its window is closed, a ready instance of a `relocatable:
  * careful` service stays on its current host regardless of the plan. Instances that are down or already running on the
- * new host are not deferred.
+ * new host are not deferred. All functions in this module are pure.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { EnvView } from '../../crdt/model.ts';

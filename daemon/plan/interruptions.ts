@@ -1,4 +1,4 @@
-/** Predicts which services are interrupted when a plan is applied. */
+/** Predicts which services are interrupted when a plan is applied. All functions in this module are pure. */
 import { compareText } from '../../crdt/codec.ts';
 import type { Plan } from '../../crdt/plan.ts';
 import { isRollingUpdate, maxUnavailableOf, orderOf } from './replacement.ts';

@@ -1,7 +1,7 @@
 /**
  * Defines the units in which the planner measures capacity. Whole millicores and MiB keep sums independent of the order
  * in which instances are placed. If any host runs an older release, all hosts use that release's units instead
- * (fractional cores and bytes), so that they compute the same plan.
+ * (fractional cores and bytes), so that they compute the same plan. All functions in this module are pure.
  */
 import { inMiB } from '../../crdt/mebibytes.ts';
 import type { Service } from '../../crdt/objects.ts';

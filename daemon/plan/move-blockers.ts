@@ -1,6 +1,6 @@
 /**
  * Finds what keeps a planned move from happening: an operator has frozen the environment, host or lease, or a
- * maintenance window is closed.
+ * maintenance window is closed. All functions in this module are pure.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { EnvView } from '../../crdt/model.ts';

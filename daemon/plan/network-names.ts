@@ -1,7 +1,8 @@
 /**
  * Computes the names by which a container reaches the other services of its project. The container engine resolves the
  * names of services on the same host; a service on another host is reached at its service IP address. Names that the
- * engine resolves must stay out of the container's hosts file, which would take precedence.
+ * engine resolves must stay out of the container's hosts file, which would take precedence. All functions in this
+ * module are pure.
  */
 import type { Service } from '../../crdt/objects.ts';
 import type { Placement } from '../../crdt/plan.ts';

@@ -1,4 +1,4 @@
-/** Summarizes changes to configuration values and files for display. */
+/** Summarizes changes to configuration values and files for display. All functions in this module are pure. */
 import { compareText } from '../../../crdt/codec.ts';
 import type { ResolvedInputs } from '../../../crdt/files/model.ts';
 import { firstOf, withMore } from '../../../crdt/listed.ts';

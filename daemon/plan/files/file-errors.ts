@@ -1,4 +1,6 @@
-/** Detects at planning time the config files that a host would fail to render. */
+/**
+ * Detects at planning time the config files that a host would fail to render. All functions in this module are pure.
+ */
 import { bodiesOf, hasMeta } from '../../../crdt/files/model.ts';
 import type { FileDefinition, ResolvedInputs } from '../../../crdt/files/model.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';

@@ -1,6 +1,6 @@
 /**
  * Describes the configuration values and files in a plan for display, with one line for each that is added, removed or
- * changed.
+ * changed. All functions in this module are pure.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { mayRead } from '../../../crdt/compose/unreadable-files.ts';

@@ -1,6 +1,6 @@
 /**
  * Renders the config files for one host: those mounted into its containers, and those installed on the host itself
- * because of its roles.
+ * because of its roles. All functions in this module are pure.
  */
 import { encode } from '../../../crdt/codec.ts';
 import type { ResolvedInputs, ResolvedFile } from '../../../crdt/files/model.ts';

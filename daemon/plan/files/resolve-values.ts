@@ -1,6 +1,6 @@
 /**
  * Attaches to each service in a plan its own copy of the configuration values and files that it uses; see
- * `ResolvedInputs`.
+ * `ResolvedInputs`. All functions in this module are pure.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { valuesIn } from '../../../crdt/file/templates.ts';

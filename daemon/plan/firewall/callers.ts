@@ -1,6 +1,6 @@
 /**
  * Determines, for the firewall, which services may connect to a port and which hosts count as running a service: all
- * that could (`potential` mode) or only those that do (`actual` mode).
+ * that could (`potential` mode) or only those that do (`actual` mode). All functions in this module are pure.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';

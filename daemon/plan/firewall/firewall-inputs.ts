@@ -1,4 +1,7 @@
-/** The inputs for generating one host's firewall, and the service ports that they define. */
+/**
+ * The inputs for generating one host's firewall, and the service ports that they define. All functions in this module
+ * are pure.
+ */
 import { imagePortsOf } from '../../../crdt/containers/image-ports.ts';
 import type { FirewallSettings } from '../../../crdt/firewall-settings.ts';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';

@@ -1,6 +1,6 @@
 /**
  * Generates a firewall rule for each port that Trellis opens on a host: published ports, load balancer ports, and the
- * cluster ports on which hosts reach each other's services.
+ * cluster ports on which hosts reach each other's services. All functions in this module are pure.
  */
 import { firstOf } from '../../../crdt/listed.ts';
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';

@@ -1,4 +1,4 @@
-/** Generates the desired firewall configuration for one host. */
+/** Generates the desired firewall configuration for one host. All functions in this module are pure. */
 import { serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
 import { virtualAddressOf } from '../../../crdt/addresses/virtual-address.ts';
 import { compareText } from '../../../crdt/codec.ts';
