@@ -1,6 +1,6 @@
 /**
  * Finds hosts on which more CPU or memory is reserved than they have. This can happen because running instances stay in
- * place when their reservation grows or their host shrinks.
+ * place when their reservation grows or their host shrinks. All functions in this module are pure.
  */
 import type { Service } from '../../crdt/objects.ts';
 import type { Plan, PlanHost, PlanInputs } from '../../crdt/plan.ts';

@@ -1,4 +1,7 @@
-/** Computes the steps between two plans, each with a reason, for the output of `trellis plan`. */
+/**
+ * Computes the steps between two plans, each with a reason, for the output of `trellis plan`. All functions in this
+ * module are pure.
+ */
 import { compareText } from '../../crdt/codec.ts';
 import { fieldTitles } from '../../crdt/kinds/object.ts';
 import { listed } from '../../crdt/listed.ts';

@@ -1,4 +1,4 @@
-/** Converts a host to the form used in plan inputs. */
+/** Converts a host to the form used in plan inputs. All functions in this module are pure. */
 import { containerSettings } from '../../crdt/containers/container-settings.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';

@@ -1,4 +1,4 @@
-/** Summarizes the effect of a plan in one sentence. */
+/** Summarizes the effect of a plan in one sentence. All functions in this module are pure. */
 import type { PlanStep, StepEffect } from '../../crdt/plan.ts';
 import { listed } from '../../crdt/listed.ts';
 import type { Interruption } from './interruptions.ts';

@@ -1,5 +1,5 @@
 /**
- * Predicts what happens to each instance when a plan is applied. Pure.
+ * Predicts what happens to each instance when a plan is applied. All functions in this module are pure.
  *
  * A moving instance keeps running until its replacement is ready, unless its files exist on only one host. A service
  * under a lease is handed over, so it stops on one host before it starts on the other. A container is recreated when

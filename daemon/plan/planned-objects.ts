@@ -1,4 +1,7 @@
-/** Describes the objects that a plan changes without affecting any instance, and the related warnings. Pure. */
+/**
+ * Describes the objects that a plan changes without affecting any instance, and the related warnings. All functions in
+ * this module are pure.
+ */
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { fileWarnings, plannedFiles, unreadableIn } from './files/planned-files.ts';
 import type { PlannedService } from './planned-services.ts';

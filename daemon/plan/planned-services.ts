@@ -1,4 +1,7 @@
-/** Describes a plan for display, with one line per changed service that shows what changes and how. Pure. */
+/**
+ * Describes a plan for display, with one line per changed service that shows what changes and how. All functions in
+ * this module are pure.
+ */
 import { compareText } from '../../crdt/codec.ts';
 import { listed } from '../../crdt/listed.ts';
 import { updateDefaults } from '../../crdt/kinds/update.ts';

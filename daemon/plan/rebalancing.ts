@@ -4,7 +4,7 @@
  * that has at least two more than the target.
  *
  * Rebalancing always converges: each move reduces the sum of the squared instance counts per service and host, and
- * moves that would cause the planner to relocate anything else are skipped. Pure.
+ * moves that would cause the planner to relocate anything else are skipped. All functions in this module are pure.
  */
 import { isSamePlacements } from '../../crdt/decided.ts';
 import { hash32 } from '../../crdt/hash32.ts';

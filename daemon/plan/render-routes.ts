@@ -1,6 +1,6 @@
 /**
  * Computes service routes: for each service port, the local and remote instances that currently receive its traffic.
- * Pure.
+ * All functions in this module are pure.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { imagePortsOf } from '../../crdt/containers/image-ports.ts';

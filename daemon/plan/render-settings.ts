@@ -1,4 +1,7 @@
-/** Converts a service's container settings into the form that host plugins receive. Pure. */
+/**
+ * Converts a service's container settings into the form that host plugins receive. All functions in this module are
+ * pure.
+ */
 import { settingsOf } from '../../crdt/containers/container-settings.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import { parseStoragePart } from '../../crdt/containers/mount-text.ts';

@@ -1,6 +1,7 @@
 /**
  * Converts placements into the desired state that one host's plugins receive: the instances in start order and, for
- * every service in the environment, its port numbers and where it currently runs. Pure.
+ * every service in the environment, its port numbers and where it currently runs. All functions in this module are
+ * pure.
  *
  * Services come from the inputs of the committed plan, so uncommitted configuration changes have no effect.
  */
