@@ -1,6 +1,7 @@
 /**
  * Decides whether a rollout starts the new instance before stopping the old one, and how many instances may be
- * unavailable at once. Used both to replace instances and to describe plans, so that the two agree. Pure.
+ * unavailable at once. Used both to replace instances and to describe plans, so that the two agree. All functions in
+ * this module are pure.
  */
 import { isComposeService } from '../../crdt/compose/project-name.ts';
 import { parseStoragePart } from '../../crdt/containers/mount-text.ts';

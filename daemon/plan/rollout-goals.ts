@@ -1,4 +1,7 @@
-/** Determines the target spec of each service in a plan and, during a rollout, the spec being replaced. Pure. */
+/**
+ * Determines the target spec of each service in a plan and, during a rollout, the spec being replaced. All functions in
+ * this module are pure.
+ */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
 import type { ImageEntry } from '../../crdt/model.ts';

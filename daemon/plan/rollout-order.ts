@@ -1,4 +1,7 @@
-/** Orders concurrent rollouts so that dependencies are updated before the services that depend on them. Pure. */
+/**
+ * Orders concurrent rollouts so that dependencies are updated before the services that depend on them. All functions in
+ * this module are pure.
+ */
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { Goal } from './rollout-goals.ts';

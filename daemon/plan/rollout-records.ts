@@ -1,6 +1,6 @@
 /**
  * Records in each plan the spec that a service had before its last rollout, so that the cluster or an operator can roll
- * back without naming a version. Pure.
+ * back without naming a version. All functions in this module are pure.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';

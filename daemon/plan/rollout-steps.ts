@@ -1,6 +1,7 @@
 /**
  * The protocol that coordinates rollouts. A running instance is replaced only after its slot (its position in the
- * service, such as `web-2`) is granted a *step*, the permission to replace it (`Turn`). Pure.
+ * service, such as `web-2`) is granted a *step*, the permission to replace it (`Turn`). All functions in this module
+ * are pure.
  *
  * The rollout coordinator, which holds the planner lease, grants steps in a *term* made of the lease epoch and its
  * daemon's run number. Each host follows the highest term that it has seen and reports that term. It also reports a

@@ -1,5 +1,5 @@
 /**
- * Computes the run times of a schedule. Pure.
+ * Computes the run times of a schedule. All functions in this module are pure.
  *
  * Around daylight saving changes, all skipped times trigger a single run right after the change, and a repeated time
  * triggers only the first time. Schedules that run every hour use elapsed time instead, so a job that runs every ten

@@ -1,6 +1,7 @@
 /**
  * Adds indirect effects to the steps of a plan. An instance with an unchanged placement can still be interrupted,
- * because its storage path changes, a service whose address it uses moves, or its lease moves to another host. Pure.
+ * because its storage path changes, a service whose address it uses moves, or its lease moves to another host. All
+ * functions in this module are pure.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { PlanStep } from '../../crdt/plan.ts';

@@ -1,6 +1,6 @@
 /**
  * Summarizes the differences between two specs of a service for display, such as 'image demo/site:1 → :2' or 'env
- * LOG_LEVEL'. Pure.
+ * LOG_LEVEL'. All functions in this module are pure.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { imageWithoutTag } from '../../crdt/containers/image-name.ts';

@@ -1,6 +1,7 @@
 /**
  * Maintenance windows, which restrict when steps that cause downtime may run. All other steps run at any time. A
- * service's window overrides its environment's, and if neither has one, nothing waits. Pure.
+ * service's window overrides its environment's, and if neither has one, nothing waits. All functions in this module are
+ * pure.
  *
  * Windows follow the local time of their zone. A window that a daylight saving change skips opens right after the
  * change for its full duration, and one that is repeated opens only once.

@@ -1,4 +1,4 @@
-/** Finds the hosts that act as load balancers for a site. Pure. */
+/** Finds the hosts that act as load balancers for a site. All functions in this module are pure. */
 import { compareText } from '../../../crdt/codec.ts';
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
 

@@ -1,4 +1,7 @@
-/** Describes the sites in a plan for display, with one line for each that is added, removed or changed. Pure. */
+/**
+ * Describes the sites in a plan for display, with one line for each that is added, removed or changed. All functions in
+ * this module are pure.
+ */
 import { compareText } from '../../../crdt/codec.ts';
 import { fieldTitles } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';

@@ -1,4 +1,7 @@
-/** Generates one host's load balancer configuration: its sites, and every host that may run their services. Pure. */
+/**
+ * Generates one host's load balancer configuration: its sites, and every host that may run their services. All
+ * functions in this module are pure.
+ */
 import { compareText } from '../../../crdt/codec.ts';
 import { readLeads } from '../../../crdt/facts/leads-fact.ts';
 import type { HostId } from '../../../crdt/ids.ts';

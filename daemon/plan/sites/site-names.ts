@@ -1,6 +1,6 @@
 /**
  * Resolves a site's domain to the nearest load balancer inside the cluster, because many routers do not support hairpin
- * NAT. Pure.
+ * NAT. All functions in this module are pure.
  */
 import { hash32 } from '../../../crdt/hash32.ts';
 import type { HostView } from '../../../crdt/model.ts';

@@ -1,6 +1,6 @@
 /**
- * Adds a site's headers to the health checks of its backend port, because many frameworks reject other host names.
- * Pure.
+ * Adds a site's headers to the health checks of its backend port, because many frameworks reject other host names. All
+ * functions in this module are pure.
  */
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
 import { isWildcard } from '../../../crdt/sites/site-name.ts';

@@ -1,6 +1,6 @@
 /**
  * Warns about side effects of a plan on site clients: hosts that stop serving a site, and paths that lose their access
- * restrictions. Pure.
+ * restrictions. All functions in this module are pure.
  */
 import { listed } from '../../../crdt/listed.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';

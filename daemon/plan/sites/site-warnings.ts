@@ -1,4 +1,7 @@
-/** Warns about sites that will not work as expected with the hosts and services in a plan. Pure. */
+/**
+ * Warns about sites that will not work as expected with the hosts and services in a plan. All functions in this module
+ * are pure.
+ */
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { formatDuration } from '../../../crdt/durations.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
