@@ -62,17 +62,17 @@ export const rollbackOperations: readonly Operation[] = [
   }),
 ];
 
-/** The rollback target of one service. */
+/** The earlier version that one service would be rolled back to. */
 interface RollbackTarget {
   readonly service: Service;
   /** The number of the rollout that is reverted. */
   readonly number: number;
   readonly former: Service;
-  /** The edits that point the image name back to the previous image. */
+  /** The field writes that make the image name refer to the previous image again. */
   readonly images: readonly LeafPut[];
 }
 
-/** Returns the rollback target of a service, or null if it has no previous version. */
+/** Returns the version that a service would be rolled back to, or null if it has no previous version. */
 function findRollbackTarget(node: NodeApi, service: Service): RollbackTarget | null {
   const change = changesOf(node).find((one) => one.service === service.id);
   const held = node.envView().images.get(service.image);
@@ -90,7 +90,7 @@ function changesOf(node: NodeApi): readonly ServiceChange[] {
   return node.committedPlan()?.inputs.changes ?? [];
 }
 
-/** Returns the rollback target of a service, or throws CONFLICT if it has no previous version. */
+/** Returns the version that a service would be rolled back to, or throws CONFLICT if it has no previous version. */
 function requireRollbackTarget(node: NodeApi, service: Service): RollbackTarget {
   const back = findRollbackTarget(node, service);
   if (back !== null) return back;
@@ -100,7 +100,7 @@ function requireRollbackTarget(node: NodeApi, service: Service): RollbackTarget 
   });
 }
 
-/** Returns the rollback targets of all services in the most recent rollout. Throws CONFLICT if there is none. */
+/** Returns the previous version of each service in the most recent rollout. Throws CONFLICT if there is none. */
 function lastChanged(node: NodeApi): readonly RollbackTarget[] {
   const services = new Map([...node.envView().services.values()].map((one) => [one.id, one]));
   const targets = changesOf(node).flatMap(({ service: id }) => {
@@ -118,7 +118,10 @@ function lastChanged(node: NodeApi): readonly RollbackTarget[] {
   });
 }
 
-/** Returns the edits that turn `now` into `wanted`, plus a list of the reverted fields for the next `apply`. */
+/**
+ * Returns the field writes that turn the service spec `now` into `wanted`. One more write records which fields were
+ * rolled back, for use by the next `apply`.
+ */
 function differences(now: Service, wanted: Service): readonly Omit<LeafPut, 'object'>[] {
   const leavesOf = (service: Service) =>
     objectToLeaves('service', service as unknown as SpecOf<'service'>);

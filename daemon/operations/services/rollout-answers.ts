@@ -3,23 +3,23 @@
  * one.
  */
 
-/** The rollout state of one slot of a service. */
+/** The progress of a rollout for one instance of a service. */
 export interface ChangedSlot {
   /** The instance name, such as 'site-0'. */
   readonly instance: string;
   readonly host: string;
   /**
-   * The state of the slot.
+   * The instance's state in the rollout.
    * - `there`: it runs the target version.
-   * - `replacing`: its instance is being replaced.
-   * - `waiting`: it runs the old version and is waiting for its rollout step.
+   * - `replacing`: it is being replaced.
+   * - `waiting`: it runs the old version and is waiting to be replaced.
    * - `refused`: the new version did not become ready.
-   * - `missing`: it has no ready instance.
+   * - `missing`: no ready container exists for it.
    */
   readonly state: 'there' | 'replacing' | 'waiting' | 'refused' | 'missing';
-  /** The running version, in the same form as `from` and `to`, or null if nothing is running. */
+  /** The version that the instance is running, such as the image tag ':1', or null if it is not running. */
   readonly version: string | null;
-  /** Why the new version failed or cannot be started in this slot, or null if no problem is known. */
+  /** Why the new version of this instance failed or cannot be started, or null if no problem is known. */
   readonly why: string | null;
 }
 
@@ -39,13 +39,16 @@ export interface ChangeAnswer {
    * - `done`: it is complete.
    */
   readonly state: 'going' | 'waiting' | 'halted' | 'back' | 'done';
-  /** Set when the rollout is paused on purpose, by a maintenance window or a frozen environment. */
+  /**
+   * Set when the rollout is paused on purpose, because it waits for a maintenance window or an operator has frozen the
+   * environment.
+   */
   readonly isHeld?: true;
   /** When an operator started the rollout (ISO 8601), or null if that is no longer known. */
   readonly since: string | null;
   /** The host that coordinates the rollout, or null if there is none or none is needed. */
   readonly turnsFrom: string | null;
-  /** The state of each slot, in plan order. */
+  /** The state of each instance, in the order of the plan. */
   readonly slots: readonly ChangedSlot[];
   /** A description of the rollout's progress and of what is blocking it, or null if it is complete. */
   readonly cause: string | null;

@@ -31,7 +31,7 @@ import { isoOf } from '../format-time.ts';
 import type { ChangeAnswer, ChangedSlot } from './rollout-answers.ts';
 import { describeRollout } from './rollout-state.ts';
 
-/** The number of recent edits to search for the one that started a rollout. */
+/** How many recent configuration changes to search for the one that started a rollout. */
 const editsMax = 200;
 
 /** Returns the rollouts that are in progress or were rolled back, by service name. */
@@ -71,7 +71,7 @@ export function latestRollouts(
 
 const sha256 = (bytes: Uint8Array): Uint8Array => systemCrypto.sha256(bytes);
 
-/** Caches the rollout targets of each plan. Plan inputs are immutable. */
+/** Caches, for each plan, the version that each service is being rolled out to. A plan's inputs never change. */
 const known = new WeakMap<PlanInputs, Goals>();
 
 function goalsOf(inputs: PlanInputs): Goals {
@@ -85,7 +85,7 @@ interface RolloutContext {
   readonly inputs: PlanInputs;
   readonly hosts: ReadonlyMap<HostId, HostView>;
   readonly names: ReadonlyMap<string, string>;
-  /** The slots that are being replaced or are allowed to start their replacement. */
+  /** The instances that are being replaced, or whose replacement the rollout coordinator has allowed to start. */
   readonly turned: ReadonlySet<string>;
   /** The name of the host that coordinates rollouts, or null if there is none. */
   readonly coordinator: string | null;
@@ -101,15 +101,15 @@ function rolloutContext(node: NodeApi, inputs: PlanInputs): RolloutContext {
   const [newest] = facts
     .flatMap(({ host, gives }) => (gives === undefined ? [] : [{ host, ...gives }]))
     .toSorted((a, b) => b.term[0] - a.term[0] || b.term[1] - a.term[1]);
-  // A rollout step with an empty revision has been revoked.
+  // The coordinator withdraws its permission to replace an instance by setting an empty revision, so skip those
+  // entries.
   const given = (newest?.turns ?? []).filter(([, revision]) => revision !== '');
   const turned = new Set([...facts.flatMap(({ busy }) => busy), ...given].map(([key]) => key));
   return { node, inputs, hosts, names, turned, coordinator: newest?.host ?? null };
 }
 
 /**
- * Returns why the desired version failed in this instance's slot, but only if there is no previous version to roll back
- * to.
+ * Returns why the desired version of this instance failed, but only if there is no previous version to roll back to.
  */
 export function unrecoverableFailure(node: NodeApi, fact: InstanceFact): string | null {
   const inputs = node.committedPlan()?.inputs;
@@ -171,7 +171,7 @@ function answerOf(
     isOver: change?.isDone === true,
     isWatched: coordinator !== null,
     onFailure: service.update?.onFailure,
-    // With `--now`, every host starts the new version at the same time, so no host is untouched.
+    // With `--now`, all hosts start the new version at the same time, so none can be reported as never having run it.
     untouched: change?.isNow === true ? [] : [...new Set(untouched)],
     rollbackFailedOn: [
       ...new Set(seen.flatMap((one) => (one.hasRefusedWanted ? one.slot.host : []))),
@@ -213,15 +213,16 @@ function slotOf(
   const isHeard = host !== undefined && host.liveness !== 'dead' && host.liveness !== 'left';
   const fact = isHeard ? instanceOn(around.node, host, `${serviceName}-${slot}`) : undefined;
   const runs = fact !== undefined && fact.state === 'running' && fact.containerId !== '';
-  // A host that reports no revision runs an older release, which replaces instances immediately.
+  // If the host reports no revision, assume that it runs the desired one: it has an older release, which replaces
+  // instances immediately.
   const isOfWanted = runs && (fact.revision ?? wanted) === wanted;
   const isThere = isOfWanted && fact.isDue !== true;
   const hasRefused =
     fact?.refused !== undefined && hasRejectedTarget(fact, { wanted: tried, change: tried.change });
   const refusal = hasRefused ? (fact.refused?.reason ?? null) : null;
   const isWell = fact?.health === 'none' || fact?.health === 'healthy';
-  // A slot stays in its rollout step while the new instance is monitored, because a crashing process can look healthy
-  // between exits.
+  // An instance counts as being replaced for as long as its new container is monitored, because a crashing process can
+  // look healthy between exits.
   const isTurned = around.turned.has(slotKey(service, slot));
   const isOld = runs && !isThere && !(isOfWanted && fact.health === 'unhealthy');
   const state =
@@ -321,7 +322,7 @@ function pauseReason(
   };
 }
 
-/** Finds a dead host that was replacing an instance of the service in a slot that is no longer in the plan. */
+/** Finds a host that died while replacing an instance of the service, if the plan no longer contains that instance. */
 function deadReplacingHost(service: ObjectId, node: NodeApi): HostView | undefined {
   const planned = new Set(node.effectivePlacements().map((one) => slotKey(one.service, one.slot)));
   return deadHost(node, ({ busy }) =>
@@ -340,7 +341,7 @@ function deadHost(node: NodeApi, hasReported: (last: TurnsFact) => boolean): Hos
 const moments = new WeakMap<PlanInputs, Map<ObjectId, number | null>>();
 
 /**
- * Returns when an operator last changed the service, ignoring scaling, or null if that edit is no longer in the
+ * Returns when an operator last changed the service, ignoring scaling, or null if that change is no longer in the
  * history.
  */
 function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number | null {
@@ -350,7 +351,7 @@ function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number
   if (before !== undefined) return before;
   const { given } = inputs.services.find(({ id }) => id === service) ?? {};
   const { values, configFiles } = node.envView();
-  // Changing a value or file that the service uses also counts as a change to the service.
+  // Changing a configuration value or file that the service uses also counts as a change to the service.
   const objects = new Set<string | undefined>([
     service,
     ...(given?.values ?? []).map(([name]) => values.get(name)?.id),

@@ -1,4 +1,4 @@
-/** Derives the overall state and description of a rollout from the states of its slots. */
+/** Derives the overall state and description of a rollout from the states of its instances. */
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { UpdateSettings } from '../../../crdt/objects.ts';
@@ -10,12 +10,12 @@ interface Seen {
   /** Whether the plan records the rollout as complete. */
   readonly isOver: boolean;
   /**
-   * Whether a coordinator is monitoring the rollout. Until it records completion, a failure can still trigger a
-   * rollback.
+   * Whether a coordinating host is monitoring the rollout. Until that host marks the rollout as complete, a failure can
+   * still trigger a rollback.
    */
   readonly isWatched: boolean;
   readonly onFailure: UpdateSettings['onFailure'];
-  /** The failure recorded in the plan, or null if there is none. */
+  /** Where and why the new version failed, as recorded in the plan, or null if it has not failed. */
   readonly refusal: { readonly host: string; readonly reason: string } | null;
   /** Hosts on which the previous version also failed during the rollback. */
   readonly rollbackFailedOn: readonly string[];

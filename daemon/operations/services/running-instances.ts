@@ -8,7 +8,10 @@ import type { PlacedInstance } from '../../plan/planned-actions.ts';
 import type { RunningInstance } from '../../plan/interruptions.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 
-/** A longer startup time is discarded, because the timestamp probably belongs to an unrelated change on the host. */
+/**
+ * The longest plausible estimate of an instance's startup time. A longer one is discarded, because it was probably
+ * measured from a status report about something else.
+ */
 const upAfterMsMax = 60_000;
 
 export function runningInstances(node: NodeApi): readonly RunningInstance[] {
@@ -34,8 +37,8 @@ export function runningInstances(node: NodeApi): readonly RunningInstance[] {
 }
 
 /**
- * Returns a function that looks up the revision an instance is running. Hosts are indexed lazily, because most plans
- * change no service.
+ * Returns a function that looks up which revision of its service an instance is running. Hosts are indexed on first
+ * use, because most plans change no service and never call it.
  */
 export function runningRevisions(node: NodeApi): (instance: PlacedInstance) => string | undefined {
   let hosts: ReadonlyMap<HostId, HostView> | null = null;
@@ -70,8 +73,9 @@ function changedAt({ sinceMs, lastEnd }: InstanceFact): number[] {
 }
 
 /**
- * Estimates an instance's startup time from the host's last status report. This works only if the instance started last
- * and is now healthy, so that its health check triggered the report. Returns null otherwise.
+ * Estimates how long an instance took to become healthy, as the time from its start to the host's last status report.
+ * This is valid only if the instance is healthy and was the last to change on its host, so that its health check
+ * triggered that report. Returns null otherwise.
  */
 function upAfter(
   { health, sinceMs }: InstanceFact,

@@ -17,7 +17,10 @@ export interface InstanceRow {
   readonly state: string;
   readonly health: string;
   readonly image: string;
-  /** The fencing epoch of the lease, or null if this host does not hold the lease or the service needs none. */
+  /**
+   * The epoch of the service's lease, a number that increases with every new holder. Null if the instance's host does
+   * not hold the lease or the service needs none.
+   */
   readonly epoch: number | null;
   readonly ports: readonly {
     readonly name: string;
@@ -105,14 +108,14 @@ export interface ServiceDetails extends ServiceRow {
 export interface NameRow {
   readonly service: string;
   /**
-   * The DNS name, in the form '<service>.<env>.internal'. It resolves to `address`, where the port is reached as
-   * `number`.
+   * The DNS name, in the form '<service>.<env>.internal'. It resolves to the cluster-wide `address`, on which this port
+   * has the port number `number`.
    */
   readonly name: string;
   readonly address: string;
   /**
-   * The service's own address, where the port keeps its container port number. Inside containers, the short service
-   * name resolves to it. Omitted if some hosts do not support such addresses.
+   * An address for this service alone, on which each port has the same number as in the container. Inside containers,
+   * the short service name resolves to it. Omitted if some hosts do not support such addresses.
    */
   readonly ownAddress?: string;
   readonly port: string;

@@ -1,4 +1,7 @@
-/** Applies one edit to one or more services, and optionally waits until it has taken effect on all hosts. */
+/**
+ * Applies one configuration change to one or more services, and optionally waits until it has taken effect on all
+ * hosts.
+ */
 import type { Service } from '../../../crdt/objects.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { areEquivalent } from '../../../crdt/kinds/object.ts';
@@ -14,7 +17,7 @@ import { changeIsMade } from '../wire.ts';
 
 export const changeShape = {
   noPlan: z.boolean().default(false),
-  /** Includes `wait`, which blocks until the change has taken effect on all hosts. */
+  /** These shared parameters include `wait`, which blocks until the change has taken effect on all hosts. */
   ...editParams,
   watchMs: watchMsParam,
 };
@@ -42,7 +45,7 @@ export interface Change {
 
 type Puts = (service: Service) => readonly Omit<LeafPut, 'object'>[];
 
-/** The edits made by the `start`, `stop` and `restart` commands. */
+/** The fields that the `start`, `stop` and `restart` commands write. */
 export const workPuts = {
   start: () => [{ pointer: '/isEnabled', value: true }],
   // Also cancel a pending manual job run, which would otherwise begin at the next start.
@@ -63,7 +66,7 @@ export async function changeServices(
   }: {
     readonly services: readonly Service[];
     readonly message: string;
-    /** Additional writes to include in the same edit. */
+    /** Additional fields to write in the same configuration change. */
     readonly also?: readonly LeafPut[];
   },
   putsOf: Puts,

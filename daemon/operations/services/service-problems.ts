@@ -14,8 +14,8 @@ export interface ServiceProblem {
   /** Whether the problem will not resolve without help, so that the alert is raised immediately. */
   readonly isLasting: boolean;
   /**
-   * Set while the service is starting and this attempt has not failed. It raises no alert, but keeps an existing one
-   * active.
+   * Set while the service is starting and has not failed since its last start. Such an entry raises no alert, but keeps
+   * an existing one active.
    */
   readonly isTrying?: true;
   /** The instance or service that a running rollout is waiting for, used to detect slow rollouts. */
@@ -48,8 +48,8 @@ export function problemsIn(statuses: readonly ServiceStatus[]): ServiceProblem[]
 }
 
 /**
- * Names the instance being replaced, or the service if there is none, so that the slow-rollout alert times each step
- * separately.
+ * Names what a rollout is waiting for: the instance being replaced or, if there is none, the service. The slow-rollout
+ * alert is keyed by this name, so each instance is timed separately.
  */
 function awaitedBy(change: ChangeAnswer | undefined): { readonly awaits?: string } {
   if (change === undefined || change.isHeld === true) return {};

@@ -21,8 +21,8 @@ import type { ServiceStatus } from './service-status.ts';
 import type { Evaluation, SeenSlot } from './conditions.ts';
 
 /**
- * Returns the status of every service. Callers that already have the instance rows can pass them. With `memory`,
- * `steadyMs` may be stale.
+ * Returns the status of every service. Callers that already have the instance rows can pass them. If a cache (`memory`)
+ * is passed, the reported uptimes may be stale.
  */
 export function serviceStatuses(
   node: NodeApi,
@@ -40,7 +40,7 @@ export function serviceStatuses(
   const names = hostNames(node);
   const runs = knownRuns(node);
   const restored = restoredImages(node);
-  // In a minority partition, this host cannot know which exclusive services the majority is running.
+  // If this host cannot reach a majority of the hosts, it cannot know which exclusive services the others are running.
   const isLargerPart = reachesMajority(node);
   const statuses = [...node.envView().services.values()]
     .map((service) => {
@@ -153,8 +153,8 @@ function reachesMajority(node: NodeApi): boolean {
 }
 
 /**
- * Whether the status can be cached. That requires all slots to be running, because the cause of a failure can depend on
- * any other state.
+ * Whether a service's status can be cached. That is safe only if all its instances are running, because the reason for
+ * a failure can depend on any other cluster state.
  */
 function isSettled({ slots }: ServiceStatus): boolean {
   return slots.every(({ instances }) => instances.some(({ state }) => state === 'running'));
@@ -206,11 +206,12 @@ function steadyMsOf({ state, steadyMs }: SeenSlot['instances'][number]): number 
 type Explanation = Pick<ServiceRow, 'condition' | 'cause' | 'todo'>;
 
 /**
- * Computes a service's counts by slot rather than by container, so a slot that briefly runs on two hosts counts once.
+ * Counts a service's instances by slot (position in the plan) rather than by container, so an instance that briefly
+ * runs on two hosts counts once.
  *
- * `desired` is the number of slots in the committed plan, including those that could not be placed, or the minimum
- * count if the service is not planned yet. A slot is running if an instance runs on any live host, and healthy if one
- * passes its health check or has none.
+ * `desired` is the number of slots in the active plan, including those that could not be placed, or the minimum count
+ * if the service is not planned yet. A slot is running if its instance runs on any live host, and healthy if the
+ * instance passes its health check or has none.
  */
 function serviceRow(
   service: Service,
@@ -265,8 +266,8 @@ export function unheldStorage(node: NodeApi): string[] {
 }
 
 /**
- * Returns running instances that should not exist, because their slot was removed or its planned host already runs it.
- * `rows` are the instances on live hosts.
+ * Returns running instances that should not exist, because the plan no longer contains them or because they already run
+ * on their planned host too. `rows` are the instances on live hosts.
  */
 export function extraInstances(
   node: NodeApi,
@@ -284,7 +285,8 @@ export function extraInstances(
   return running.filter((row) => {
     const home = planned.get(row.instance);
     if (home === undefined) return true;
-    // If no holder is known, the instance may be on a holder that has not reported yet, so it is not counted as extra.
+    // An exclusive service's instance is surplus only if another host is known to hold the lease. If no holder is
+    // known, its own host may hold it without having reported that yet.
     const held = exclusive.get(row.service);
     if (held !== undefined) return held.holder !== null && row.epoch === null;
     return home !== row.host && isThere(row.instance, home);

@@ -1,4 +1,7 @@
-/** Pairs each planned slot of a service with its observed instances, as input for `conditions.ts`. */
+/**
+ * Pairs each instance that the plan requires for a service with the containers that hosts report for it, as input for
+ * `conditions.ts`.
+ */
 import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -54,8 +57,8 @@ export function slotsOf(
 }
 
 /**
- * Selects the instances that explain why an exclusive service has no holder: those that exited, or all of them if no
- * host can create the container. Returns none while some host may still succeed.
+ * Selects the instances that explain why no host holds an exclusive service's lease: those that exited, or all of them
+ * if no host can create the container. Returns none while some host may still succeed.
  */
 export function tried(rows: readonly InstanceRow[]): readonly InstanceRow[] {
   const ended = rows

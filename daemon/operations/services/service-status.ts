@@ -8,7 +8,7 @@ export interface ServiceStatus {
   readonly judged: Evaluation;
   /** How long all instances have been running and healthy, or 0 if any is not. */
   readonly steadyMs: number;
-  /** The planned slots of the service, with their observed instances. */
+  /** The instances that the plan requires, each with the containers that hosts report for it. */
   readonly slots: readonly SeenSlot[];
   /** The service's latest rollout, if it is in progress or was rolled back. */
   readonly change?: ChangeAnswer;

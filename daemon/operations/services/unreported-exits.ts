@@ -35,7 +35,8 @@ export class UnreportedExits {
   }
 
   /**
-   * Whether every discovered exit is settled: either the instance has restarted, or the monitoring period has passed.
+   * Whether none of the discovered container exits still needs to be waited for, because the instance has restarted or
+   * the monitoring period has passed.
    */
   areOver(services: ReadonlySet<string>): boolean {
     if (this.#ends.size === 0) return true;
@@ -97,7 +98,10 @@ function startOf({ since }: Running): number {
   return Date.parse(since ?? '');
 }
 
-/** Validates a response from another host, which may run a different release. */
+/**
+ * Returns the rows in another host's response, or none if the response is not a list. That host may run a different
+ * release.
+ */
 function rowsIn(answer: unknown): readonly MomentRow[] {
   return Array.isArray(answer) ? (answer as readonly MomentRow[]) : [];
 }
