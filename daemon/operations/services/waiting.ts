@@ -25,15 +25,16 @@ import { UnreportedExits } from './unreported-exits.ts';
 import { hasWarning, isServiceHealthy } from './conditions.ts';
 
 /**
- * How long a failure must be reported before it counts. Host and instance status arrive separately, so a briefer one
- * may predate the change.
+ * How long a failure must last before the wait fails. A host reports its current plan and its instances separately, so
+ * a shorter failure may date from before the change.
  */
 const certainAfterMs = 500;
 /**
- * How long to wait for a host's instance status after it receives the plan. If none arrives, nothing has changed there.
+ * How long to wait for a host to report its instances after it has received the plan. If no report arrives, nothing has
+ * changed on that host.
  */
 const factAfterMs = 3_000;
-/** The time that hosts need to clear alerts from before the change. */
+/** How long to ignore alerts at the start of the wait, so that hosts can clear those from before the change. */
 const alertAfterMs = 3_000;
 /** How long to tolerate a failure that a retry may fix. */
 const hopelessAfterMs = 8_000;
@@ -226,7 +227,8 @@ function describeBlocker(
 }
 
 /**
- * Whether the alert is about a standby instance on a host that does not hold the lease, which does not block the wait.
+ * Whether the alert is about a standby instance, on a host that does not hold the service's lease. Such an alert does
+ * not block the wait.
  */
 function isElsewhere(node: NodeApi, host: HostView, subject: string): boolean {
   const lease = reportedInstances(node.fact('docker', host.node)?.value).find(
@@ -270,7 +272,8 @@ function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
   const unhealthy = new Set(others.map(({ judged }) => judged.host));
   const unrelated = new Set(all.filter((one) => !own.includes(one)).map(({ row }) => row.name));
   const right = new Set(own.filter(({ row }) => isServiceHealthy(row)).map(({ row }) => row.name));
-  // Without a monitoring period, wait only for the hosts that run the services, not for standby hosts.
+  // If the caller did not ask to monitor the services after they start (`watchMs` is 0), wait only for the hosts that
+  // run them, not for standby hosts.
   const holders = new Set(own.map(({ judged }) => judged.host));
   const busy = alive
     .filter((host) => hostFactOf(node, host)?.isBusy === true && !unhealthy.has(host.name))
@@ -278,7 +281,8 @@ function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
     .filter((host) => !isTrying(node, host, unrelated, right))
     .map(({ name }) => name);
   const late = [...new Set([...behind, ...busy])].map((name) => `host ${name}`);
-  // A service that crashed earlier and is running now does not have to outlast its previous runs.
+  // Do not wait for a service that crashed earlier but is running now, even though it has not yet run long enough to
+  // count as stable.
   const lacking = own
     .filter((one) => (!isServiceHealthy(one.row) && one.steadyMs === 0) || isChanging(one))
     .filter((one) => !isHeld(one))
@@ -326,8 +330,8 @@ function hasGoneWrong({ state }: Pick<ChangeAnswer, 'state'>): boolean {
 }
 
 /**
- * Whether a failing instance is still being evaluated by the rollout, which decides within its own timeout what happens
- * next.
+ * Whether a failing instance is still being monitored by its rollout. The rollout has its own timeout for deciding that
+ * the new version failed, so the wait leaves the decision to it.
  */
 function isOnTrial({ judged, change }: ServiceStatus): boolean {
   const isTried = change?.slots.some(
@@ -378,10 +382,13 @@ function describePending(status: ServiceStatus): string {
   return running >= desired && row.condition === 'failing' ? `${name} to stay up` : counts;
 }
 
-/** Tracks how long each service has been failing, and decides when a failure is final. */
+/**
+ * Tracks how long each service has been failing, and decides when it has failed for long enough to end the wait with an
+ * error.
+ */
 class Failures {
   readonly #sinceMs = new Map<string, number>();
-  /** When the first failure became final, or null if none has. */
+  /** When the first service had failed for long enough to end the wait, or null if none has. */
   #certainMs: number | null = null;
   readonly #needsOthers: (service: string) => boolean;
 
@@ -390,8 +397,8 @@ class Failures {
   }
 
   /**
-   * Returns all failing services, final failures first. Returns none until one failure is final and the other services
-   * have had time to fail too.
+   * Returns all failing services, starting with those that have definitely failed. Returns none until at least one has
+   * definitely failed and the others have had time to fail too.
    */
   look(statuses: readonly ServiceStatus[], nowMs: number): readonly ServiceStatus[] {
     const failing = statuses.filter((status) => this.#isFailing(status, nowMs));
@@ -404,7 +411,8 @@ class Failures {
   }
 
   #isFailing({ row, judged }: ServiceStatus, nowMs: number): boolean {
-    // A service looks as if it is starting between two attempts, so do not reset its timer.
+    // Between two retries, a failing service looks as if it is starting, so do not reset the time for which it has been
+    // failing.
     if (judged.state === 'starting' || judged.isUp === true) return false;
     if (judged.isLasting === false) {
       this.#sinceMs.delete(row.name);

@@ -57,7 +57,10 @@ const addParams = params({
 });
 type Given = z.infer<typeof addParams>;
 
-/** How long to wait for a certificate. A certificate authority needs a few seconds once the challenge is answered. */
+/**
+ * How long to wait for a certificate. A certificate authority needs a few seconds once the ACME challenge has been
+ * answered.
+ */
 const certificateMsMax = 30_000;
 
 export const addOperation = define({
@@ -230,7 +233,8 @@ async function inputsWith(
 }
 
 /**
- * Returns the site's row. With `isPatient`, it first waits until the certificate is active or is known to be delayed.
+ * Returns the site's status after it was added. With `isPatient`, first waits until its certificate is active or is
+ * known to be delayed.
  */
 async function rowAfter(
   context: OperationContext,

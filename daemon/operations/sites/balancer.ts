@@ -75,7 +75,8 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
     }),
     define({
       ...viewer,
-      // Not available to viewers, because included configuration lines may contain passwords.
+      // Not available to read-only operators, because custom haproxy lines in a site's configuration may contain
+      // passwords.
       access: 'local',
       command: 'config',
       summary: 'Show the haproxy configuration of a host',
@@ -289,7 +290,8 @@ function validateLocally(
     })) ??
     sitesOn(node, node.self.host).map((one) => ({ ...desiredSite(one, new Set()), include: [] }));
   const { trust = [], adopted: paths = {} } = node.envView().siteSettings ?? {};
-  // Include the adopted file, because a site's lines may refer to something that it declares, such as a userlist.
+  // Validate together with the administrator's own haproxy file, if one is in use, because a site's custom lines may
+  // refer to something that it declares, such as a userlist.
   return balancerOf(tools).tryOut({
     sites,
     trust,
@@ -320,12 +322,13 @@ async function adopt(context: OperationContext, given: AdoptGiven): Promise<Edit
     ? `lb adopt --off on ${on.name}`
     : `lb adopt ${given.file} on ${on.name}`;
   const edited = await editAndPlan(context, { ...given, actions, noPlan: true }, { message, puts });
-  // Users who did not preview the plan must still learn that the sites in their own configuration are no longer served.
+  // When an administrator's haproxy configuration is no longer used, warn that its sites are no longer served, because
+  // the user may not have seen a dry run.
   const needsWarning = given.off && given.dryRun !== true && edited.hash !== null;
   const all = [...(needsWarning ? [actions.join(': ')] : warnings), ...(edited.warnings ?? [])];
   const answer = all.length === 0 ? edited : { ...edited, warnings: all };
   if (given.dryRun === true) return answer;
-  // Hosts do not act until a plan exists.
+  // Hosts do not start a load balancer until the environment has a plan, so commit a first one.
   if (node.committedPlan() === null) await commit(context, propose(node));
   await waitForBalancers(context, given.timeoutMs);
   return answer;
@@ -343,8 +346,8 @@ function unadoptActions(
 }
 
 /**
- * Describes what adopting a file will do. Throws CONFLICT if haproxy rejects the file combined with the lines that
- * Trellis adds.
+ * Describes what happens when Trellis takes over serving an administrator's haproxy configuration file. Throws CONFLICT
+ * if haproxy rejects the file combined with the lines that Trellis adds.
  */
 async function adoptActions(
   context: OperationContext,

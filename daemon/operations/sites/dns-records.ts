@@ -65,8 +65,8 @@ function addressesOfHost(node: NodeApi, host: HostView): readonly string[] {
 }
 
 /**
- * Returns a host's public IPv4 and IPv6 records. Without a public IPv4 address, it uses the address at which other
- * members reach the host.
+ * Returns the A and AAAA records for a host's public addresses. If the host has no public IPv4 address, the A record
+ * uses the address at which other members reach it.
  */
 function recordsOf(node: NodeApi, host: HostView): readonly DnsRecordRow[] {
   const all = addressesOfHost(node, host);

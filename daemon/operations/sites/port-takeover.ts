@@ -34,8 +34,8 @@ export function unpublishPuts(service: Service, ports: readonly ServicePort[]): 
 }
 
 /**
- * Ignores published ports in a service's file if a site from another source has taken them over, so that the site keeps
- * them.
+ * Removes from a file the published ports that a site defined elsewhere has taken over, so that applying the file does
+ * not take them back from the site.
  */
 export function withoutTakenPorts(file: DesiredFile, inputs: PlanInputs | undefined): DesiredFile {
   if (inputs?.sites === undefined) return file;

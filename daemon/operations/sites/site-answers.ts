@@ -110,7 +110,7 @@ export interface CertificateRow {
   /** Start of the validity period in ISO 8601, or null if there is no certificate. */
   readonly from: string | null;
   readonly until: string | null;
-  /** Time of the next order or check, or null if none is scheduled. */
+  /** When the certificate will next be ordered or checked for renewal, or null if that is not scheduled. */
   readonly next: string | null;
   /** The names of the hosts that have the certificate. */
   readonly hosts: readonly string[];
@@ -122,7 +122,7 @@ export interface SiteAddAnswer extends EditAnswer {
   /** The plan's steps in readable form. */
   readonly parts: readonly { readonly who: string; readonly what: string; readonly why: string }[];
   readonly names: readonly NameInDns[];
-  /** The equivalent desired state file. */
+  /** The text of a Trellis file that would create the same site. */
   readonly text: string;
   /** The resulting site, or null in a dry run. */
   readonly site: SiteRow | null;
@@ -164,13 +164,16 @@ export interface BalancerLook {
 export interface BalancerTrial {
   /** Whether the configuration was validated. False if the host has no haproxy. */
   readonly isTried: boolean;
-  /** The errors that haproxy reported. `site` is null for an error in the administrator's file. */
+  /**
+   * The errors that haproxy reported. `site` is null for an error in the administrator's own haproxy configuration
+   * file.
+   */
   readonly refusals: readonly { readonly site: string | null; readonly reason: string }[];
-  /** The lines that Trellis adds to its copy of the administrator's file. */
+  /** The lines that Trellis adds to its copy of the administrator's haproxy configuration file. */
   readonly insertions: readonly { readonly section: string; readonly lines: readonly string[] }[];
   /**
-   * Which of ports 80 and 443 the administrator's file listens on for IPv4 only. Omitted if the host does not report
-   * it.
+   * Those of ports 80 and 443 on which the administrator's haproxy configuration listens for IPv4 only. Omitted if the
+   * host does not report it.
    */
   readonly withoutIpv6?: readonly number[];
 }
