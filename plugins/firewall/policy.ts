@@ -1,7 +1,7 @@
 /**
- * Resolves the desired firewall with local knowledge, replacing hosts and services with addresses. A policy contains
- * only numbers and validated addresses, never user-chosen names, so nothing can be injected into the nftables text. No
- * side effects.
+ * Turns the desired firewall configuration into a policy for this host, replacing host and service names with
+ * addresses. A policy contains only numbers and validated addresses, never user-chosen names, so nothing can be
+ * injected into the nftables text. No side effects.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { DesiredFirewall, DesiredInside, DesiredRule } from '../firewall-api.ts';
@@ -44,7 +44,10 @@ export interface Callee {
   readonly protocol: Protocol;
   /** The cluster-wide port number, valid on every member's address and on the cluster's virtual address. */
   readonly number: number | null;
-  /** The port on `addresses`, which are the service's dedicated address and those of its local containers. */
+  /**
+   * The port on which the service is reached at `addresses`, which are its dedicated address and those of its local
+   * containers.
+   */
   readonly port: number;
   readonly addresses: readonly string[];
   /** The addresses of the containers that may connect. */
@@ -62,7 +65,9 @@ export interface HostState {
   /** The bridges of shared container networks. Omitted if there are none. */
   readonly sharedBridges?: readonly string[];
   readonly interfaces: readonly Interface[];
-  /** The ports of the daemon, the guard process and the API. */
+  /**
+   * The ports on which Trellis's own processes listen: the daemon, its API, and the guard process that manages leases.
+   */
   readonly ownPorts: readonly number[];
   readonly sshPorts: readonly number[];
   /** All known addresses of each member, including those that its connections come from. */
@@ -71,7 +76,10 @@ export interface HostState {
   readonly containers: readonly { readonly instance: string; readonly address: string }[];
 }
 
-/** A host forwards up to 10,000 ports, and each may also have a fixed port. */
+/**
+ * The maximum number of firewall rules. A host forwards up to 10,000 service ports, and each may also be published on a
+ * host port.
+ */
 export const rulesMax = 21_000;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Reconciles the nftables table with the desired state: builds the policy, puts a stricter allowlist on trial, and
- * closes connections that are now forbidden.
+ * Reconciles the nftables table with the desired state: builds the policy, activates a stricter allowlist provisionally
+ * until it is confirmed, and closes connections that are now forbidden.
  */
 import type { PluginContext } from '../api.ts';
 import type { DesiredFirewall } from '../firewall-api.ts';
@@ -48,9 +48,9 @@ export class FirewallReconciler {
   #keys = { world: '', walls: '' };
   /** True if a table may exist in the kernel, possibly left by an earlier daemon. */
   #mayHaveTable: boolean;
-  /** The ports whose connections still have to be checked, or null for all ports. */
+  /** The ports whose existing connections still have to be checked against the new rules, or null for all ports. */
   #unswept: readonly Pick<Attempt, 'protocol' | 'port'>[] | null = [];
-  /** The number of connection sweeps since the table was last loaded. */
+  /** How many rounds of closing forbidden connections have run since the table was last loaded. */
   #sweeps = 0;
 
   constructor(parts: Parts, hasKeptRules: boolean) {
@@ -105,7 +105,10 @@ export class FirewallReconciler {
     return ['firewall rules removed'];
   }
 
-  /** Closes connections that the confirmed rules forbid. Rejects like `mustRun`, and continues at the next call. */
+  /**
+   * Closes the existing connections that the confirmed rules forbid. Rejects if a tool fails, and continues at the next
+   * call.
+   */
   async sweep(): Promise<readonly string[]> {
     const { machine, context } = this.#parts;
     if (this.activeRules === null || this.#unswept?.length === 0) return [];
@@ -134,7 +137,7 @@ export class FirewallReconciler {
     const now = trial === null ? atBoot : tableOf(policy, kept, trial.wall);
     this.#mayHaveTable = true;
     const loaded = await table.keep({ table: now, atBoot, trial }).catch((error: unknown) => {
-      // Reset the trial, because rules that failed to load have not been tested.
+      // The new rules never became active, so discard their confirmation period. The next attempt starts a new one.
       if (trial !== null && trial !== before?.trial) trials.forget();
       throw error;
     });
@@ -158,7 +161,10 @@ export class FirewallReconciler {
     return [`firewall rules for ${policy.rules.length} ports ${isSame ? 'restored' : 'loaded'}`];
   }
 
-  /** Whether the allowlist on trial would block every current SSH session. Also false if that cannot be determined. */
+  /**
+   * Whether the new, unconfirmed allowlist would block every current SSH session. Returns false if that cannot be
+   * determined.
+   */
   async isEverySessionCut(): Promise<boolean> {
     const { machine, trials, context } = this.#parts;
     if (this.activeRules === null || trials.running === null) return false;
@@ -172,7 +178,7 @@ export class FirewallReconciler {
     return sessions.length > 0 && !sessions.some(admits);
   }
 
-  /** Returns why the allowlist on trial might lock someone out, or null if no risk is detected. */
+  /** Returns why the new, unconfirmed allowlist might lock someone out, or null if no risk is detected. */
   async #lockoutRisk(trial: Trial, policy: Policy, around: HostState): Promise<LockoutRisk | null> {
     const { machine, witness, state, trials } = this.#parts;
     const unreached = {
@@ -180,7 +186,8 @@ export class FirewallReconciler {
       mayPass: true,
     };
     const isReached = witness.isReached(trial.id);
-    // Read the connections only at the start of the trial and right before confirming it, not every second.
+    // Do not list the connections every second. List them only when the new rules are first loaded, and again right
+    // before they are confirmed.
     if (!isReached && trials.doubt !== null) return unreached;
     let open: readonly Connection[];
     try {
@@ -191,8 +198,8 @@ export class FirewallReconciler {
     const before = filterOf(policy, state.now.kept, around.interfaces);
     const after = filterOf(policy, trial.wall, around.interfaces);
     const cut = open.filter((one) => before(one) && !after(one));
-    // Close forbidden UDP tunnels now. Otherwise a new SSH session could come in through one, and be cut off as soon as
-    // it confirms the rules.
+    // Close the UDP flows that the new rules forbid now, because they may be VPN tunnels. Otherwise an operator could
+    // log in through one, confirm the rules, and be locked out as a result.
     const tunnels = cut.filter(({ protocol }) => protocol === 'udp').slice(0, closedMax);
     for (const one of tunnels) await closeConnection(machine, one);
     const isSsh = isSshOf(around);
@@ -216,7 +223,10 @@ function isSshOf({ sshPorts }: HostState): (one: Connection) => boolean {
   return ({ protocol, answeredAt }) => protocol === 'tcp' && ports.includes(answeredAt);
 }
 
-/** Caps the list of ports to check. It is above the limit at which `connectionsOf` lists all connections anyway. */
+/**
+ * The maximum number of changed ports to remember for checking existing connections. Dropping the rest is safe, because
+ * with this many, `connectionsOf` lists the connections of all ports anyway.
+ */
 const unsweptMax = 16;
-/** Gives up on connections that are still open after this many rounds. */
+/** The maximum number of rounds of closing forbidden connections. Any that remain after that are left open. */
 const sweepsMax = 200;

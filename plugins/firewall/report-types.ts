@@ -8,7 +8,7 @@ export interface FirewallReport {
   readonly state: 'in-force' | 'none' | 'trial' | 'taken-back' | 'failed' | 'supposed';
   /** An explanation of the state and what to do about it. Omitted if everything is in order. */
   readonly reason?: string;
-  /** The time remaining in the trial, in milliseconds. */
+  /** The time in milliseconds until the new rules are reverted unless they are confirmed. */
   readonly leftMs?: number;
   readonly rows: readonly FirewallRow[];
   /**
@@ -67,7 +67,7 @@ export interface RefusedRow {
 }
 
 /**
- * The result of confirming the rules. `kept`: the rules on trial are now permanent. `again`: they had been reverted and
- * are on trial again.
+ * The result of confirming the rules. `kept`: the new rules are now permanent. `again`: they had already been reverted,
+ * and are now active again and waiting for confirmation.
  */
 export type Kept = 'kept' | 'again' | 'nothing';

@@ -16,7 +16,7 @@ import { dhcpPorts } from './allowlist.ts';
 import type { AllowlistEntry, Allowlist } from './allowlist.ts';
 
 export interface Table {
-  /** The text of the chains, without the stamp. */
+  /** The nftables text of the chains, without the hash that identifies the loaded table. */
   readonly body: string;
   /** The number of generated chains, which are named `w0`, `w1` and so on. */
   readonly numbered: number;
@@ -65,7 +65,8 @@ class Numbered {
 }
 
 /**
- * Builds the table. `tried` is the allowlist on trial, which applies until the elements of the `trial` set time out.
+ * Builds the nftables table. `kept` is the confirmed allowlist. `tried` is a new, unconfirmed one, which applies
+ * instead until the elements of the `trial` set time out.
  */
 export function tableOf(policy: Policy, kept: Allowlist, tried: Allowlist = null): Table {
   const numbered = new Numbered();
@@ -91,7 +92,7 @@ export interface Load {
   readonly table: Table;
   /** A hash that identifies the loaded table later. */
   readonly stamp: string;
-  /** The remaining trial time, or 0 if nothing is on trial. */
+  /** The time until the unconfirmed rules are reverted, or 0 if there are none. */
   readonly trialMs: number;
   /** The number of generated chains in the loaded table, or null to recreate the table from scratch. */
   readonly formerNumbered: number | null;
@@ -174,8 +175,8 @@ function outsideRules(policy: Policy, numbered: Numbered): string[] {
     return [...networkRules(rules, key), ...listing(entries, (list) => `${key} vmap ${list}`)];
   });
   return [
-    // Block service addresses from outside. A neighboring machine could route them to this host and be forwarded like a
-    // container.
+    // Block traffic from outside to service addresses. A neighboring machine could otherwise route those addresses to
+    // this host and reach services as if it were a local container.
     ...listing(policy.serviceAddresses, (list) => `ip daddr ${list} goto shut`),
     ...policy.bridges.map((name) => `fib daddr oifname "${name}" goto shut`),
     'fib daddr type != local accept',
@@ -221,8 +222,8 @@ function insideRules({ callees, groups, rules, bridge }: Policy, numbered: Numbe
     ({ protocol, from, desired }) =>
       protocol === 'tcp' && from !== null && desired.kind === 'fixed',
   );
-  // Drop non-SYN packets that would start a new flow. Otherwise a container that sends first after its connection was
-  // closed would get it tracked again as outgoing.
+  // Drop non-SYN packets that would start a new flow. After the firewall has closed a client's connection, a packet
+  // from the container would otherwise make the kernel track it again as an outgoing connection.
   const ended = listing(
     // Include the protocol in the key, because a set of bare ports becomes a bitmap, which is slow to fill.
     [...new Set(allowed.map((rule) => `tcp . ${rule.port}`))],

@@ -1,7 +1,7 @@
 /**
- * Decides which allowlist is confirmed and which is on trial. One that only opens ports is confirmed immediately. A
- * stricter one is loaded next to the confirmed one and applies until a kernel timeout expires, so it reverts
- * automatically unless it is confirmed.
+ * Protects against lockouts when the firewall's allowlist changes. A change that only opens ports is confirmed
+ * immediately. A stricter allowlist gets a trial: it applies only until a timeout in the kernel expires, so the
+ * previous one returns automatically unless the new one is confirmed.
  */
 import { randomBytes } from 'node:crypto';
 import type { PluginContext } from '../api.ts';
@@ -15,14 +15,17 @@ export interface Trial {
   leftMs(): number;
 }
 
-/** Why a trial cannot be confirmed automatically. */
+/** Why new firewall rules cannot be confirmed automatically. */
 export interface LockoutRisk {
   readonly reason: string;
-  /** True if the problem may resolve without an operator, so that the trial is worth repeating. */
+  /** True if the problem may resolve without an operator, so that it is worth trying the new rules again. */
   readonly mayPass: boolean;
 }
 
-/** A trial that expired because no member connected is repeated after this multiple of its duration. */
+/**
+ * If new rules were reverted because no other host connected in time, they are tried again after this many confirmation
+ * periods.
+ */
 const repeatFactor = 10;
 
 export class Trials {
@@ -31,7 +34,7 @@ export class Trials {
   readonly #trialMs: number;
   #trial: Trial | null = null;
   #lapsed: { readonly wall: string; readonly atMs: number } | null = null;
-  /** The lockout risk of the current or last expired trial, or null if none is known yet. */
+  /** Why the current or most recently reverted new rules might lock someone out, or null if no risk is known yet. */
   doubt: LockoutRisk | null = null;
 
   constructor(clock: PluginContext['clock'], state: StateFile, trialMs: number) {
@@ -40,7 +43,7 @@ export class Trials {
     this.#trialMs = trialMs;
   }
 
-  /** The trial in progress, as of the last call to `want`. */
+  /** The new rules that are waiting for confirmation, as of the last call to `want`. */
   get running(): Trial | null {
     return this.#trial;
   }
@@ -68,7 +71,10 @@ export class Trials {
     this.#lapsed = this.doubt = null;
   }
 
-  /** Confirms the rules on trial. Returns false if there is no trial or it has expired. */
+  /**
+   * Makes the new rules permanent. Returns false if no rules are waiting for confirmation, or if their time has run
+   * out.
+   */
   async confirm(): Promise<boolean> {
     if (this.#trial === null || this.#trial.leftMs() === 0) return false;
     await this.#state.save({ kept: this.#trial.wall });
@@ -76,7 +82,7 @@ export class Trials {
     return true;
   }
 
-  /** Discards the trial, so that the next `want` starts a new one. */
+  /** Discards the current or expired confirmation period, so that the next call to `want` starts a new one. */
   forget(): void {
     this.#trial = this.#lapsed = null;
   }

@@ -1,7 +1,7 @@
 /**
- * Lets cluster members verify that a host's new firewall rules still admit them. A host with rules on trial names a few
- * members in its status fact. Each of them opens a new connection to the host and reports the success in its own status
- * fact.
+ * Lets other cluster members verify that a host's new firewall rules still admit them. A host with unconfirmed rules
+ * names a few members in the status that it publishes. Each of them opens a new connection to the host and reports the
+ * success in its own status.
  */
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import type { HostId } from '../../crdt/ids.ts';
@@ -9,14 +9,14 @@ import type { PluginContext } from '../api.ts';
 import type { FirewallPorts } from './ports.ts';
 
 const askedMax = 3;
-/** The maximum number of other hosts' trials to track, which also limits concurrent test connections. */
+/** The maximum number of other hosts whose new firewall rules this host tests at the same time. */
 const answeredMax = 32;
 
 export class Witness {
   readonly #context: PluginContext;
   readonly #ports: FirewallPorts;
   #trial: { readonly id: string; readonly asks: readonly HostId[] } | null = null;
-  /** The trial ID under which this host successfully connected to each other host. */
+  /** For each host that asked for a test connection and was reached, the ID of the rule change that was tested. */
   readonly #reached = new Map<HostId, string>();
   readonly #trying = new Set<HostId>();
 
@@ -26,8 +26,8 @@ export class Witness {
   }
 
   /**
-   * Asks members to test a trial once its rules are active. Pass null if there is no trial. Safe to repeat, since other
-   * members may have come online.
+   * Asks other hosts to test this host's new rules by connecting to it. Call this once the rules are active, or with
+   * null if none need testing. Safe to repeat, since more hosts may have come online.
    */
   ask(id: string | null): void {
     if (id === null && this.#trial === null) return;
@@ -43,7 +43,10 @@ export class Witness {
     this.#publish();
   }
 
-  /** Whether a member has connected during this trial. Also true if there are no other members. */
+  /**
+   * Whether another host has successfully connected since these new rules became active. Also true if there are no
+   * other hosts.
+   */
   isReached(id: string): boolean {
     const { hostId } = this.#context.self;
     if (this.#ports.peers().length === 0) return true;

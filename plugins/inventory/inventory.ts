@@ -1,5 +1,5 @@
 /**
- * Collects this host's inventory and publishes it as the 'inventory' status fact.
+ * Collects this host's inventory (hardware, operating system and tools) and publishes it to the other hosts.
  *
  * The inventory is collected on start, on demand, and when a reconcile finds it older than the interval. That takes
  * about 100 ms the first time, when tool versions are queried, about 20 ms afterward, and never more than a few
@@ -114,7 +114,10 @@ class Inventory implements RunningInventory {
     return { changes: [], failures: [] };
   }
 
-  /** Whether an engine that did not respond during the last scan is up now. It may have been about to start. */
+  /**
+   * Whether Docker was unresponsive during the last inventory scan but responds now, as happens when it was still
+   * starting.
+   */
   async #isEngineBack(): Promise<boolean> {
     if (this.#current === null || this.#current.engine.state === 'ok') return false;
     return (await queryEngine(this.#config.engineEndpoint)).state === 'ok';

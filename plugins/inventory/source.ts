@@ -1,7 +1,7 @@
 /**
  * The inventory's data sources: files under a root directory ('/' in production, a fixture in tests) and a few system
- * calls. Every read is bounded, and a failure is recorded as a gap instead of thrown, because a partial inventory is
- * better than none.
+ * calls. Every read is bounded, and a failure is added to the `gaps` list instead of thrown, because a partial
+ * inventory is better than none.
  */
 import { readFile, readdir, statfs } from 'node:fs/promises';
 import type { NetworkInterfaceInfo } from 'node:os';
@@ -24,8 +24,8 @@ export function noteGap(source: Source, what: string, error: unknown): void {
 }
 
 /**
- * Reads a small file below the root, or returns null if it is missing. That is recorded as a gap only if the file is
- * `expected`.
+ * Reads a small file below the root directory, or returns null if it is missing. A missing file is reported in `gaps`
+ * only if it is `expected`.
  */
 export async function readSourceFile(
   source: Source,
@@ -80,8 +80,8 @@ export function liveInterfaces(
 }
 
 /**
- * Rejects if `promise` takes too long, without canceling it. The timeout runs in two halves: after the host stalls,
- * timers fire before pending results arrive, and that uses up only one half.
+ * Rejects if `promise` takes too long, without canceling it. Two consecutive timers are used: after the host stalls, an
+ * overdue timer fires before results that are already waiting, and the second timer gives those results time to arrive.
  */
 export async function withinMs<T>(limitMs: number, promise: Promise<T>, what: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined;

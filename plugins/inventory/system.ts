@@ -36,8 +36,8 @@ export async function readHostname(source: Source): Promise<string> {
 }
 
 /**
- * Reads the boot ID. `bootIdPath` overrides the kernel's file, because hosts that share a kernel, as in a testbed,
- * would never appear to reboot.
+ * Reads the boot ID. Tests use `bootIdPath` to override the kernel's file, because their simulated hosts share one
+ * kernel and would otherwise never appear to reboot.
  */
 export async function readBootId(source: Source, bootIdPath: string | null): Promise<string> {
   const text =

@@ -12,7 +12,10 @@ import { runTool } from '../shared/tools.ts';
 /** The conntrack states of connections that were closed normally or reset. */
 const closedStates = ['TIME_WAIT', 'CLOSE'];
 
-/** Never rejects. If conntrack is missing or not permitted, the engine removes the entries itself. */
+/**
+ * Deletes the conntrack entries of a container's closed connections. Never rejects: if conntrack is missing or not
+ * permitted, Docker removes the entries itself.
+ */
 export async function forgetClosed(address: string, signal: AbortSignal): Promise<void> {
   for (const state of closedStates)
     await runTool('conntrack', ['-D', '-p', 'tcp', '--reply-src', address, '--state', state], {
