@@ -103,7 +103,8 @@ function onHost(
   if (fact?.state === 'installing') return coming(`${name} is installing haproxy`);
   if (fact !== null && fact.reason !== '' && (!isOfNow || fact.state === 'failed'))
     return down('balancer', `${name}: ${fact.reason}`, fact.todo);
-  // An unrelated new plan must not make a site that is down appear to be starting.
+  // If the site's backends were already down, keep reporting that while the host applies a new plan. Otherwise any
+  // unrelated change would make the site appear to be starting.
   const isStillDown =
     fact?.down.some((check) => check.pool === poolKey(one)) === true &&
     fact.empty.includes(poolKey(one) ?? '');

@@ -19,7 +19,9 @@ import type { BalancerTrial } from './site-answers.ts';
 const trialMsMax = 20_000;
 const askedMax = 3;
 
-/** Throws FILE_INVALID for site problems that `after` introduces. Existing problems are ignored. */
+/**
+ * Throws FILE_INVALID for site problems that the new configuration (`after`) introduces. Existing problems are ignored.
+ */
 export async function validateSites(
   context: OperationContext,
   after: PlanInputs,
@@ -59,8 +61,8 @@ function uncovered(node: NodeApi, sites: readonly ResolvedSite[]): readonly stri
 }
 
 /**
- * Validates the sites' included lines with haproxy. If no haproxy is available yet, the load balancer later skips an
- * invalid site and reports why.
+ * Validates the custom haproxy lines that sites include. If no haproxy is available yet, the load balancer later skips
+ * an invalid site and reports why.
  */
 async function refusedLines(
   context: OperationContext,

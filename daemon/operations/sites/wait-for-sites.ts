@@ -8,7 +8,7 @@ import { siteStatuses } from './site-rows.ts';
 import type { SiteHostStatus } from './site-rows.ts';
 
 /**
- * Grace period before a failure is believed, because a load balancer's report may still describe the previous
+ * How long to wait before treating a load balancer's error as final, because its report may still describe the previous
  * configuration.
  */
 const certainAfterMs = 3_000;
@@ -16,15 +16,16 @@ const quietMs = 1_000;
 const reportedMax = 50;
 
 /**
- * Waits for the given sites. It does not wait for unreachable hosts, stopped services, or errors that only a new
- * request can clear. Throws SERVICE_FAILED or TIMED_OUT.
+ * Waits until the given sites are served. It does not wait for unreachable hosts or stopped services, or for a site
+ * whose recent requests failed, because only a new request can clear that state. Throws SERVICE_FAILED or TIMED_OUT.
  */
 export async function waitForSites(
   context: OperationContext,
   names: readonly string[],
   timeoutMs: number,
   /**
-   * Set `isPatient` when a port is about to be released, to keep waiting for a load balancer that is currently failing.
+   * Set `isPatient` to keep waiting even if a load balancer reports an error, as it does until another service has
+   * released a port that the site needs.
    */
   { isPatient = false } = {},
 ): Promise<void> {

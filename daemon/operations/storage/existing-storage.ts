@@ -9,7 +9,10 @@ import { leaseNameOf } from '../../plan/leases.ts';
 import type { SettledStorage } from '../desired/apply-answers.ts';
 import { findHost } from '../find-host.ts';
 
-/** `named` is the host on which new storage should be initialized. Throws NOT_FOUND if that host is unknown. */
+/**
+ * Returns a note for each storage in the file that already exists and so is not created on `named`, the host that the
+ * operator requested. Throws NOT_FOUND if that host is unknown.
+ */
 export function existingStorageNotes(
   node: NodeApi,
   { storage = [] }: DesiredFile,
@@ -28,8 +31,7 @@ export function existingStorageNotes(
 }
 
 /**
- * Returns the host that holds the storage's lease, or otherwise the hosts of the services that follow it, sorted by
- * name.
+ * Returns the host that holds the storage's lease, or otherwise the hosts of the services that use it, sorted by name.
  */
 function hostsOf(node: NodeApi, { id, name }: { id: string; name: string }): readonly string[] {
   const { services } = node.envView();

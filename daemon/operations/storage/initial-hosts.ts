@@ -25,8 +25,8 @@ export type PathContents = Awaited<ReturnType<HostTools['lookAtPath']>>;
 export type InitialHosts = ReadonlyMap<string, HostId>;
 
 /**
- * Chooses hosts for the storage that is new in `after` or has a new path. `named` is the operator's choice for all of
- * it. Throws CONFLICT if several hosts have files and the operator has not chosen one.
+ * Chooses the initial host for each storage that is new or has a new path. If the operator specified a host (`named`),
+ * it is used for all of them. Throws CONFLICT if several hosts have files and the operator has not chosen one.
  */
 export async function chooseInitialHosts(
   context: OperationContext,
@@ -49,8 +49,8 @@ export async function chooseInitialHosts(
   }
   for (const storage of fresh) {
     const count = instancesOf(storage, views.after);
-    // Skip exclusive storage, whose lease waits for all hosts to report their files, and services that run on every
-    // host anyway.
+    // No host needs to be chosen for exclusive storage, because its lease is granted only after all hosts have reported
+    // their files, or for services that run on every host anyway.
     if (storage.isExclusive || count === null) continue;
     const full = await hostsWithFiles(context, node, storage);
     if (full.length > count) {
@@ -88,8 +88,8 @@ async function refuseEmpty(
 }
 
 /**
- * Returns the highest instance count among the services that follow the storage, or null if the planner places none of
- * them.
+ * Returns the highest instance count among the non-exclusive services that use the storage, or null if none of them has
+ * a total count.
  */
 function instancesOf({ name }: Storage, view: EnvView): number | null {
   const counts = [...view.services.values()]
@@ -142,8 +142,8 @@ export async function inspectPathOn(
 }
 
 /**
- * Builds the writes that mark the chosen hosts as the most recent users of new or moved storage. Returns nothing below
- * the required feature level, where hosts initialize storage the old way.
+ * Builds the field writes that make new or moved storage start on the chosen hosts, by recording each host as the one
+ * that used the storage last. Returns nothing if the environment's feature level does not support this.
  */
 export function initialHostPuts(
   hosts: InitialHosts,
@@ -153,8 +153,8 @@ export function initialHostPuts(
   const puts = [...hosts].flatMap(([name, host]): LeafPut[] => {
     const storage = after.storage.get(name);
     if (storage === undefined) return [];
-    // Hosts count uses per path, regardless of the storage's name. The new count must exceed all earlier ones so that
-    // this choice wins.
+    // Each host keeps a usage counter for the storage's path, and the highest counter marks the latest data. Use a
+    // number above all earlier ones, so that the chosen host wins.
     const value = beginLeaf({ host, use: Math.max(newestUse, storage.begin?.use ?? 0) + 1 });
     return [{ object: storage.id, pointer: '/begin', value }];
   });

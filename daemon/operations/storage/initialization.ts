@@ -1,6 +1,6 @@
 /**
- * Decides how the storage that a file creates is initialized: on which host, and whether it resumes storage that
- * existed before.
+ * Decides how the storage that a file creates is initialized: on which host, and whether it reuses the data of removed
+ * storage with the same name and path.
  */
 import type { EnvView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -17,8 +17,8 @@ export interface StorageInitialization {
 }
 
 /**
- * `named` is the host whose existing files the operator chose to start from. Throws CONFLICT in the same cases as
- * `chooseInitialHosts`.
+ * Decides where each new storage is initialized. `named` is the host whose existing files the operator chose to start
+ * from. Throws CONFLICT in the same cases as `chooseInitialHosts`.
  */
 export async function planInitialization(
   context: OperationContext,

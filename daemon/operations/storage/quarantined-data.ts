@@ -1,6 +1,6 @@
 /**
- * Reports quarantined data in `status` and in findings, once per storage. It uses disk space until an operator restores
- * or discards it.
+ * Reports quarantined data (files that Trellis moved aside instead of deleting) in `status` and in findings, once per
+ * storage. It uses disk space until an operator restores or discards it.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
@@ -12,13 +12,16 @@ import type { LeaseWorld } from '../leases/lease-view.ts';
 import { allLostWrites } from './lost-writes.ts';
 
 export interface QuarantinedData {
-  /** The kind of data. `converted` means the files from before a conversion of the replication method. */
+  /**
+   * Why the data was moved aside. `converted` means that it is the copy left from changing the storage's replication
+   * method.
+   */
   readonly kind: 'set-aside' | 'converted';
   /** The storage's name, or its path if the storage was removed. */
   readonly name: string;
   readonly text: string;
   readonly todo: string;
-  /** When the newest data was quarantined, in ISO 8601. */
+  /** When data of this storage was most recently moved aside, in ISO 8601. */
   readonly since: string;
 }
 
@@ -43,12 +46,14 @@ export function quarantinedData({
     const fact = storageFactOf(node, host);
     for (const aside of fact?.asides ?? []) {
       const row = fact?.storage.find(({ id }) => id === aside.storage);
-      // Such replicas are deleted automatically once the host has a new replica that contains all of their data.
+      // Do not report the replica of an earlier storage at the same path yet. It is deleted automatically once the host
+      // has a new replica that contains all of its data.
       if (isOfPreviousStorage(aside.name) && row?.isInSync === false) continue;
       const name = names.get(aside.storage) ?? aside.path;
       const lost = lostWrites.get(name);
       if (lost?.host === host.name && lost.aside === aside.name) continue;
-      // A standby deletes its replica of the previous method once it has the new one.
+      // Do not report a replica left from a change of replication method. The standby host deletes it once it has the
+      // new replica.
       if (aside.name.startsWith('aside-converted-') && names.has(aside.storage)) continue;
       groups.set(name, [...(groups.get(name) ?? []), { host: host.name, aside }]);
     }

@@ -31,8 +31,8 @@ export function reportsOn(node: NodeApi, { id, role }: Storage): readonly HostRe
 }
 
 /**
- * Returns the report of the latest primary, or otherwise of the newest replica. Undefined if the storage has never been
- * active.
+ * Returns the status that the most recent primary host reported for the storage, or otherwise that of the newest
+ * replica. Undefined if the storage has never been active.
  */
 export function newestReport(reports: readonly HostReport[]): HostReport | undefined {
   const rank = ({ row }: HostReport): number =>
@@ -80,7 +80,7 @@ export function assertReplicated({ name, driver }: Storage): void {
   });
 }
 
-/** Names of the services that follow the storage. */
+/** Returns the names of the services that use the storage. */
 export function servicesOn(node: NodeApi, { name }: Storage): readonly string[] {
   return [...node.envView().services.values()]
     .flatMap((service) => (service.follows === name ? service.name : []))

@@ -1,7 +1,7 @@
 /**
- * Handles storage that was removed and is recreated while a host that may have its files is offline. The storage
- * resumes its previous identity, so that everything known about its files and replicas still applies and no host starts
- * empty. If all hosts are online, they report their files themselves.
+ * Handles storage that was removed and is recreated while a host that may have its files is offline. The new storage
+ * gets the ID of the removed one, so that what is known about its files and replicas still applies and no host starts
+ * with empty storage. This is unnecessary if all hosts are online, because they then report their files themselves.
  */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
@@ -12,7 +12,7 @@ import { rememberedNumbers } from '../../exclusive/storage-facts.ts';
 import { withFiles } from './initial-hosts.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** The ID of the removed storage to resume, by storage name. */
+/** For each recreated storage, by name, the ID of the removed storage whose data it reuses. */
 export type ResumedStorage = ReadonlyMap<string, ObjectId>;
 
 export async function findResumedStorage(
@@ -58,7 +58,9 @@ function newestRemoved(
   return (ids.toSorted((a, b) => ageOf(b) - ageOf(a))[0] as ObjectId | undefined) ?? null;
 }
 
-/** Redirects the writes for new storage to the previous objects that it resumes. */
+/**
+ * Rewrites a configuration change so that recreated storage gets the ID of the removed storage whose data it reuses.
+ */
 export function redirectPuts(
   puts: readonly LeafPut[],
   previous: ResumedStorage,

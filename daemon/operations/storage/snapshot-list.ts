@@ -45,8 +45,8 @@ export async function listSnapshots(
     const { reason = 'replication', hosts = [] } = merged.get(row.id) ?? {};
     merged.set(row.id, {
       ...row,
-      // Show the longest-lived reason. A snapshot can be the latest one on a lagging standby and an hourly one on
-      // another host.
+      // Hosts may keep the same snapshot for different reasons, for example as the latest one on a lagging standby and
+      // as an hourly one elsewhere. Show the reason that keeps it longest.
       reason: permanence(reason) > permanence(row.reason) ? reason : row.reason,
       hosts: [...hosts, ...row.hosts].toSorted(compareText),
     });

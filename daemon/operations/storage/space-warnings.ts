@@ -52,8 +52,8 @@ function spaceWarnings(node: NodeApi, storage: Storage): readonly string[] {
 }
 
 /**
- * Returns the free space of the btrfs pool on the file system mounted at `mount`, or null if the inventory lists no
- * pool.
+ * Returns the free space in Trellis's btrfs image file on the file system mounted at `mount`, or null if the host
+ * reports no such file.
  */
 function poolFreeBytes(inventory: unknown, mount: string): number | null {
   const isDefault = freeAt(inventory, '/var/lib')?.mount === mount;

@@ -5,8 +5,8 @@
 import type { UnheardHost } from '../unreachable-host.ts';
 
 /**
- * Data that was quarantined next to a storage's path, because it was in the way or may exist nowhere else. It is kept
- * until an operator discards it.
+ * Quarantined data: files that Trellis moved to a directory next to the storage's path, because they were in the way or
+ * may exist nowhere else. They are kept until an operator discards them.
  */
 export interface AsideRow {
   readonly name: string;
@@ -38,7 +38,10 @@ export interface StorageCopyRow {
   readonly reason: string | null;
   /** Whether the host has files at the path or a complete replica next to it. Null if the host does not report this. */
   readonly hasFiles: boolean | null;
-  /** A usage counter. The host with the highest value used the storage last, and 0 means that this host never did. */
+  /**
+   * A counter that orders hosts by when they used the storage: the host with the highest value used it last. 0 means
+   * that this host never did.
+   */
   readonly use: number;
   /**
    * Set if files remain at the path of a removed storage. Omitted if there are none or the host does not report them.
@@ -64,7 +67,10 @@ export interface StorageRow {
   readonly lease: string | null;
   /** The host that holds the storage's lease, or null if this host knows of none. */
   readonly active: string | null;
-  /** The holder's epoch, or 0 if the lease has never been held. */
+  /**
+   * The epoch of the storage's lease, a number that increases with every new holder. 0 if the lease has never been
+   * held.
+   */
   readonly epoch: number;
   /** The names of the services that use the storage. */
   readonly services: readonly string[];
@@ -74,18 +80,24 @@ export interface StorageRow {
    * The replication method: 'snapshots' or 'rsync'. Omitted if the storage is not replicated or has never been active.
    */
   readonly method?: string;
-  /** The writes that the last failover left behind. Omitted if no host has any. */
+  /**
+   * The writes that had not been replicated at the last failover and exist only on the previous primary. Omitted if
+   * there are none.
+   */
   readonly lostWrites?: LostWrites;
 }
 
 export interface LostWrites {
   /** The previous primary, which has the writes. */
   readonly host: string;
-  /** The name of the quarantined data that contains the writes. Null until the previous primary is back online. */
+  /**
+   * The name of the directory to which the previous primary moved the data with these writes. Null until that host is
+   * back online.
+   */
   readonly aside: string | null;
   /** When the failover happened, in ISO 8601. */
   readonly at: string;
-  /** The time of the data that the storage continued from, or null if unknown. */
+  /** How recent the replica's data was when it became the primary, as a timestamp, or null if unknown. */
   readonly dataAt: string | null;
   /** The estimated length of the period whose writes are missing, or null if unknown. */
   readonly missingMs: number | null;
@@ -145,7 +157,10 @@ export interface ConvertAnswer {
   readonly method: string;
   /** Whether the method was changed. False in a dry run, or if the storage already uses that method. */
   readonly isChanged: boolean;
-  /** The name of the quarantined data that contains the previous files on `host`. Omitted if there were no files. */
+  /**
+   * The name of the directory to which the files from before the conversion were moved on `host`. Omitted if there were
+   * no files.
+   */
   readonly aside?: string;
   /** With `dryRun`, one line for each action that would be taken. Omitted if there is nothing to do. */
   readonly plan?: readonly string[];

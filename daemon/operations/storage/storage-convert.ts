@@ -70,8 +70,8 @@ function assertSupported(node: NodeApi, storage: Storage, primary: HostView): vo
     const details = { needs: snapshotsLevel, env: node.env, level };
     throw new ClusterError('LEVEL_TOO_LOW', { field: 'replication with snapshots', ...details });
   }
-  // Ignore the primary's row, which may still show why an earlier attempt failed. The primary checks its path again
-  // itself.
+  // Ignore the problem that the primary reports for this storage, which may be left from an earlier failed conversion.
+  // The primary checks again when it converts.
   const problems = snapshotProblems(
     reportsOn(node, storage).map((one) =>
       one.host.id === primary.id ? { ...one, row: undefined } : one,

@@ -21,7 +21,7 @@ export interface HostReplica {
   readonly isLost: boolean;
   /** How far behind the replica is according to its host, or null if unknown. */
   readonly lagMs: number | null;
-  /** A description for users, such as 'a replica at epoch 4, 8 s behind'. */
+  /** A description of the replica and its lag for users, such as 'a replica at epoch 4, 8 s behind'. */
   readonly words: string;
   /** A sort key, compared element by element. The highest value has the newest data. */
   readonly age: readonly [number, number];

@@ -207,8 +207,8 @@ function assertMayRestore(
 }
 
 /**
- * Returns the commands that stop and restart these services. If they make up a whole Compose project, one command
- * covers each.
+ * Returns the commands that stop these services and those that start them again. If the services make up a whole
+ * Compose project, there is one command of each kind.
  */
 function stopStartCommands(
   node: NodeApi,

@@ -58,8 +58,8 @@ function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
 }
 
 /**
- * Storage without a lease has no holder, so its hosts report it as absent. Show it as active on the host that used it
- * last.
+ * Hosts report non-exclusive storage as 'absent', because no host holds a lease for it. Show it as active on the host
+ * that used it last.
  */
 function withUse(hosts: readonly StorageCopyRow[]): readonly StorageCopyRow[] {
   const newest = Math.max(1, ...hosts.map(({ use }) => use));
