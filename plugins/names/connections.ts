@@ -1,5 +1,6 @@
 /**
- * Closes TCP connections to the previous location of an exclusive service.
+ * Closes TCP connections to the previous instance of an exclusive service (one that runs on one host at a time) after
+ * it has moved.
  *
  * A host that lost power sends nothing, and a client that waits for a response sends no packets that could hit the new
  * rules. So the connection tracking entries are deleted, and the sockets of local clients are closed in every network
@@ -34,7 +35,8 @@ export async function closeConnections(
     const which = ['-p', 'tcp', '--orig-dst', address, ...end];
     const { isMissing, stdout } = await runTool('conntrack', ['-L', ...which], { signal });
     if (isMissing) return false;
-    // Close the sockets before deleting the entries, so that an interrupted run can find the clients again.
+    // Close the sockets before deleting the conntrack entries, because an interrupted run needs those entries to find
+    // the clients again.
     await closeClientSockets(clientsIn(stdout), number, signal);
     signal.throwIfAborted();
     // Ignore exit code 1, which means that there was no such connection.

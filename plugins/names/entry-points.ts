@@ -1,5 +1,6 @@
 /**
- * Lists the entry points through which connections reach a service's ports, and their current targets. No side effects.
+ * Lists the addresses and ports on this host through which clients reach each service, and where their connections are
+ * currently forwarded. No side effects.
  */
 import type { DesiredView, FixedPort } from '../api.ts';
 import { targetsOf } from './balance.ts';
@@ -8,7 +9,7 @@ import type { OpenPort } from './rule-inputs.ts';
 import { isIpv4, type UsableRoute } from './usable-routes.ts';
 
 export interface EntryPoint {
-  /** The key under which its targets are saved: the port, or 'address:port' for a specific address. */
+  /** The key under which this entry point's targets are saved: the port, or 'address:port' for a specific address. */
   readonly key: string;
   readonly protocol: 'tcp' | 'udp';
   readonly port: number;
@@ -19,7 +20,10 @@ export interface EntryPoint {
   readonly isExclusive: boolean;
 }
 
-/** Lists all entry points. `own` contains this host's addresses. */
+/**
+ * Lists all addresses and ports through which clients reach services on this host. `own` contains this host's
+ * addresses.
+ */
 export function entryPointsOf(
   { virtualAddress, advertise }: DesiredView,
   found: {
@@ -65,7 +69,7 @@ export function entryPointsOf(
   });
 }
 
-/** Whether this fixed port is forwarded to a different service on this host. */
+/** Whether this host forwards the same published port to a different service. */
 function isOfAnother(route: UsableRoute, fixed: FixedPort, open: readonly OpenPort[]): boolean {
   const key = openKey(fixed, route.port.protocol);
   return open.some((one) => one.key === key && one.route !== route);

@@ -1,9 +1,9 @@
 /**
- * Resolves conflicts between services' fixed ports and other programs on this host.
+ * Resolves conflicts between the ports that services publish and other programs on this host.
  *
  * A forwarding rule would silently steal traffic from a program that listens on the port, so a port that is in use is
- * left to that program. A port that is forwarded to a service is reserved so that no other program can open it. That
- * can only happen while the daemon is down; the service then keeps the port, and the program is reported.
+ * left to that program. A port that is forwarded to a service is reserved so that no other program can open it. If a
+ * program opens it while the daemon is down, the service keeps the port, and the program is reported.
  */
 import { accessSync, constants, readFileSync } from 'node:fs';
 import type { FixedPort, ItemFailure, PortForwarding } from '../api.ts';
@@ -94,8 +94,8 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
       const place = bindingOf(fixed, protocol, situation.advertise);
       const isOpen = await this.#held.isFree(place);
       const owner = isOpen ? null : await ownerOf(protocol, fixed.number);
-      // The port is free, or the engine published it for a Trellis container, as an earlier release or a killed engine
-      // may have left it.
+      // Forward the port if it is free, or if Docker holds it for a Trellis container. An earlier release, or a Docker
+      // daemon that was killed, may have left it published.
       if (owner === null || isOurs(owner, key)) {
         open.push(port);
         continue;
@@ -109,7 +109,8 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
   }
 
   /**
-   * Whether another program has released a port since the last check, or an awaited address has appeared on this host.
+   * Whether a port that could not be opened may be available now, because another program has released it or its
+   * address has appeared on this host.
    */
   async isAnyFreed(): Promise<boolean> {
     if (this.#awaited.some(isHere)) return true;
@@ -120,8 +121,8 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
   }
 
   /**
-   * Reserves the ports. Call this after the rules are active, or an early client would reach a socket that does not
-   * respond.
+   * Reserves the published ports by listening on them. Call this after the forwarding rules are active, or a client
+   * could connect to the placeholder socket instead of the service.
    */
   async hold(ports: readonly OpenPort[], advertise: string): Promise<void> {
     const places = withoutConflicts(
@@ -144,8 +145,8 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
 }
 
 /**
- * Builds a port conflict failure. It is not transient and nothing waits for it, because a port that becomes free is
- * detected anyway.
+ * Builds a port conflict failure. It is not marked as transient, so no command waits for it; the plugin polls the port
+ * and notices when it becomes free.
  */
 function portConflict(
   { route, fixed, key, ways }: OpenPort,
@@ -157,7 +158,8 @@ function portConflict(
     const details = { port: fixed.number, host, owner };
     return { item, code: 'PORT_TAKEN', message, details, isTransient: false };
   }
-  // The service runs elsewhere or is still reachable, so this is reported as a host problem.
+  // Report this as a problem of the host, not of the service, because the service runs on other hosts or is still
+  // reachable.
   const reason = isServed
     ? `port ${key} is forwarded to ${item}, so ${owner}, which also listens on it, is unreachable`
     : `port ${key} is in use by ${owner}: ${item} is reachable on other hosts but not on this one`;

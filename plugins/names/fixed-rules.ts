@@ -1,10 +1,10 @@
 /**
- * Generates the iptables rules for services' fixed host ports. No side effects.
+ * Generates the iptables rules for the host ports that services publish. No side effects.
  *
- * A host port is forwarded to the container on that host. A cluster port is forwarded from every host to all live
- * instances, using the service's cluster-wide port number for remote ones. Traffic to another host is masqueraded so
- * that replies come back this way, while local traffic keeps the client's address. A port on a specific address works
- * like a cluster port, on the host that has that address.
+ * A host-only port is forwarded to the container on that host. A port that is published cluster-wide is forwarded from
+ * every host to all live instances, using the service's internal port number for remote ones. Traffic to another host
+ * is masqueraded so that replies come back this way, while local traffic keeps the client's address. A port on a
+ * specific address is forwarded to all instances too, but only by the host that has that address.
  */
 import { isHostAddress } from '../../crdt/addresses/host-address.ts';
 import type { FixedPort, RoutePort } from '../api.ts';
@@ -13,8 +13,9 @@ import type { OpenPort, RuleInputs } from './rule-inputs.ts';
 import { isIpv4, isPort, type UsableRoute } from './usable-routes.ts';
 
 /**
- * Picks the fixed ports to open. A host-only port wins over a cluster port with the same number; otherwise the first
- * service keeps it. Ports on a specific address are sorted first, because the first matching rule applies.
+ * Picks the published ports to open on this host. If two services use the same number, a host-only port wins over a
+ * cluster-wide one, and otherwise the first service wins. Ports on a specific address are sorted first, because the
+ * first matching rule applies.
  */
 export function openPortsOf(routes: readonly UsableRoute[]): readonly OpenPort[] {
   const open = new Map<string, OpenPort>();
@@ -43,7 +44,7 @@ export function openKey(fixed: FixedPort, protocol: string): string {
   return `${protocol}/${fixed.number}${address === null ? '' : ` at ${address}`}`;
 }
 
-/** Returns the targets of a fixed port, or an empty list if there are none. */
+/** Returns the destinations that a published port is forwarded to, or an empty list if there are none. */
 function fixedTargetsOf(port: RoutePort): readonly Target[] {
   const own = inboundTargetsOf(port);
   const reach = port.fixed?.reach;
@@ -97,8 +98,8 @@ function entrancesOf(
   { advertise, isAdvertiseLocal, isLoopbackLed }: RuleInputs,
 ): FixedEntrance[] {
   const toLocal = { match: '-m addrtype --dst-type LOCAL', targets: ways };
-  // Trellis has no IPv6 rules (see `reserved-ports.ts`). The address may come and go, so the kernel checks whether it is
-  // local.
+  // Only IPv4 addresses get rules; the daemon proxies IPv6 (see `reserved-ports.ts`). The address may move between
+  // hosts, so the rule matches only while it is local.
   if (isHostAddress(reach))
     return isIpv4(reach) ? [{ ...toLocal, destination: `-d ${reach}/32` }] : [];
   if (!isLoopbackLed && (reach === 'loopback' || isLoopback(advertise))) return [];

@@ -126,7 +126,8 @@ export class Forwarding {
       { last, tables },
       signal,
     );
-    // Enable this only after the rules that keep containers away from loopback-only listeners are in place.
+    // Enable `route_localnet` only after the rules are in place that keep containers from reaching the host's
+    // loopback-only listeners.
     for (const name of loopbackBridges(inputs)) await enableRouteLocalnet(name);
     await this.#fixed.hold(checked.open, view.advertise);
     const hadEngineRules = this.#state.now.hasEngineRules;
@@ -165,14 +166,15 @@ export class Forwarding {
   }
 
   /**
-   * Saves the boot copy. This runs before the rules are applied, so that a power failure in between cannot bring back
-   * older rules.
+   * Saves the rules that are restored at boot. This runs before the rules are applied, so that a power failure in
+   * between cannot bring back older rules.
    */
   async #keepRestore(inputs: RuleInputs): Promise<void> {
     const keys = new Set(inputs.open.map(({ key }) => key));
     const routes = inputs.routes.map(preferLocal);
     const open = openPortsOf(routes).filter(({ key }) => keys.has(key));
-    // After a boot, the engine creates its own rules again.
+    // The boot rules need not allow outgoing container traffic, because Docker creates its own rules again after a
+    // boot.
     const bridges = inputs.bridges.map((bridge) => ({ ...bridge, isLetOut: true }));
     const nameServers = { ...inputs.nameServers, former: [] };
     const atBoot = { ...inputs, routes, open, bridges, nameServers, projectBridges: [] };

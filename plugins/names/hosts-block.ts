@@ -58,7 +58,8 @@ function findBlock(
   const firstLine = text.slice(start, lineEnd(text, start)).trimEnd();
   const hasBreak = firstLine === begin + breakMark;
   let end = lineEnd(text, start);
-  // Only take lines that Trellis could have written, so that a lost end marker does not swallow other lines.
+  // Treat only lines that Trellis could have written as part of the block, so that other lines are not removed if the
+  // end marker is missing.
   while (end < text.length) {
     const next = lineEnd(text, end);
     const line = text.slice(end, next).trimEnd();

@@ -127,7 +127,7 @@ export interface Tables {
   readonly filter: Table;
 }
 
-/** Reads all tables with one command, because spawning a process blocks a large daemon for a while. */
+/** Reads all iptables tables with one command, because spawning a process briefly blocks the daemon. */
 export async function readTables(program: string, signal?: AbortSignal): Promise<Tables> {
   return parseTables(await mustRunTool(`${program}-save`, [], signal && { signal }));
 }

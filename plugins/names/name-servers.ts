@@ -8,7 +8,10 @@ import { bootIdPath } from '../../crdt/facts/boot-id.ts';
 import { isIpv4 } from './usable-routes.ts';
 
 export interface NameServers {
-  /** The boot that the previous servers belong to. After a reboot, containers start with the current servers. */
+  /**
+   * The ID of the host boot during which the previous DNS servers were in use. After a reboot they are forgotten,
+   * because all containers start with the current servers.
+   */
   readonly bootId: string;
   readonly now: readonly string[];
   /** The previous DNS servers, newest first. */

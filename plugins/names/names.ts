@@ -55,7 +55,10 @@ export interface RunningNames extends RunningPlugin {
   /** Returns the current report, or null before the first reconcile. */
   describe(): NamesReport | null;
   readonly forwarding: PortForwarding;
-  /** Schedules the removal of the rules and names of this host's previous identity. */
+  /**
+   * Schedules the removal of the iptables rules and /etc/hosts entries that this machine created under a previous host
+   * ID.
+   */
   forget(host: HostId): void;
 }
 
@@ -92,23 +95,26 @@ export function parseNamesConfig(raw: unknown): NamesConfig {
 /** A larger hosts file is left alone. It is probably damaged, and every reconcile would have to read all of it. */
 const hostsFileCharsMax = 8 << 20;
 
-/** The maximum number of failures in the status fact. */
+/** The maximum number of failures in the status that this plugin publishes. */
 const failuresMax = 50;
-/** With more open ports than this, the status fact lists none. */
+/** If more ports than this are open, the list of open ports is left out of the published status. */
 const openMax = 500;
 
 class Names implements RunningNames {
-  /** The engine needs the same iptables lock for every container that it starts. */
+  /** Updating the rules slows down container starts, because Docker needs the same iptables lock for each of them. */
   readonly isHeavy = true;
   readonly #context: PluginContext;
   readonly #config: NamesConfig;
   readonly #state: StateFile;
   readonly #fixed: FixedPorts;
   readonly #rules: Forwarding;
-  /** This host's previous identities, whose rules and names may still exist. */
+  /** The previous host IDs of this machine, whose iptables rules and /etc/hosts entries may still exist. */
   readonly #previousHosts = new Set<HostId>();
   #report: NamesReport | null = null;
-  /** The container addresses that the active rules forward to, or null while the rules are an earlier daemon's. */
+  /**
+   * The container addresses that the active rules forward to, or null until the daemon has applied its rules after a
+   * restart.
+   */
   #forwardedTo: ReadonlySet<string> | null = null;
   #leads: ReturnType<typeof leadsOf> = {};
 
@@ -155,8 +161,8 @@ class Names implements RunningNames {
       () => listeners(view.advertise),
       new Set<string>(),
     );
-    // Fixed ports are not conflicts: the daemon itself reserves them, and a container on the host network listens on
-    // its own.
+    // A listener on a port that a service publishes is not a conflict here: it is the daemon's own reservation, or a
+    // container on the host network.
     const chosen = new Set(routes.filter(isChosen).map(keyOf));
     const taken = new Set([...listening].filter((key) => !chosen.has(key)));
     for (const route of routes) noteTaken(run, view, route, taken);
@@ -263,7 +269,8 @@ class Names implements RunningNames {
   }
 
   /**
-   * Removes the rules and names of previous identities, which would keep pointing to containers that no longer exist.
+   * Removes the iptables rules and /etc/hosts entries that this machine created under previous host IDs. They would
+   * keep pointing to containers that no longer exist.
    */
   async #removePreviousHosts(run: Run, signal: AbortSignal): Promise<void> {
     for (const host of this.#previousHosts) {
@@ -304,7 +311,9 @@ class Names implements RunningNames {
     places: {
       readonly stable: readonly string[];
       readonly own: readonly string[];
-      /** Cluster-wide port numbers that are also fixed ports, and therefore open on all addresses. */
+      /**
+       * The cluster-wide port numbers that are also published as host ports, and are therefore open on all addresses.
+       */
       readonly chosen: ReadonlySet<number>;
     },
     signal: AbortSignal,
@@ -340,7 +349,8 @@ class Names implements RunningNames {
     for (const { key, protocol, port, addresses, targets, isExclusive } of ways) {
       if (protocol !== 'tcp' || !isExclusive) continue;
       const before = this.#state.now.exclusive[key] ?? [];
-      // Keep the previous targets while there are no new ones, because they may come back.
+      // While the service has no instance, keep remembering its previous targets and leave their connections open,
+      // because the same instance may come back.
       exclusive[key] = targets.length === 0 ? before : targets;
       if (targets.length === 0) continue;
       for (const gone of before.filter((target) => !targets.includes(target))) {

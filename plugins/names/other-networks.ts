@@ -4,9 +4,9 @@ import type { Bridge } from './rule-inputs.ts';
 import type { UsableRoute } from './usable-routes.ts';
 
 /**
- * Replaces the advertised address, which stands for containers on the host's network, with the virtual address. This is
- * needed behind 1:1 NAT, as in clouds, where the advertised address is not local and traffic to it would leave the
- * host.
+ * Makes routes to containers on the host's network use the cluster's virtual address, which is on lo, instead of this
+ * host's advertised address. This is needed behind 1:1 NAT, as in clouds, where the advertised address is not local and
+ * traffic to it would leave the host.
  */
 export function withVirtualAddress(
   routes: readonly UsableRoute[],

@@ -6,8 +6,8 @@
 import { hasEngineJump } from './engine-rules.ts';
 
 /**
- * Returns the bridges that have no engine rules among the filter table's `rules`. If `bridges` is null because the
- * engine has not listed its networks yet, the bridges that `chain` has rules for are used.
+ * Returns the bridges for which Docker has no rules in the filter table. If `bridges` is null because Docker has not
+ * listed its networks yet, checks the bridges that the Trellis chain already has rules for.
  */
 export function bridgesWithoutRules(
   bridges: readonly string[] | null,
