@@ -11,7 +11,9 @@ const dayMs = 86_400_000;
 /** Longest accepted relative time. A larger number is probably a Unix timestamp. */
 const agoMsMax = 10 * 366 * dayMs;
 
-/** A time in a format that `parseTime` accepts. Whether a text is valid does not depend on when it is parsed. */
+/**
+ * A parameter in one of the time formats that `parseTime` accepts. Its validity does not depend on the current time.
+ */
 export const timeParam = z
   .string()
   .max(40)

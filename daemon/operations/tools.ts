@@ -36,19 +36,22 @@ export interface HostTools {
    * and cannot see them.
    */
   missingParts(paths: readonly string[]): readonly string[] | null;
-  /** Replaces the active files with quarantined data, and quarantines the active files. Fails with PLUGIN_FAILED. */
+  /**
+   * Replaces a storage's files with data that was moved aside earlier, and moves the current files aside in turn. Fails
+   * with PLUGIN_FAILED.
+   */
   restoreAside(storage: string, name: string): Promise<void>;
-  /** Permanently deletes quarantined data next to a path. Fails with PLUGIN_FAILED. */
+  /** Permanently deletes data that was moved aside from a storage's path. Fails with PLUGIN_FAILED. */
   removeAside(path: string, name: string): Promise<void>;
   /** Returns this host's audit log lines, newest first. */
   auditLines(max: number): readonly AuditLine[];
   strangerLines(max: number): readonly UnauthenticatedLine[];
   /**
-   * Verifies this host's audit log, including against the heads that other hosts have seen. Returns the problem, or
-   * null.
+   * Verifies this host's audit log, including against the line hashes that other hosts have recorded. Returns the
+   * problem, or null.
    */
   auditFault(seen: readonly AuditHead[]): Promise<string | null>;
-  /** Returns the heads of another host's audit log that this host has recorded. */
+  /** Returns the line hashes of another host's audit log that this host has recorded. */
   auditHeadsOf(node: NodeId): readonly SeenHead[];
   /** Tries a TCP connection to the address and port. Returns null on success, or the reason for the failure. */
   probe(address: string, port: number, timeoutMs: number): Promise<string | null>;

@@ -1,4 +1,7 @@
-/** Warns when an edit is made on a host that cannot reach most other hosts, which therefore do not act on it yet. */
+/**
+ * Warns when the configuration is changed on a host that cannot reach most other hosts, because they will not act on
+ * the change until they reconnect.
+ */
 import type { NodeApi } from '../node-api.ts';
 
 /** Returns the warning, or null if a majority of the hosts is reachable. */

@@ -54,7 +54,7 @@ export function until<T>(
   });
 }
 
-/** Waits until all online members have received an edit, and returns their names. */
+/** Waits until all online members have received a configuration change, and returns their names. */
 export function waitForSpread(
   context: OperationContext,
   hash: Hash,

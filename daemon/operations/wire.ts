@@ -17,13 +17,15 @@
 export const wireLineBytesMax = 8 << 20;
 
 /**
- * Older clients recognize the start of a wait by these two exact sentences, so they are sent unchanged. Current clients
- * use the line's code and display the message from `progressMessages`.
+ * These two progress messages must not be reworded, because older clients compare them exactly to detect that waiting
+ * has begun. Current clients use the message's code and display the text from `progressMessages`.
  */
 export const changeIsMade = 'the change is made; waiting until it is so';
 export const nothingIsChanged = 'nothing had to change; waiting until it is so';
 
-/** The prefix of a warning that is sent as progress. Clients of all releases match it. */
+/**
+ * The prefix that marks a progress message as a warning. Clients of all releases look for it, so it must not change.
+ */
 export const warningMark = 'warning: ';
 
 const progressMessages = {
@@ -122,7 +124,10 @@ export interface OutputText {
   readonly host: string;
   readonly instance: string;
   readonly stream: 'stdout' | 'stderr';
-  /** The timestamp from the instance's host, in ISO 8601 with nanoseconds. It can be passed unchanged as `before`. */
+  /**
+   * The timestamp from the instance's host, in ISO 8601 with nanoseconds. Pass it unchanged as the `before` parameter
+   * to fetch earlier lines.
+   */
   readonly at: string;
   /** The line, with terminal escape sequences preserved and invalid UTF-8 replaced. */
   readonly text: string;

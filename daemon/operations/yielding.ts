@@ -1,8 +1,11 @@
 /** Helpers that split long work into steps and yield to the event loop, so that the daemon stays responsive. */
 
-/** Fields to process before yielding, which takes a few milliseconds on a slow CPU. */
+/**
+ * The number of configuration fields to process before yielding to the event loop. That many take a few milliseconds on
+ * a slow CPU.
+ */
 const fieldsPerTick = 1_000;
-/** The fixed cost of processing one edit, expressed as a number of fields. */
+/** The fixed cost of processing one configuration change, expressed as an equivalent number of fields. */
 const fieldsPerEdit = 5;
 
 /**

@@ -146,7 +146,7 @@ async function remove(
     const params = { name, rm: snapshot.id, here: true };
     await runOn(context, host, { group: 'storage', command: 'snapshot', params });
   };
-  // Delete on the primary first, or it could send the snapshot to a standby again.
+  // Delete the snapshot on the primary first, because the primary could otherwise send it to a standby again.
   assertAnswered(primary, unreachable);
   const hosts: string[] = snapshot.hosts.filter((host) => host === primary.name);
   if (hosts.length > 0) await removeOn(primary);
@@ -169,7 +169,8 @@ async function removeHere(
 ): Promise<void> {
   const plugin = storagePluginOf(tools);
   const { name } = localSnapshot(tools, storage, id);
-  // A standby's newest snapshot is its replica, so wait for the primary's next snapshot to arrive before deleting it.
+  // A standby uses its newest snapshot as its replica. If that is the one to delete, first wait for the next snapshot
+  // to arrive from the primary.
   if (plugin.facts().storage.find((row) => row.id === storage.id)?.state !== 'active')
     await until(context, {
       timeoutMs: nextSnapshotWaitMs,
@@ -194,8 +195,8 @@ async function rollBack(
   const primary = primaryFor(context, storage, given.here);
   const list = await listSnapshots(context, tools, storage, given.here);
   assertAnswered(primary, list.unreachable);
-  // Skip replication snapshots that exist only on a standby. They are about to expire and are not worth moving the
-  // storage for.
+  // Skip temporary replication snapshots that exist only on a standby. They are about to expire, and rolling back to
+  // one would require moving the storage to that host.
   const snapshots = list.snapshots.filter(
     ({ id, reason, hosts }) =>
       reason !== 'replication' || id === given.to || hosts.includes(primary.name),

@@ -108,11 +108,11 @@ async function initialize(
   assertMayInitialize(node, storage, host);
   const actions = initializationPlan(node, storage, host);
   const isHere = host.id === node.self.host;
-  // A forwarded call has no plan ID and writes no edit.
+  // Check the change against the plan that the user saw. A forwarded call has no plan ID, so it skips this check.
   const puts = [beginPut(node, storage, host)];
   refuseUnseen(node, given, puts);
   if (isHere && !given.dryRun) await tools.acceptStorage(storage.id);
-  // For a forwarded call, the edit is written on the host where the operator is logged in.
+  // A forwarded call ends here. The host on which the operator is logged in writes the configuration change.
   if (given.here) return { hash: null, changed: 0, plan: actions };
   if (!isHere && !given.dryRun) {
     const call = { name: storage.name, on: host.name, here: true };
@@ -125,7 +125,10 @@ async function initialize(
   );
 }
 
-/** Builds the write that marks a host as the most recent user of the storage. */
+/**
+ * Builds the field write that makes the storage start from a host's files, by recording that host as the one that used
+ * the storage last.
+ */
 export function beginPut(
   node: NodeApi,
   storage: Pick<Storage, 'id' | 'begin'>,
