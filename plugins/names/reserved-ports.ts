@@ -28,8 +28,8 @@ export interface ReservationRequest {
 }
 
 /**
- * Drops reservations that would conflict, since a port reserved on all addresses covers each of them. ::1, which no
- * rule forwards, is still reserved for the service that has the port on loopback.
+ * Removes port reservations that would conflict: a socket on 0.0.0.0 cannot coexist with one on a specific address. A
+ * port that is published on loopback is then still reserved on ::1, because no iptables rule forwards that address.
  */
 export function withoutConflicts(
   all: readonly ReservationRequest[],
@@ -102,8 +102,8 @@ export class ReservedPorts {
   }
 
   /**
-   * Reserves a port, and resolves to false if another program uses it. Release a reservation on another address first
-   * with `keepOnly`.
+   * Reserves a port by listening on it, and resolves to false if another program uses it. To move a reservation to
+   * another address, release it with `keepOnly` first.
    */
   async hold(place: PortBinding, ways: readonly Target[]): Promise<boolean> {
     const key = keyOf(place);
@@ -118,7 +118,7 @@ export class ReservedPorts {
     const others = address === null ? [] : [{ ...place, address }];
     for (const one of [place, ...others]) {
       const first = await open(one, pass);
-      // Another program may use the port on one IPv6 address, which still leaves loopback free.
+      // If binding all IPv6 addresses fails because another program uses the port on one of them, try ::1 alone.
       const isCrowded = first === 'EADDRINUSE' && one !== place && one.address === '::';
       const opened = isCrowded ? await open({ ...one, address: '::1' }, pass) : first;
       if (typeof opened === 'function') held.sockets.push(opened);

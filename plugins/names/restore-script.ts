@@ -11,7 +11,10 @@ export const restoreRulesName = 'restore.rules';
 /** The file with the service addresses, in `ip -batch` format. */
 export const restoreRoutesName = 'restore.routes';
 
-/** Returns the chains and rules that the script loads. Jumps are left out, because they must not be duplicated. */
+/**
+ * Returns the chains and rules that the boot script loads. Jumps into these chains are left out; the script adds each
+ * one only if it is missing.
+ */
 export function restoreRules(rules: RuleSet): string {
   return restoreText(rules, { nat: [], filter: [] });
 }
@@ -29,8 +32,8 @@ export function restoreScript(parts: {
     ...rules.jumps.map(({ table, from, to }) =>
       from === 'FORWARD' ? `before_engine ${to}` : `jump ${table} ${from} ${to}`,
     ),
-    // Redirect with `exec`, or the subshell would keep the caller's output open and make its reader wait for the
-    // engine.
+    // Redirect with `exec`. Otherwise the background subshell would keep the script's output open, and the caller would
+    // block until Docker has created the bridge.
     ...loopbackBridges.map((name) => `(exec </dev/null >/dev/null 2>&1; loopback ${name}) &`),
   ];
   return `#!/bin/sh

@@ -14,7 +14,7 @@ export interface Bridge {
   readonly isLetOut: boolean;
 }
 
-/** A fixed host port that a service has configured. */
+/** A host port on which a service is published. */
 export interface OpenPort {
   readonly route: UsableRoute;
   readonly fixed: FixedPort;
@@ -38,13 +38,13 @@ export interface RuleInputs {
   readonly bridges: readonly Bridge[];
   /** Docker's internal networks, which have no external access. */
   readonly closed?: readonly Pick<Bridge, 'name' | 'subnet'>[];
-  /** The bridges of project networks whose engine rules are missing. */
+  /** The bridges of project networks for which Docker's own iptables rules are missing. */
   readonly projectBridges?: readonly string[];
   /** Ports that another program listens on, such as 'tcp/20001'. Inbound traffic to them is not forwarded. */
   readonly taken: ReadonlySet<string>;
   /** Whether traffic to 127.0.0.1 can be forwarded to containers. False if sysctls are read-only. */
   readonly isLoopbackLed: boolean;
-  /** The fixed ports that are open on this host. */
+  /** The published ports that are open on this host. */
   readonly open: readonly OpenPort[];
   /** The host's current DNS servers, and the previous ones that containers may still use. */
   readonly nameServers: Pick<NameServers, 'now' | 'former'>;

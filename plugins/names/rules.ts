@@ -130,7 +130,8 @@ function isUsable({ name, subnet }: Pick<Bridge, 'name' | 'subnet'>): boolean {
 
 /**
  * Masquerades forwarded traffic within a bridge. Containers would otherwise reply directly and bypass the translation,
- * and they cannot reply to 127.0.0.1. The last rule duplicates the engine's.
+ * and they cannot reply to 127.0.0.1. The last rule duplicates Docker's rule for outgoing traffic, in case that is
+ * flushed.
  */
 function sameBridgeRules(chain: string, { name, subnet }: Bridge): string[] {
   const translated = `-d ${subnet} -m conntrack --ctstate DNAT -j MASQUERADE`;

@@ -13,11 +13,14 @@ export interface NamesState {
   /** The service addresses that Trellis added to this host. */
   readonly ownAddresses: readonly string[];
   readonly rules: AppliedRules | null;
-  /** The targets of every UDP port at the last flush of its flows. */
+  /** The targets that each UDP port had when its conntrack entries were last deleted. */
   readonly udp: Targets;
-  /** The last known targets of exclusive services' TCP ports. They are kept while a service has none. */
+  /**
+   * The last known targets of the TCP ports of exclusive services (those that run on one host at a time). An entry is
+   * kept while its service has no running instance.
+   */
   readonly exclusive: Targets;
-  /** The fixed ports that are forwarded to services, such as 'tcp/8080'. */
+  /** The published ports that are forwarded to services, such as 'tcp/8080'. */
   readonly fixed: readonly string[];
   /** The host's DNS servers, or null if they have never been read. */
   readonly nameServers: NameServers | null;

@@ -1,12 +1,15 @@
 /**
- * Fingerprints the containers that this host forwards site traffic to, for its status fact. When a fingerprint changes,
- * load balancers drop their idle connections to the old containers. No side effects.
+ * Computes fingerprints of the containers that this host forwards site traffic to, which it publishes to other hosts.
+ * When a fingerprint changes, load balancers drop their idle connections to the old containers. No side effects.
  */
 import { hash32 } from '../../crdt/hash32.ts';
 import type { DesiredView } from '../api.ts';
 import { inboundOf } from './balance.ts';
 
-/** Builds the field that `crdt/facts/leads-fact.ts` reads. */
+/**
+ * Builds the `leads` status field, which has a fingerprint of the target containers of each load-balanced port.
+ * `crdt/facts/leads-fact.ts` reads it.
+ */
 export function leadsOf({ routes, balanced = [] }: Pick<DesiredView, 'routes' | 'balanced'>): {
   readonly leads?: Readonly<Record<string, string>>;
 } {

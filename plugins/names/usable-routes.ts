@@ -1,5 +1,5 @@
 /**
- * Validates the routes in the desired state before they become rules. Some values come from other hosts' status facts,
+ * Validates the routes in the desired state before they become iptables rules. Some values are reported by other hosts,
  * and the rules are text for tools that run as root, so only exact addresses, numbers and plain names are let through.
  */
 import { isHostAddress } from '../../crdt/addresses/host-address.ts';
@@ -69,7 +69,8 @@ export function usableRoutes(view: Pick<DesiredView, 'routes' | 'advertise'>): U
 }
 
 /**
- * Whether the cluster-wide port number is also the service's fixed port. Conflicts are then handled as for fixed ports.
+ * Whether the service also publishes its cluster-wide port number as a host port. Conflicts with other programs are
+ * then handled as for any published port.
  */
 export function isChosen({ port: { fixed, number } }: UsableRoute): boolean {
   return fixed?.number === number && !isHostAddress(fixed.reach);
@@ -128,7 +129,8 @@ function unusable({ port }: UsableRoute): string | null {
 }
 
 /**
- * Removes invalid IPv4 addresses and this host's own address among the remote ones, then sorts and limits the targets.
+ * Cleans a port's target addresses: removes invalid ones, removes this host from the remote targets, and sorts and
+ * truncates each list.
  */
 function cleaned(port: RoutePort, advertise: string): RoutePort {
   const usable = (addresses: readonly string[]) =>

@@ -51,8 +51,8 @@ async function runs(file: string, kind: Kind): Promise<boolean> {
   await writeFile(file, programOf(kind));
   await chmod(file, 0o700);
   return await new Promise((resolve) => {
-    // A file that the kernel cannot execute is passed to a shell, which finds no commands on this PATH and exits with a
-    // different code.
+    // If the kernel cannot execute the file, it is run as a shell script instead. With this PATH the shell finds no
+    // commands, so it cannot produce the expected exit code.
     const dir = path.dirname(file);
     execFile(file, { cwd: dir, env: { PATH: dir }, timeout: runMsMax }, (error) =>
       resolve(error?.code === exitCode),

@@ -17,7 +17,7 @@ export function mountProblem(): string | null {
     const isShared = readlinkSync('/proc/self/ns/mnt') === readlinkSync('/proc/1/ns/mnt');
     return isShared ? null : 'the daemon has a private mount namespace';
   } catch {
-    // A sandbox hides process 1.
+    // A sandbox may hide PID 1, so that its mount namespace cannot be read.
     return 'the daemon runs in a sandbox';
   }
 }

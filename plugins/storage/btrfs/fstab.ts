@@ -1,4 +1,7 @@
-/** Manages the /etc/fstab entries for pools and storage paths, so that they are mounted at boot without the daemon. */
+/**
+ * Manages the /etc/fstab entries for btrfs image files and storage paths, so that they are mounted at boot without the
+ * daemon.
+ */
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { readText } from '../../shared/atomic-file.ts';

@@ -6,7 +6,10 @@ import { retain, sortSnapshots } from './snapshots.ts';
 import type { KeepReason, Snapshot } from './snapshots.ts';
 import type { Subvolumes } from './subvolumes.ts';
 
-/** The delay between evictions, because the kernel needs a few seconds to free the space of a deleted snapshot. */
+/**
+ * The delay between deleting snapshots to free disk space, because the kernel needs a few seconds to release the space
+ * of each one.
+ */
 const evictionIntervalMs = 5_000;
 
 export class History {
@@ -14,8 +17,8 @@ export class History {
   readonly #subvolumes: Subvolumes;
   #all: readonly Snapshot[];
   /**
-   * Snapshots from before this process started. One of them may be the incremental base for a host that has not
-   * reported since.
+   * The snapshots that existed before the daemon started. They are kept until every replica has reported its state,
+   * because one may be the base for that replica's next incremental transfer.
    */
   #inherited: readonly Snapshot[];
   /** The snapshots used by each standby's latest transfer: the one that was sent and its parent. */
@@ -45,8 +48,8 @@ export class History {
   }
 
   /**
-   * Protects snapshots from deletion while `work` reads them. They stay protected until the next call for the same
-   * host, or until the disk is full.
+   * Protects snapshots from deletion while `work` sends them to a host. Afterward they are kept until the next transfer
+   * to the same host, unless the disk fills up.
    */
   async lend<T>(host: HostId, names: readonly string[], work: () => Promise<T>): Promise<T> {
     this.#lent.set(host, names);
