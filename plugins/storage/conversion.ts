@@ -29,7 +29,8 @@ export async function toSnapshots(parts: StorageParts): Promise<Conversion> {
   const { path } = layout;
   const linked = await Subvolumes.find(path);
   const subvolumes = linked ?? (await Subvolumes.create(path));
-  // Live data may be left over from an interrupted conversion, or from a storage whose state file was deleted.
+  // The subvolume may already contain data, left over from an interrupted conversion or from a storage whose state file
+  // was deleted. Quarantine it first.
   if (await subvolumes.hasLive()) await subvolumes.removeLive('found-in-pool');
   return {
     prepare: async () => copyFirstPass(parts, path, await prepareImport(path, subvolumes)),

@@ -27,7 +27,10 @@ export class DirectoryIdentity {
   readonly #path: string;
   /** The paths within the storage that this host's containers mount. */
   #parts: readonly string[] = [];
-  /** True if the path's disk has passed a check since the directory was last recognized. */
+  /**
+   * True if the path's disk has been checked since the directory's identity was last verified. Only then can a
+   * different directory be taken as recreated, rather than as a missing disk.
+   */
   #isSurveyed = true;
   /** The times at which the directory was found to be recreated, on the monotonic clock. */
   #recreatedMs: readonly number[] = [];
@@ -49,8 +52,8 @@ export class DirectoryIdentity {
   }
 
   /**
-   * Verifies the directory's identity before anything in it is scanned or replicated. Rejects with a CopyError while
-   * that is uncertain.
+   * Verifies that the storage's directory has not been deleted or replaced, before anything in it is scanned or
+   * replicated. Rejects with a CopyError while that is uncertain.
    */
   async look(): Promise<void> {
     const path = this.#path;

@@ -68,7 +68,8 @@ export class Disks {
         ? `was on the file system at ${before.point}, but is now on ${now.point}`
         : `was on the disk at ${before.point}, which is not mounted`;
     }
-    // Never compare the root file system. If it was recreated, the Trellis state was moved along with it.
+    // Do not compare the identity of the root file system. It also holds the Trellis state, so if it has changed, the
+    // data was migrated together with that state.
     const isSame = before.point === '/' || before.id === now.id;
     return isSame ? null : `was on a different disk than the one now mounted at ${now.point}`;
   }

@@ -11,14 +11,16 @@ import type { Active } from './storage-status.ts';
 
 export interface FollowerOptions extends StorageParts {
   readonly methods: Methods;
-  /** Gives up the primary role in favor of the primary of a later epoch. */
+  /** Makes this host stop being the primary, in favor of the host that took over with the given, later lease epoch. */
   readonly demote: (epoch: number) => Promise<void>;
 }
 
 export class Follower {
   readonly #options: FollowerOptions;
   #copying: AbortController | null = null;
-  /** True while a replica from the previous replication method may still be quarantined. */
+  /**
+   * True until it has been checked whether an old replica from before a change of replication method can be deleted.
+   */
   #mayHaveConverted = true;
   /** True if the primary's last response said that its directory is missing. */
   isSourceLost = false;

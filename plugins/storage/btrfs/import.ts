@@ -35,7 +35,7 @@ export async function prepareImport(source: string, subvolumes: Subvolumes): Pro
   return target;
 }
 
-/** Makes a first pass while services are still writing, which shortens their downtime. */
+/** Copies the files once while services are still writing, so that little is left to copy once they are stopped. */
 export async function copyFirstPass(parts: Parts, source: string, target: string): Promise<void> {
   parts.status.progress = `copying ${formatBytes(await bytesIn(source))} of files`;
   await whileSpaceLasts(target, parts.stopped, (signal) =>

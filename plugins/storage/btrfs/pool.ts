@@ -19,11 +19,14 @@ import { setFstabEntry } from './fstab.ts';
 export const defaultPoolDirectory = '/var/lib/trellis-pool';
 
 const mebibyte = 1 << 20;
-/** The minimum pool size. A smaller btrfs file system runs out of metadata space too easily. */
+/**
+ * The minimum size of the btrfs image file (the pool). A smaller btrfs file system runs out of metadata space too
+ * easily.
+ */
 const imageBytesMin = 512 * mebibyte;
-/** The pool keeps this much space free, or a quarter of its used space if that is more. */
+/** The btrfs image file is grown to keep this much space free, or a quarter of its used space if that is more. */
 const headroomBytes = 2_048 * mebibyte;
-/** The upper limit of `headroomBytes`, as a share of the underlying file system. */
+/** Caps the free space kept in the btrfs image file (`headroomBytes`) at this share of the disk that the file is on. */
 const headroomShareMax = 0.1;
 const growthBytesMin = 16 * mebibyte;
 /**
@@ -39,7 +42,7 @@ export class Pool {
   readonly #directory: string;
   readonly #image: string;
   readonly #serialized = oneAtATime();
-  /** The pool's loop device, or null until this process has opened the pool. */
+  /** The loop device of the btrfs image file, or null until this process has mounted it or found it mounted. */
   #device: string | null = null;
   /** The pool's directory in /sys/fs/btrfs, or null if sysfs is not available. */
   #sysfs: string | null = null;
@@ -57,24 +60,29 @@ export class Pool {
     return pool;
   }
 
-  /** Returns the pool for storage on the file system mounted at `point`. The pool may not exist yet. */
+  /**
+   * Returns the pool (btrfs image file) for storage on the file system mounted at `point`. The file may not exist yet.
+   */
   static async on(point: string): Promise<Pool> {
     const { disk } = await (await Disks.look()).find(dirname(defaultPoolDirectory));
     return Pool.#at(disk.point === point ? defaultPoolDirectory : join(point, '.trellis-pool'));
   }
 
-  /** Returns the pool that contains a storage's directory, or null if the directory is on a btrfs partition. */
+  /**
+   * Returns the pool (btrfs image file) that contains a storage's directory, or null if the directory is on a btrfs
+   * partition.
+   */
   static holding(directory: string): Pool | null {
     const isInPool = dirname(directory).endsWith('trellis-pool/mnt');
     return isInPool ? Pool.#at(dirname(dirname(directory))) : null;
   }
 
-  /** Returns the pools that this process has used. */
+  /** Returns the pools (btrfs image files) that this process has used. */
   static known(): readonly Pool[] {
     return [...pools.values()];
   }
 
-  /** Returns why the pool cannot be created, or null if it exists or can be. */
+  /** Returns why the btrfs image file cannot be created, or null if it already exists or can be created. */
   async problem(): Promise<string | null> {
     if (await exists(this.#image)) return null;
     if (!(await exists('/dev/loop-control'))) return 'the kernel has no loop devices';
@@ -83,17 +91,19 @@ export class Pool {
     return `a pool needs ${formatBytes(imageBytesMin)} in ${dirname(this.#directory)}, and ${formatBytes(available)} is available`;
   }
 
-  /** Whether the pool's image was deleted. An unmounted disk is detected earlier, when the storage path is checked. */
+  /**
+   * Whether the btrfs image file was deleted. An unmounted disk is detected earlier, when the storage path is checked.
+   */
   async isMissing(): Promise<boolean> {
     return !(await exists(this.#image));
   }
 
-  /** Mounts the pool if necessary. */
+  /** Mounts the btrfs image file if it is not mounted yet. */
   async open(): Promise<void> {
     await this.#serialized(() => this.#mount());
   }
 
-  /** Creates a storage's directory in the pool, and the pool itself if necessary. */
+  /** Creates a storage's directory inside the btrfs image file, and the image file itself if necessary. */
   async add(directory: string): Promise<void> {
     await this.#serialized(async () => {
       if (await this.isMissing()) await this.#create();
@@ -103,7 +113,7 @@ export class Pool {
     await this.maintain();
   }
 
-  /** Deletes the pool if it contains no storage. */
+  /** Unmounts and deletes the btrfs image file if it contains no storage. */
   async removeIfEmpty(): Promise<void> {
     await this.#serialized(async () => {
       if (!(await this.isMissing())) {
@@ -119,7 +129,10 @@ export class Pool {
     });
   }
 
-  /** Grows the pool for `bytes` of new data. If the disk is too small, rejects with NoRoomError without growing it. */
+  /**
+   * Grows the btrfs image file to fit `bytes` of new data. If the disk is too small, rejects with NoRoomError and
+   * leaves the size unchanged.
+   */
   async reserve(bytes: number): Promise<void> {
     const { freeBytes, floorBytes } = await diskSpaceAt(this.mountPoint);
     const available = Math.max(0, freeBytes - floorBytes) + (await availableOn(this.#directory));
@@ -130,7 +143,7 @@ export class Pool {
     await this.maintain(bytes);
   }
 
-  /** Grows the pool, as far as its disk allows, until it has its headroom plus `extraBytes` free. */
+  /** Grows the btrfs image file, as far as its disk allows, until it has its usual reserve plus `extraBytes` free. */
   async maintain(extraBytes = 0): Promise<void> {
     await this.#serialized(async () => {
       const device = this.#device;
@@ -142,7 +155,8 @@ export class Pool {
       const space = await diskSpaceAt(this.mountPoint);
       const freeBytes = space.freeBytes - (await this.#cachedBytes());
       const usedBytes = space.totalBytes - freeBytes;
-      // Growing takes time, so after a burst of writes, reserve space for several more of the same size.
+      // Growing the image file takes time, so after a burst of writes, reserve space for several more bursts of the
+      // same size.
       const burstBytes = 4 * Math.max(0, usedBytes - this.#usedBytes);
       this.#usedBytes = usedBytes;
       const disk = await diskSpaceAt(this.#directory);
@@ -158,8 +172,8 @@ export class Pool {
   }
 
   /**
-   * Returns the size of data in the page cache that has reserved space but still counts as free. Programs can write
-   * gigabytes of it per second.
+   * Returns the size of written data that is still in the page cache, whose space btrfs still reports as free. Programs
+   * can write gigabytes of such data per second.
    */
   async #cachedBytes(): Promise<number> {
     if (this.#sysfs === null) return 0;
@@ -167,14 +181,15 @@ export class Pool {
   }
 
   async #create(): Promise<void> {
-    // The image of a mounted pool was deleted, so unmount it first.
+    // If the previous image file was deleted while it was mounted, unmount it first.
     if ((await mountAt(this.mountPoint)) !== null) await run(['umount', '-l', this.mountPoint]);
     this.#device = null;
     const draft = `${this.#image}.new`;
     await mkdir(this.mountPoint, { recursive: true, mode: 0o700 });
     try {
-      // Use single metadata, because a duplicate in the same file would only double the writes. Use the smallest node
-      // size, because changing a node after a snapshot updates a reference for each of its entries.
+      // Store metadata only once, because a duplicate in the same image file would only double the writes. Use the
+      // smallest B-tree node size, because changing a node after a snapshot updates a reference for each of its
+      // entries.
       await runScript(
         `umask 077 && rm -f "$1" && fallocate -l "$2" "$1" && page=$(getconf PAGESIZE) &&
           mkfs.btrfs -q --nodiscard --metadata single --sectorsize $page --nodesize $page "$1"`,
@@ -221,7 +236,7 @@ async function sysfsOf(device: string): Promise<string | null> {
   return null;
 }
 
-/** Returns how many bytes a pool may take from the file system that contains `path`. */
+/** Returns how many bytes a btrfs image file may take from the file system that contains `path`. */
 async function availableOn(path: string): Promise<number> {
   const { freeBytes, floorBytes } = await diskSpaceAt(path);
   return Math.max(0, freeBytes - floorBytes);

@@ -18,9 +18,15 @@ import { sendSnapshot } from './transfer.ts';
 const holdMs = 2_500;
 /** The snapshot interval without standbys, when snapshots are only needed for the hourly and daily history. */
 const aloneIntervalMs = 60_000;
-/** Polls of all storage start together, and those within this time share one scan. */
+/**
+ * All storage directories are polled at about the same time. Polls within this many milliseconds of each other share
+ * one scan of the file system.
+ */
 const pollJitterMs = 300;
-/** Checking for changes costs a commit, so constantly changing data is only checked after this many snapshots. */
+/**
+ * Checking for changes forces a btrfs commit. If the data changes constantly, snapshots are taken without checking, and
+ * the check runs only once per this many snapshots.
+ */
 const busyCheckEvery = 5;
 /** The maximum share of time spent measuring the storage's size, which reads every directory. */
 const measureShare = 0.005;
@@ -124,8 +130,8 @@ export class SnapshotPrimary {
     if (current === undefined || isUpToDate())
       return await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
     status.assertServable(request, current.version);
-    // A standby that is behind skips automatic snapshots, but receives all other kinds, because users may want to
-    // restore them.
+    // A standby that is behind skips intermediate automatic snapshots. It does receive every manual, pre-update and
+    // pre-rollback snapshot, because users may want to restore those.
     const isSkipped = ({ storage, epoch, version, kind }: Snapshot): boolean =>
       kind !== 'auto' &&
       storage === current.storage &&

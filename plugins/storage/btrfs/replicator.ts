@@ -40,7 +40,8 @@ export class SnapshotReplicator implements Replicator {
     const opened = new SnapshotReplicator(parts, subvolumes, await subvolumes.list());
     if (role === 'copy' && opened.#history.current === undefined)
       await opened.#save({ role: 'none' });
-    // With epoch 0, any live data was left at this path by a removed storage.
+    // Epoch 0 means that this storage has never had data on this host, so any existing data was left at this path by a
+    // removed storage. Keep it mounted.
     if (role !== 'active' && epoch > 0) await opened.#retireLive(`${epoch}`);
     else if (await subvolumes.hasLive()) await subvolumes.mount('in-the-way');
     return opened;
@@ -95,7 +96,8 @@ export class SnapshotReplicator implements Replicator {
       status.isTakenOver(epoch) &&
       (await subvolumes.hasLive()) &&
       (await subvolumes.isLiveSameAs(status.state.snapshot));
-    // Quarantine the data before changing the state, and delete it afterward, so that a crash in between loses nothing.
+    // Save a snapshot of the data before changing the saved state, and delete the data only afterward, so that a crash
+    // in between loses nothing.
     if (!isTakenOver && (await subvolumes.hasLive()))
       await subvolumes.setAside(subvolumes.live, `${status.state.epoch}`);
     await this.#save({ role: isTakenOver ? 'copy' : 'none' });
@@ -171,7 +173,7 @@ export class SnapshotReplicator implements Replicator {
   async rollBack(name: string): Promise<Snapshot> {
     const target = this.#history.all.find((one) => one.name === name);
     if (target === undefined) throw new Error(`this host has no snapshot ${name}`);
-    // Protect the target, because taking a snapshot deletes expired ones.
+    // Protect the snapshot that is being restored, because taking a new snapshot deletes expired ones.
     return await this.#history.lend(this.#parts.context.self.hostId, [name], async () => {
       const before = await this.#primary.take('before-rollback');
       await this.#replaceLive(this.subvolumes.filesOf(name));
@@ -180,15 +182,16 @@ export class SnapshotReplicator implements Replicator {
   }
 
   async #replaceLive(source: string): Promise<void> {
-    // Clear the known roots, so that the replacement is not mistaken for a manually recreated directory.
+    // Forget the recorded creation times of the storage's directories, so that the restored data is not mistaken for a
+    // directory that a user recreated.
     await this.#save({ roots: {} });
     await this.subvolumes.replaceLive(source);
     await this.#primary.take('auto');
   }
 
   /**
-   * Removes live data from a host that is not the primary. The data is quarantined unless the replica has the same
-   * content.
+   * Removes the writable data from a host that is not the primary. Unless it is identical to the replica, a copy is
+   * quarantined (kept for an operator to review).
    */
   async #retireLive(asideName: string): Promise<void> {
     if (!(await this.subvolumes.hasLive())) return;

@@ -70,7 +70,8 @@ export class SnapshotStandby {
       status.progress = null;
       stream.abort('the transfer finished');
     }
-    // Skip pruning after the final transfer, so that a move does not wait for it.
+    // Skip deleting expired snapshots after the final transfer of a move, so that the service's start on this host is
+    // not delayed.
     if (!isLast) await this.#history.prune();
   }
 

@@ -32,7 +32,7 @@ export class Subvolumes {
   readonly live: string;
   readonly next: string;
   readonly imported: string;
-  /** The pool that contains the subvolumes, or null on a btrfs partition. */
+  /** The btrfs image file that contains the subvolumes, or null if they are on a btrfs partition. */
   readonly pool: Pool | null;
   readonly #asides: Quarantine;
 
@@ -57,8 +57,8 @@ export class Subvolumes {
   }
 
   /**
-   * Creates the subvolume directory for a path, and a pool if it needs one. The path only uses it after `link` is
-   * called.
+   * Creates the directory for a storage path's subvolumes, and a btrfs image file if the disk is not btrfs. The path
+   * only uses the directory after `link` is called.
    */
   static async create(path: string): Promise<Subvolumes> {
     const { pool } = await locate(path);
@@ -82,7 +82,10 @@ export class Subvolumes {
     await run(['sync', workDirectory(this.path)]);
   }
 
-  /** Mounts the pool, and completes or discards what a crash interrupted. `durable` names a snapshot that is known to be on disk. */
+  /**
+   * Mounts the btrfs image file, and completes or discards any operation that a crash interrupted. `durable` names a
+   * snapshot that is known to be complete on disk.
+   */
   async recover(durable?: string): Promise<void> {
     await this.pool?.open();
     await mkdir(this.#snapshots, { recursive: true, mode: 0o700 });
@@ -209,8 +212,8 @@ export class Subvolumes {
   }
 
   /**
-   * Deletes automatic snapshots and quarantines manual ones. Live data stays mounted. If there is none, the path
-   * becomes a plain directory again, and the pool is deleted if it is empty.
+   * Deletes the automatic snapshots and quarantines the manual ones. Writable data stays mounted. If there is none, the
+   * path becomes a plain directory again, and the btrfs image file is deleted if it is empty.
    */
   async release(): Promise<void> {
     if ((await this.pool?.isMissing()) === false) await this.pool?.open();

@@ -1,4 +1,4 @@
-/** Checks whether this host can keep storage in btrfs subvolumes, and keeps its pools large enough. */
+/** Checks whether this host can keep storage in btrfs subvolumes, and keeps its btrfs image files large enough. */
 import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { PluginContext } from '../../api.ts';
@@ -8,10 +8,13 @@ import { runTool } from '../../shared/tools.ts';
 import { Disks } from '../disks.ts';
 import { Pool } from './pool.ts';
 
-/** In-memory and network file systems, which cannot safely contain a pool. */
+/** In-memory and network file systems, on which a btrfs image file cannot be stored safely. */
 const unsuitableTypes = /^(tmpfs|ramfs|nfs|cifs|smb|fuse|9p|virtiofs|vfat|ceph)/;
 
-/** How often pools are checked for growth. A fast disk writes a few hundred megabytes in this time. */
+/**
+ * How often to check whether the btrfs image files need to grow. A fast disk writes a few hundred megabytes in this
+ * time.
+ */
 const growIntervalMs = 250;
 /** How often missing snapshot support is rechecked, because the tools may have been installed since. */
 const recheckIntervalMs = 15_000;
@@ -81,14 +84,20 @@ async function hostProblem(): Promise<string | null> {
   return hasDriver ? null : 'the kernel does not support btrfs';
 }
 
-/** Returns why the file system that contains `path` cannot have subvolumes or a pool, or null if it can. */
+/**
+ * Returns why the file system that contains `path` can hold neither btrfs subvolumes nor a btrfs image file, or null if
+ * it can.
+ */
 export async function pathProblem(path: string): Promise<string | null> {
   const { type, pool } = await locate(path);
   if (unsuitableTypes.test(type)) return `${path} is on a file system of type ${type}`;
   return pool === null ? null : await pool.problem();
 }
 
-/** Returns a path's file system type and its pool, which is null if the path is already on btrfs. */
+/**
+ * Returns a path's file system type and the btrfs image file to use for it, which is null if the path is already on
+ * btrfs.
+ */
 export async function locate(path: string): Promise<{ type: string; pool: Pool | null }> {
   const { disk } = await (await Disks.look()).find(dirname(path));
   const [type = ''] = disk.id.split(' ');
