@@ -33,7 +33,10 @@ import {
 } from './state.ts';
 import type { StorageState } from './state.ts';
 
-/** Decides whether a missing primary directory is an error, and how it is reported. */
+/**
+ * The information needed to decide whether it is an error that a primary's directory is missing, and to word that
+ * error.
+ */
 export interface Lost {
   readonly elsewhere: number;
   /** The name of the replicated storage, from `replicatedName`. */
@@ -50,7 +53,10 @@ export class Layout {
    * used again.
    */
   #adopting: StorageState | null = null;
-  /** True once a pass has copied everything to `next`, so that equal timestamps there mean equal content. */
+  /**
+   * True once an rsync pass has copied everything to the `next` directory, so that files there with unchanged
+   * timestamps need not be copied again.
+   */
   #isNextProven = false;
   /** Serializes state writes, so that an older state never overwrites a newer one. */
   readonly #serialized = oneAtATime();
@@ -69,8 +75,8 @@ export class Layout {
   }
 
   /**
-   * Whether the state at a path says that this host is the primary of this epoch or a later one. Also accepts a later
-   * release's format.
+   * Whether the saved state at a path says that this host is the primary, with this lease epoch or a later one. Also
+   * accepts the file format of a newer release.
    */
   static async isActive(path: string, id: string, epoch: number): Promise<boolean> {
     try {
@@ -108,9 +114,9 @@ export class Layout {
   }
 
   /**
-   * Creates missing directories and completes moves that a crash interrupted, but never recreates a primary's
-   * directory. `lost.elsewhere` is the epoch of another host that is the primary, or 0. If it is later than the local
-   * one, that host's data counts.
+   * Creates missing directories and completes moves that a crash interrupted. Rejects instead of recreating the missing
+   * directory of a primary, unless another host has taken over since. `lost.elsewhere` is that host's lease epoch, or 0
+   * if there is none.
    */
   async open(lost: Lost = { elsewhere: 0 }): Promise<StorageState> {
     const found = withKnownVersion(await this.#read(), await this.#remembered());
@@ -138,11 +144,14 @@ export class Layout {
     if (roots !== state.roots) await this.write({ ...state, roots });
   }
 
-  /** Whether recreating the path would lose data, or null if there is no state. See `open` for `elsewhere`. */
+  /**
+   * Whether this host has the only up-to-date data, so that recreating a missing path would lose it. Null if there is
+   * no saved state. `elsewhere` is the lease epoch of another host that is the primary, or 0.
+   */
   async hasOriginal(elsewhere: number): Promise<boolean | null> {
     const state = await this.#peek();
     if (state === null) return null;
-    // A promotion in progress does not count, because `open` completes it.
+    // An interrupted promotion to primary does not count, because `open` completes it and thereby restores the path.
     return state.id === this.#id && state.role === 'active' && state.epoch >= elsewhere;
   }
 
@@ -167,7 +176,7 @@ export class Layout {
   async clearOther(): Promise<void> {
     const found = await this.#peek();
     if (found === null || found.id === this.#id || !isSpare(found)) return;
-    // A crash may have left the finished replica under another name.
+    // After a crash, the finished replica may still be under its temporary name, so complete that rename first.
     const state = found.role === 'adopting' ? await this.#finishAdoption(found) : found;
     const name =
       state.role === 'copy' ? previousReplicaName(state.id, state) : `copy-${state.id.slice(0, 8)}`;
@@ -215,13 +224,14 @@ export class Layout {
   }
 
   /**
-   * Records that the local driver, which does not replicate, uses the path under `epoch`. If replication is enabled
-   * later, this host is the primary, and no older replica replaces its data.
+   * Records that this host uses the path without replication (the `local` driver), under this lease epoch. If
+   * replication is enabled later, this host is then the primary, and no older replica replaces its data.
    */
   async claim(epoch: number): Promise<void> {
     const state = await this.#peek();
     if (state?.id !== this.#id || (state.role === 'active' && state.epoch >= epoch)) return;
-    // Local storage does not include another host's data, so the previous primary quarantines its own.
+    // Record that this data descends from no earlier version. A previous primary then quarantines its own data instead
+    // of assuming that this host has it.
     const from = { epoch: 0, version: 0 };
     const boot = await bootOfActive(state);
     const claimed = { ...promoted(state, epoch), from, past: [from], boot };
@@ -232,7 +242,10 @@ export class Layout {
     await this.#serialized(() => writeFileAtomic(this.#stateFile, `${JSON.stringify(state)}\n`));
   }
 
-  /** Makes this host the primary of `epoch`. Anything in the way at the path is quarantined, unless it is empty. */
+  /**
+   * Makes this host the primary under the given lease epoch. Any other files that are in the way at the path are
+   * quarantined.
+   */
   async promote(before: StorageState, epoch: number): Promise<StorageState> {
     await this.#assertThere(before);
     const adopted = await this.#adopt();
@@ -262,15 +275,17 @@ export class Layout {
   }
 
   /**
-   * Returns the versions inherited from the storage whose primary previously had this path. Empty if any of its data
-   * was deleted or replaced since, because a user may want it back from a replica.
+   * If a removed storage left its data at this path, returns the versions of that storage that the data includes. Empty
+   * if any of the data has been deleted or replaced since, so that the old replicas are kept in case a user wants it
+   * back.
    */
   async #inherited(): Promise<readonly InheritedVersion[]> {
     const before = await this.#peek();
     if (before === null || before.id === this.#id || before.role !== 'active') return [];
     if (!(await hasEntries(this.path))) return [];
     if (before.snapshot !== undefined) {
-      // Standbys keep the snapshots of the previous storage, so only a recreated directory needs their replicas set aside.
+      // Standbys keep their snapshots of the removed storage in any case, so their replicas only need to be preserved
+      // if the directory was recreated.
       const roots = await rootsOf(this.path, Object.keys(before.roots ?? {}));
       return hasReplacedRoot(before.roots ?? {}, roots) ? [] : inheritedFrom(before);
     }
@@ -280,8 +295,9 @@ export class Layout {
   }
 
   /**
-   * Counts the final writes of a removed storage as a version. `endedMs` is the wall-clock time at which its services
-   * stopped. Later changes were made by users and do not count.
+   * Assigns a version number to the last writes that services made to a removed storage. `endedMs` is the wall-clock
+   * time at which those services stopped. If files have changed since then, a user changed them, and no version is
+   * assigned.
    */
   async rest(endedMs: number): Promise<void> {
     const state = await this.#peek();
@@ -311,7 +327,8 @@ export class Layout {
   async leave(active: StorageState): Promise<StorageState> {
     // Drop any transfer from before the promotion, which may share files with the live data.
     await this.dropNext();
-    // Retire the old replica, so that a replica next to the role `none` can only be the demoted data.
+    // Delete the old replica first. A `copy` directory that is found after a crash, while the saved role is `none`, can
+    // then only be the former primary's data.
     await this.#retireCopy();
     await rm(this.#old, { recursive: true, force: true });
     const left: StorageState = { ...active, role: 'none' };
@@ -409,8 +426,8 @@ export class Layout {
   }
 
   /**
-   * Returns the directory from which the next pass reuses unchanged files. An unverified one is read in full, but only
-   * once.
+   * Returns the directory from which the next rsync pass can reuse unchanged files, or null if there is none. If its
+   * timestamps cannot be trusted, the first pass compares all file content.
    */
   async basis(state: StorageState): Promise<Basis | null> {
     const hasCopy = await exists(this.copy);
@@ -422,7 +439,7 @@ export class Layout {
       : { path, isOurs: hasCopy, isProven: false };
   }
 
-  /** Records that a pass has finished, whether or not its result is consistent. */
+  /** Records that an rsync pass has finished, even if the data changed during it. */
   passed(): void {
     this.#isNextProven = true;
   }
@@ -533,8 +550,8 @@ async function isProven({ boot }: StorageState): Promise<boolean> {
 }
 
 /**
- * Returns the boot that a primary's content depends on, because new writes are only in memory at first. Content that an
- * earlier boot may have lost stays marked that way.
+ * Returns the ID of the host boot during which the primary's data may have unflushed writes. If an earlier boot may
+ * already have lost writes, returns that boot's ID, so that the data stays marked as unverified.
  */
 async function bootOfActive(before: StorageState): Promise<string | null> {
   return (await isProven(before)) ? await bootId() : before.boot;

@@ -45,7 +45,7 @@ export class ManagedStorage {
   readonly #stop = new AbortController();
   /** The paths within the storage that containers mount. */
   #mounted: readonly string[] = [];
-  /** The epoch of the last primary that this host was told to follow. */
+  /** The lease epoch of the last primary that this host was told to replicate from. */
   #followedEpoch = 0;
   /** The version that the previous primary sent after it had stopped its services. */
   #settled: StorageVersion | null = null;
@@ -104,7 +104,10 @@ export class ManagedStorage {
     return { epoch: knownEpoch, version: knownVersion };
   }
 
-  /** Whether this manager still matches the desired storage. A different resolved path or driver needs a new one. */
+  /**
+   * Whether this object can keep managing the desired storage. If the resolved path or the driver has changed, a new
+   * one must be created.
+   */
   isOf({ driver }: DesiredStorage, path: string | undefined): boolean {
     return path === this.#layout.path && driver === this.#desired.driver;
   }
@@ -122,15 +125,15 @@ export class ManagedStorage {
     await this.#alone(() => Promise.resolve());
   }
 
-  /** See `Known.isElsewhere`. */
+  /** Whether another host was recently seen as the primary, with all the data in this host's replica. */
   isElsewhere(): boolean {
     this.#learn();
     return this.#status.isElsewhere(this.#nowMs());
   }
 
   /**
-   * Applies the desired state after the disk has been checked, and returns whether anything changed. See `roots.ts` for
-   * `parts`.
+   * Applies the desired state after the disk has been checked, and returns whether anything changed. `parts` lists the
+   * subdirectories that containers mount.
    */
   async reconcile(desired: DesiredStorage, parts: readonly string[] = []): Promise<boolean> {
     if ((desired.active?.epoch ?? 0) > this.#followedEpoch) {
@@ -174,7 +177,7 @@ export class ManagedStorage {
       });
       if (role === 'none') await this.#methods.chooseForNewStorage();
       await this.#replicator.promote(epoch);
-      // The failover record is saved with the first version of this epoch.
+      // Record the failover in memory only. It is saved to disk together with the first new version of the data.
       if (isFailover) this.#status.state = { ...this.#state, failover };
       this.#replicator.recognition.surveyed(this.#mounted);
       this.#status.fault = null;
@@ -243,8 +246,8 @@ export class ManagedStorage {
   }
 
   /**
-   * Checks the saved state instead of the desired epoch, which is null while services are stopped for a rollback or
-   * conversion.
+   * Throws unless this host is the primary. Checks the saved state, because the desired state shows no lease while
+   * services are stopped for a rollback or conversion.
    */
   #assertPrimary(): void {
     if (this.#state.role !== 'active') throw new Error("this host is not the storage's primary");
@@ -270,8 +273,8 @@ export class ManagedStorage {
   }
 
   /**
-   * Replaces `look` while the path is unusable. If only the directory is missing, it has no newer data, so complete
-   * replicas stay in sync and another host may take over.
+   * Polls a storage whose path is unusable, in place of `look`. If the disk is there and only the directory is missing,
+   * no newer data can exist, so complete replicas still count as up to date and another host may take over.
    */
   async checkForLoss(): Promise<void> {
     await this.#alone(async () => {
@@ -325,7 +328,7 @@ export class ManagedStorage {
       // Check again, because the previous operation may have made this host the primary.
       const active = this.#status.source(isEager);
       if (active === null || this.#stop.signal.aborted) return false;
-      // If the primary may use either replication method, wait for its first report to say which.
+      // If the primary may use either replication method, wait until it has published which one it uses.
       const isKnown = this.#status.methodOf(active.epoch) !== undefined;
       if (!isKnown && this.#desired.replication !== undefined) return false;
       return await this.#follower.pass(active, isLast);
@@ -333,8 +336,8 @@ export class ManagedStorage {
   }
 
   /**
-   * Deletes quarantined replicas of a previous storage at this path, once the primary includes their data and has been
-   * replicated here.
+   * Deletes quarantined replicas of a removed storage that had this path, once this host has a new replica that
+   * includes all their data.
    */
   async #dropInherited(): Promise<void> {
     const inherited = this.#status.inherited();

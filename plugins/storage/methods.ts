@@ -162,8 +162,8 @@ export class Methods {
     const { status, layout } = this.#parts;
     await this.current.stop();
     if (status.state.role === 'active') {
-      // The converted data has different directories and timestamps. It must count as the next version, not as a
-      // recreated directory.
+      // Converting changes the directories' creation times and the files' timestamps. Forget the recorded ones, so that
+      // the result counts as the next version and not as a directory that a user recreated.
       const { snapshot: _snapshot, ...rest } = status.state;
       status.state = { ...rest, roots: {}, fingerprint: '', boot: await bootId() };
       await layout.write(status.state);
@@ -200,8 +200,9 @@ export class Methods {
 }
 
 /**
- * Mounts the pool of a path that uses snapshots. Rejects if the data of a primary is missing and no other host has taken over
- * (`elsewhere` is that host's epoch), so that services never start on an empty directory.
+ * Mounts the btrfs image file of a path that uses snapshots. Rejects if this host is the primary and its data is
+ * missing, so that services never start on an empty directory, unless another host has taken over since (`elsewhere` is
+ * that host's lease epoch).
  */
 export async function openSubvolumes(
   layout: Layout,

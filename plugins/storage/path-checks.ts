@@ -43,7 +43,8 @@ export interface CheckPathsOptions {
   /** Returns what is remembered about a resolved path for the storage with this ID. */
   readonly known: (path: string, id: string) => KnownPath;
   /**
-   * Whether a missing path means lost data. If it returns null, that is assumed whenever a service has used the path.
+   * Whether data would be lost if the path is missing. If this returns null, data is assumed to be lost whenever a
+   * service has used the path.
    */
   readonly isMissed: (storage: DesiredStorage, path: string) => Promise<boolean | null>;
   /** Whether the storage had the path first, and therefore keeps it in a conflict. */

@@ -27,8 +27,8 @@ interface PathRecord extends Owned {
   /** The disk that the path was on when it was first checked, or when an operator accepted it. */
   readonly disk?: Disk;
   /**
-   * The path's use number (see `uses.ts`), regardless of the storage's name. Omitted if no service has used it on this
-   * host.
+   * The sequence number of this host's last use of the path, which shows which host used it most recently (see
+   * `uses.ts`). It is kept if the storage is renamed. Omitted if no service has used the path on this host.
    */
   readonly use?: number;
 }
@@ -80,8 +80,8 @@ export class PathRegistry {
   }
 
   /**
-   * Returns what is known about a path from its last use. A removed storage's files may be deleted, so a new storage at
-   * the same path does not expect any.
+   * Returns the disk that a path was last on, and whether this storage has used it. A previous storage's use does not
+   * count, because users may have deleted its files.
    */
   ground(path: string, id: string): KnownPath {
     const { disk, use = 0, id: before } = this.#at(path) ?? {};
@@ -102,9 +102,9 @@ export class PathRegistry {
   }
 
   /**
-   * Records the paths in use, before anything is created at a new one. `used` lists the storage that was found, and
-   * `lost` the storage that was not, whose records are kept. `isElsewhere` says whether an online primary has all the
-   * data at a path.
+   * Records the storage paths in use, before anything is created at a new one. `used` lists the storage whose path is
+   * usable. `lost` lists the storage whose path is not, and whose records stay as they are. `isElsewhere` says whether
+   * an online primary has all the data at a path.
    */
   async use(
     used: readonly (Owned & { readonly disk: Disk })[],
@@ -143,7 +143,10 @@ export class PathRegistry {
     }
   }
 
-  /** Cleans up all paths when the host leaves the cluster. `isElsewhere` is as in `use`, for the paths still in use. */
+  /**
+   * Cleans up all storage paths when the host leaves the cluster. For a path that is still in use, `isElsewhere` says
+   * whether another host has all its data, so that the replica can be deleted.
+   */
   async purge(isElsewhere: (id: string) => boolean): Promise<void> {
     for (const { path, id, dueMs, isSpare } of this.#all)
       await new Layout(path, id).purge({

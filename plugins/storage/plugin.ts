@@ -41,11 +41,11 @@ import { reasonOf } from '../shared/reason.ts';
 
 const publishEveryMs = 500;
 /**
- * A reconcile waits this long for one storage. A longer operation, such as copying files into a pool, continues in the
- * background.
+ * How long a reconcile waits for one storage. A longer operation, such as copying files into a btrfs subvolume,
+ * continues in the background.
  */
 const reconcileWaitMs = 3_000;
-/** How long an activation waits for its storage to appear in the desired state. */
+/** After this host acquires a storage's lease, how long it waits for that storage to appear in the desired state. */
 const expectedWaitMs = 30_000;
 const expectedPollMs = 50;
 /** The longest time that container updates wait for a pre-update snapshot. */
@@ -94,7 +94,7 @@ class Storage implements RunningStorage {
   readonly #desired = new Map<string, DesiredStorage>();
   /** The storage that the last reconcile failed to open, with the reason. */
   #unopened: ReadonlyMap<string, string> = new Map();
-  /** Status rows for primaries that could not be opened because their directory is missing, by storage ID. */
+  /** The status of each storage whose primary is this host but whose directory is missing, by storage ID. */
   #lost: ReadonlyMap<string, StorageRow> = new Map();
   /** Resolves when the current or first reconcile finishes. Until then, this host's storage is unknown. */
   #reconciled = Promise.withResolvers<void>();
@@ -109,7 +109,10 @@ class Storage implements RunningStorage {
   #timer: NodeJS.Timeout | null = null;
   #publishTimer: NodeJS.Timeout | null = null;
   #published = '';
-  /** The storage whose data another host had when this host was about to leave the cluster. */
+  /**
+   * The IDs of the storage whose data another host also had when this host was about to leave the cluster. Their
+   * replicas can be deleted.
+   */
   #spare: ReadonlySet<string> | null = null;
 
   constructor(options: HostParts, grounds: StoragePaths, support: SnapshotSupport) {
@@ -212,7 +215,10 @@ class Storage implements RunningStorage {
     return false;
   }
 
-  /** Builds the status row of a lost primary. Never rejects, because the path's own failure reports any read error. */
+  /**
+   * Builds the status of a storage whose primary directory is missing. Never rejects, because a read error is already
+   * reported by the check of the path.
+   */
   async #lostRow(desired: DesiredStorage): Promise<StorageRow | null> {
     const path = this.#paths.pathOf(desired.id) ?? desired.path;
     try {
@@ -243,8 +249,8 @@ class Storage implements RunningStorage {
   }
 
   /**
-   * Counts a final version of removed storage once its last service has stopped. A new storage at the same path starts
-   * from that version.
+   * Assigns a version number to the last writes of each removed storage, once its last service has stopped. A new
+   * storage at the same path starts from that version.
    */
   async #finalizeRemoved(): Promise<void> {
     for (const [id, endedMs] of this.#endedMs) {
@@ -253,7 +259,8 @@ class Storage implements RunningStorage {
       try {
         await this.#paths.rest(id, endedMs);
       } catch (error) {
-        // Without the final version, replicas are kept in quarantine if the storage is recreated.
+        // This failure loses no data. If the storage is recreated later, other hosts just keep their old replicas in
+        // quarantine instead of deleting them.
         this.#context.log.warn('storage.last-uncounted', { storage: id, reason: reasonOf(error) });
       }
     }
@@ -269,7 +276,8 @@ class Storage implements RunningStorage {
     try {
       await (await this.#expected(id)).activate(epoch);
     } catch (error) {
-      // A daemon restart must not stop services that are already running on the storage, whatever is wrong now.
+      // Ignore the error if this host was already the primary, so that a daemon restart never stops services that are
+      // running on the storage.
       if (!(await this.#isActive(id, epoch))) throw error;
       this.#context.log.warn('storage.active-unready', { storage: id, reason: reasonOf(error) });
     }

@@ -1,6 +1,6 @@
 /**
- * What the storage plugin needs from the daemon: other hosts' status facts, streams to them, and a way to pause
- * services.
+ * What the storage plugin needs from the daemon: the status that other hosts have published, streams to those hosts,
+ * and a way to pause services.
  */
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
@@ -26,15 +26,18 @@ export interface StoragePorts {
   /** Sets the single handler for incoming streams. `from` is authenticated. */
   serve(handle: (from: HostId, stream: StorageStream) => Promise<void>): void;
   /**
-   * Returns the storage status fact of every host in the environment. `ageMs` is the time since the host was last heard
-   * from.
+   * Returns the storage status that each host in the environment last published. `ageMs` is the time since the host was
+   * last heard from.
    */
   facts(): readonly { readonly host: HostId; readonly ageMs: number; readonly fact: StorageFact }[];
-  /** Returns the highest use number of a storage on other hosts that any member knows of, or 0. See `uses.ts`. */
+  /**
+   * Returns the sequence number of the most recent known use of a storage on another host, or 0 if there is none. See
+   * `uses.ts`.
+   */
   usedElsewhere(storage: ObjectId): number;
   /**
-   * Returns how many milliseconds ago another host was known to hold the storage's lease, regardless of its daemon's
-   * reports. Null if none was.
+   * Returns how many milliseconds ago another host was last known to hold the storage's lease, even if that host's
+   * daemon is down. Null if no other host is known to have held it.
    */
   heldAgoMs(storage: ObjectId): number | null;
   /**
@@ -48,9 +51,9 @@ export interface StoragePorts {
    */
   whileStopped<T>(storage: ObjectId, work: () => Promise<T>): Promise<T>;
   /**
-   * Freezes everything under the lease for at most `maxMs`. It resumes automatically, even if this process dies.
-   * Resolves to a function that resumes it early and reports whether the freeze lasted until then, or to null if
-   * freezing is not possible.
+   * Freezes all containers that use the storage's lease for at most `maxMs`. They resume automatically, even if this
+   * process dies. Resolves to a function that resumes them early and reports whether they were still frozen, or to null
+   * if freezing is not possible.
    */
   pause(storage: ObjectId, maxMs: number): Promise<(() => Promise<boolean>) | null>;
 }

@@ -87,8 +87,8 @@ export class Quarantine {
   }
 
   /**
-   * Deletes quarantined replicas of a previous storage whose content is fully included in `inherited`. Resolves to
-   * their names.
+   * Deletes the quarantined replicas of a removed storage whose data is fully included in one of the `inherited`
+   * versions, which the new storage started from. Resolves to their names.
    */
   async dropInherited(inherited: readonly InheritedVersion[]): Promise<readonly string[]> {
     const dropped: string[] = [];
