@@ -40,7 +40,8 @@ export class ReplicationScheduler {
 
   /** Starts a transfer, unless one is in progress or the backoff after a failure has not expired. */
   follow(id: string, managed: ManagedStorage, source: HostId | undefined, isEager = false): void {
-    // Failures with the previous primary do not delay the first transfer from the next.
+    // Reset the retry backoff when the primary changes, so that failures with the previous one do not delay replication
+    // from the new one.
     if (this.#retryAtMs.get(id)?.source !== source) this.#retryAtMs.delete(id);
     const retry = this.#retryAtMs.get(id);
     const nowMs = this.#clock.monotonicMs();
@@ -59,7 +60,8 @@ export class ReplicationScheduler {
       if (hasFailed) this.#retryAtMs.set(id, { atMs: nowMs + waitMs, waitMs, wasAway, source });
       else this.#retryAtMs.delete(id);
       if (hasCopied || hasFailed) this.#onNews();
-      // While the data keeps changing, the next request waits on the primary for its next snapshot.
+      // Request the next snapshot right away, since the data is probably still changing. The primary holds the request
+      // until it has one.
       if (hasCopied && managed.method === 'snapshots') this.follow(id, managed, source, true);
     });
   }

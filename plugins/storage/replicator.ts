@@ -46,7 +46,7 @@ export interface IncomingRequest {
 export interface Replicator {
   readonly method: ReplicationMethod;
   readonly recognition: DirectoryIdentity;
-  /** Puts the newest local data at the path, as the primary of `epoch`. */
+  /** Makes this host the primary under the given lease epoch, and puts its newest data at the storage's path. */
   promote(epoch: number): Promise<void>;
   /** On the primary: assigns a new version if there have been writes. */
   poll(): Promise<void>;
@@ -55,8 +55,8 @@ export interface Replicator {
   /** On the primary: replaces the data with quarantined data. */
   restore(quarantined: string): Promise<void>;
   /**
-   * Steps down for the primary of `epoch`. Returns false if that host is missing some of the local data, which is then
-   * quarantined.
+   * Makes this host stop being the primary, in favor of the host that took over with this lease epoch. Returns false if
+   * that host lacks some of the local data, which is then quarantined.
    */
   demote(epoch: number): Promise<boolean>;
   /**

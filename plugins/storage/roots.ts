@@ -12,13 +12,16 @@ import { join } from 'node:path';
 export type Roots = Readonly<Record<string, string>>;
 
 /**
- * Creation times are rounded to this, because some file systems store no more precision on disk than that, although
- * they report more while it is cached.
+ * Directory creation times are rounded to this many nanoseconds, because some file systems report a more precise time
+ * from their cache than they store on disk.
  */
 const stepNs = 10_000_000n;
 /** The value for file systems that do not report creation times. */
 const unknown = '0';
-/** The value for a directory that was found missing, so that any later directory counts as a different one. */
+/**
+ * Stored in place of a creation time if the directory was found missing, so that any directory created there later
+ * counts as a different one.
+ */
 const missing = 'gone';
 /** The maximum number of mounted subdirectories tracked per storage. */
 const partsMax = 256;

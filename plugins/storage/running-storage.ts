@@ -15,7 +15,7 @@ export interface RunningStorage extends RunningPlugin {
   activate(id: ObjectId, epoch: number): Promise<void>;
   /** Runs the final transfer before this host takes over from `holder`, which has stopped its services. */
   settle(id: ObjectId, holder: HostId): Promise<Eligibility>;
-  /** Reports that nothing runs under the storage's lease on this host anymore. */
+  /** Tells the plugin that all services that use this storage's lease have stopped on this host. */
   ended(id: ObjectId): void;
   /**
    * Returns why the storage cannot be used on this host, such as a missing directory, or null if it can. Other hosts'
@@ -27,7 +27,10 @@ export interface RunningStorage extends RunningPlugin {
    */
   fitness(id: ObjectId): Eligibility;
   facts(): StorageFact;
-  /** Returns the state of the storage's backing disk. Checked before starting services that need no lease for it. */
+  /**
+   * Returns whether the storage's path is still on the disk that it was on before. Checked before starting services
+   * that use the storage without a lease.
+   */
   groundOf(id: ObjectId): BackingDiskState;
   grounds(): Readonly<Record<string, BackingDiskState>>;
   /**

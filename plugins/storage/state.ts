@@ -12,9 +12,9 @@ export interface StorageState {
   readonly v: 1;
   readonly id: string;
   /**
-   * This host's role. `none`: it has no data. `active`: it is the primary of `epoch`. `copy`: it has a complete replica
-   * of `version` in `epoch`. `promoting`: the replica is being moved to the path. `adopting`: a finished transfer is
-   * becoming the replica. The last two are completed on the next start.
+   * This host's role for the storage. `none`: it has no data. `active`: it is the primary. `copy`: it has a complete
+   * replica of the data at `epoch` and `version`. `promoting`: the replica is being moved to the path. `adopting`: a
+   * finished transfer is becoming the replica. If the last two are interrupted, they are completed on the next start.
    */
   readonly role: (typeof roles)[number];
   readonly epoch: number;
@@ -30,24 +30,28 @@ export interface StorageState {
   readonly snapshot?: string;
   /** Set if this primary took over without the previous primary's last writes. */
   readonly failover?: Failover;
-  /** The version that the primary started its epoch with. */
+  /** The version of the data that this host had when it became the primary. */
   readonly from: StorageVersion | null;
   /**
    * The versions that the content descends from, newest first and including `from`. Missing in states written by
    * earlier releases.
    */
   readonly past?: readonly StorageVersion[];
-  /** See `StorageVersion.since`. */
+  /** The first version number since the primary's directory was last recreated. See `StorageVersion.since`. */
   readonly since?: number;
   /**
    * On the primary, the creation times that identify its directories (see `roots.ts`). Omitted until the first scan.
    */
   readonly roots?: Roots;
-  /** On the primary, the versions of a previous storage at this path whose content it started with in full. */
+  /**
+   * Set on a primary that started with all the data that a removed storage left at this path: the versions of that
+   * storage that are included.
+   */
   readonly inherited?: readonly InheritedVersion[];
   /**
-   * The boot ID during which the content was written, if some of it may not be on disk yet. After a reboot, equal
-   * timestamps then no longer imply equal content. Null if everything is on disk, and '' if unknown.
+   * The ID of the host boot during which the data was written, if some of it may not be on disk yet. If the host has
+   * rebooted since, files may have lost content despite unchanged timestamps. Null if everything is on disk, and '' if
+   * unknown.
    */
   readonly boot: string | null;
 }
@@ -67,12 +71,15 @@ export function freshState(id: string): StorageState {
   };
 }
 
-/** Whether the first version is included in the content of `one`, meaning that it is the same or an ancestor. */
+/** Whether the data of version `one` includes the first version, meaning that the first is the same or an ancestor. */
 export function isIn({ epoch, version }: StorageVersion, one: StorageVersion): boolean {
   return one.epoch === epoch && one.version >= version && version >= (one.since ?? 0);
 }
 
-/** Returns the state with its known version raised to the newest of its own, the known and the `received` version. */
+/**
+ * Returns the state with `knownEpoch` and `knownVersion` raised to this host's own version or the `received` one, if
+ * either is newer.
+ */
 export function withKnownVersion(
   state: StorageState,
   received: StorageVersion | null,
@@ -83,7 +90,7 @@ export function withKnownVersion(
   return { ...state, knownEpoch: newest.epoch, knownVersion: newest.version };
 }
 
-/** The origin of content that descends from no earlier version, so that no existing replica matches it. */
+/** The ancestor version recorded for data that descends from no earlier version. No existing replica matches it. */
 const nothing: StorageVersion = Object.freeze({ epoch: 0, version: 0 });
 
 /**
@@ -97,9 +104,12 @@ export function recreated(state: StorageState, heardVersion: number, roots: Root
   return { ...rest, ...before, version, since: version, fingerprint: '', roots };
 }
 
-/** Returns the state after this host becomes the primary of `epoch`, in which version numbers restart. */
+/**
+ * Returns the state after this host becomes the primary under a new lease epoch. Version numbers restart at 0 in each
+ * epoch.
+ */
 export function promoted(state: StorageState, epoch: number): Omit<StorageState, 'role' | 'boot'> {
-  // A host that gave up its data starts without any history, whatever it had before.
+  // A host that has no data starts without any ancestor versions, even if it had a replica earlier.
   if (state.role === 'none') return promotedFrom({ ...state, past: [] }, nothing, epoch);
   const { version, since } = state;
   const from = { epoch: state.epoch, version, ...(since !== undefined && { since }) };
@@ -124,14 +134,15 @@ function promotedFrom(
     knownVersion: state.knownEpoch > epoch ? state.knownVersion : 0,
     ...(state.snapshot !== undefined && { snapshot: state.snapshot }),
     ...(role === 'active' && state.failover !== undefined && { failover: state.failover }),
-    // Only a primary keeps `inherited`, because a replica may be from an epoch that started with different content.
+    // Keep `inherited` (the included versions of a removed storage) only if this host was already the primary. A
+    // replica's data may come from another primary that did not include them.
     ...(role === 'active' && inherited !== undefined && { inherited }),
   };
 }
 
 /**
- * Returns the versions that a new storage inherits if it finds the path exactly as the previous primary, `before`, left
- * it.
+ * Returns the versions of a removed storage that a new storage at the same path includes, provided that the files are
+ * unchanged. `before` is the removed storage's last state as primary.
  */
 export function inheritedFrom(before: StorageState): readonly InheritedVersion[] {
   const { id, epoch, version, since, from, past = from === null ? [] : [from] } = before;

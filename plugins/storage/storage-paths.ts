@@ -13,12 +13,12 @@ import type { StoragePorts } from './ports.ts';
 import { epochElsewhere } from './storage-status.ts';
 import { isExclusiveUse, isUsed, nextUse } from './uses.ts';
 
-/** The fields of a storage's status row that describe the files at its path. */
+/** The fields of a storage's published status that describe the files at its path. */
 export type FilesRow = Pick<StorageFact['storage'][number], 'use' | 'hasFiles'>;
 
-/** The maximum number of quarantined items in the status fact. The newest are listed. */
+/** The maximum number of quarantined directories in this host's published status. The newest are listed. */
 const asidesMax = 256;
-/** The maximum number of leftover paths in the status fact. The first are listed. */
+/** The maximum number of paths of removed storage in this host's published status. */
 const leftMax = 256;
 
 /**
@@ -38,7 +38,7 @@ export class StoragePaths {
   readonly #options: StoragePathsOptions;
   readonly #places: PathRegistry;
   #checks: ReadonlyMap<string, PathCheck> = new Map();
-  /** The storage whose path passed a check at some point since this process started. */
+  /** The IDs of the storage whose path has been usable at some point since the daemon started. */
   readonly #wasRight = new Set<string>();
   #used: ReadonlySet<string> = new Set();
   readonly #rows = new Map<string, FilesRow>();
@@ -76,7 +76,8 @@ export class StoragePaths {
     try {
       await this.#places.use(found, lost, context.clock.wallMs(), isElsewhere);
     } catch (error) {
-      // A full disk must not block anything. The write is retried, and at worst a replica is left over.
+      // Only log the error, because a full disk must not block the storage. The write is retried, and at worst an
+      // unused replica is not cleaned up.
       context.log.warn('storage.places-unwritten', { reason: String(error) });
     }
   }
@@ -123,7 +124,8 @@ export class StoragePaths {
       [...this.#checks].map(([id, { problem, disk, usesSnapshots }]) => {
         const isOnRoot = disk?.point === '/' && usesSnapshots !== true;
         if (problem === null) return [id, isOnRoot ? 'same' : 'own-disk'];
-        // Services that started on the right files keep running, whatever is at the path now.
+        // If the path was usable earlier, report 'unknown' instead of 'wrong', so that services that started on the
+        // right files keep running.
         return [id, this.#wasRight.has(id) ? 'unknown' : 'wrong'];
       }),
     );

@@ -1,6 +1,6 @@
 /**
  * Tracks the status of one storage on this host (primary, replica or neither) and derives decisions from it, the
- * desired state and other hosts' status facts. It performs no I/O, so both `managed.ts` and the simulator use it.
+ * desired state and what other hosts have reported. It performs no I/O, so both `managed.ts` and the simulator use it.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type {
@@ -40,7 +40,7 @@ export function intervalMsOf({ intervalMs }: Pick<DesiredStorage, 'intervalMs'>)
   return intervalMs ?? pollIntervalMs;
 }
 
-/** Returns the epoch under which another host is the primary, or 0 if none is. */
+/** Returns the lease epoch of the primary if that is another host, and otherwise 0. */
 export function epochElsewhere(
   { epoch, active }: Pick<DesiredStorage, 'epoch' | 'active'>,
   self: HostId,
@@ -56,7 +56,7 @@ export class StorageStatus {
   bytes = 0;
   /** Describes a long copy that is in progress. */
   progress: string | null = null;
-  /** When the primary's last scan started. Later writes may not have a version yet. */
+  /** When the primary's last scan for changes started. Later writes may not have been assigned a version number yet. */
   lookedMs = Number.NEGATIVE_INFINITY;
   /** True if this host is the primary and its directory is missing. */
   isLost = false;
@@ -73,21 +73,23 @@ export class StorageStatus {
     this.remembered = { epoch: options.state.epoch, version: options.state.version };
   }
 
-  /** Updates from other hosts' status facts. See `VersionTracker.learn`. */
+  /** Takes in the storage status that other hosts have published. See `VersionTracker.learn`. */
   learn(...[facts, nowMs, heldAgoMs]: LearnInput): void {
     const epochBefore = this.#known.newest.epoch;
     this.#known.learn(this.desired.id, facts, nowMs, heldAgoMs);
     this.#learnSince();
     const { epoch, version } = this.#known.newest;
-    // Clear a standby's error, which concerned the previous primary.
+    // When a new primary takes over, clear a standby's replication error, which concerned the previous primary.
     if (epoch > epochBefore && this.state.role === 'copy') this.fault = null;
     if (epoch === this.state.knownEpoch && version === this.state.knownVersion) return;
-    // This is saved with the next state change. Losing it only results in an older view of the other hosts.
+    // Update the newest known version in memory only; it is saved with the next state change. If a crash loses it, this
+    // host just has an older view of the other hosts.
     this.state = { ...this.state, knownEpoch: epoch, knownVersion: version };
   }
 
   /**
-   * Stores the primary's `since` version in the replica's state, so that it can be reported if the replica is promoted.
+   * If the primary's directory was recreated, records the first version after that (`since`) in the replica's state, so
+   * that this host can report it if it becomes the primary.
    */
   #learnSince(): void {
     const { role, epoch, version, since = 0 } = this.state;
@@ -106,7 +108,7 @@ export class StorageStatus {
     return this.#known.bytes;
   }
 
-  /** The epoch under which this host is the primary, or 0 if it is not. */
+  /** The lease epoch under which this host is the primary, or 0 if it is not the primary. */
   get activeEpoch(): number {
     return this.state.role === 'active' ? this.state.epoch : 0;
   }
@@ -143,14 +145,14 @@ export class StorageStatus {
     return {
       name,
       id,
-      // A replica that can take over has not failed, even if its primary is unreachable.
+      // Do not report a replica as failed while it is recent enough to take over, even if its primary is unreachable.
       state:
         this.fault !== null && state !== 'active' && !(isFit && role === 'copy') ? 'failed' : state,
       epoch,
       version,
       lagMs: lagMs === null ? null : Math.round(lagMs / 100) * 100,
       isInSync: isFit,
-      // A current replica is as large as the primary, even before it has been measured after a restart.
+      // If an up-to-date replica has not been measured since the daemon started, report the primary's size for it.
       bytes: this.bytes === 0 && role === 'copy' && hasNewest ? this.newestBytes : this.bytes,
       ...(role === 'active' && since !== undefined ? { since } : {}),
       ...(role === 'active' && from !== null ? { from, past: past.slice(1) } : {}),
@@ -164,7 +166,9 @@ export class StorageStatus {
     };
   }
 
-  /** Returns the replication method of the primary of `epoch`, or undefined until that host has reported it. */
+  /**
+   * Returns the replication method of the primary with this lease epoch, or undefined until that host has reported it.
+   */
   methodOf(epoch: number): ReplicationMethod | undefined {
     const { primary } = this.#known;
     return primary?.epoch === epoch ? primary.method : undefined;
@@ -173,7 +177,8 @@ export class StorageStatus {
   /** Estimates the writes that are lost if this replica takes over now. */
   failover(now: { readonly monotonicMs: number; readonly wallMs: number }): Failover {
     const gap = this.#known.gap(this.state);
-    // A reported version only covers the writes up to the poll before the report.
+    // Subtract one poll interval, because a version that the primary reports only includes the writes up to its
+    // previous scan.
     const fromMs = gap === null ? null : gap.fromMs - pollIntervalMs;
     return {
       host: this.#known.primary?.host ?? null,
@@ -207,8 +212,8 @@ export class StorageStatus {
   }
 
   /**
-   * Returns the later epoch for which this primary must step down, once its primary has reported what it started with.
-   * Null if there is none.
+   * If another host has taken over from this primary, returns that host's lease epoch, so that this host can step down.
+   * Returns null otherwise, and until the new primary has reported which version of the data it started from.
    */
   successor(): number | null {
     const epoch = epochElsewhere(this.desired, this.#self);
@@ -224,10 +229,11 @@ export class StorageStatus {
     const { driver, epoch, active } = this.desired;
     if (driver === 'local' || epoch !== null || active === null || active.host === this.#self)
       return null;
-    // The desired state may predate this host's promotion.
+    // Do not replicate from an earlier primary. The desired state may be from before this host became the primary.
     if (this.activeEpoch >= active.epoch) return null;
     if (!isEager && this.#isCurrent(active.epoch)) return null;
-    // Wait until the new primary reports what it started with, because the local data may exist nowhere else.
+    // Do not overwrite local data until the new primary has reported which version it started from, because the local
+    // data may exist nowhere else.
     const isOfItsEpoch = this.state.role !== 'active' && this.state.epoch === active.epoch;
     const hasContent = this.state.role !== 'none';
     return hasContent && !isOfItsEpoch && !this.#known.hasHeardOf(active.epoch) ? null : active;
@@ -245,7 +251,7 @@ export class StorageStatus {
     return this.state;
   }
 
-  /** Whether the primary of `epoch` has all of this host's data. */
+  /** Whether the primary with this lease epoch has all of this host's data. */
   isTakenOver(epoch: number): boolean {
     return this.#known.isTakenOver(this.state, epoch);
   }
@@ -258,20 +264,24 @@ export class StorageStatus {
     const { epoch, version } = this.#known.newest;
     if (epoch > this.remembered.epoch) return { epoch, version };
     const isBehind = epoch === this.state.epoch && !this.fitness().isFit;
-    // Once per epoch is enough, because all that matters is that some data is missing.
+    // Saving one newer version per primary is enough, because it only has to show that this host is missing some data.
     const isKnown = epoch === this.remembered.epoch && this.remembered.version > this.state.version;
-    // If the primary's daemon is down, its latest writes have no version yet, so assume one more.
+    // If the primary's daemon is down, its latest writes have no version number yet, so assume that it is one version
+    // ahead of this host.
     return isBehind && !isKnown
       ? { epoch, version: Math.max(version, this.state.version + 1) }
       : null;
   }
 
-  /** Returns the versions that the content of `epoch` descends from. */
+  /** Returns the earlier versions that are included in the data of the primary with this lease epoch. */
   pastOf(epoch: number): readonly StorageVersion[] {
     return this.#known.pastOf(epoch);
   }
 
-  /** Returns the versions of a previous storage that the primary started with, if this host has a complete replica. */
+  /**
+   * Returns the versions of a removed storage at the same path that the current primary's data includes. Empty unless
+   * this host has a complete replica.
+   */
   inherited(): readonly InheritedVersion[] {
     return this.state.role === 'copy' ? this.#known.inheritedBy(this.state.epoch) : [];
   }
@@ -287,8 +297,9 @@ export class StorageStatus {
   }
 
   /**
-   * The highest known version of this epoch, which may have been counted under a previous path. Numbering must continue
-   * from there, because replicas follow the highest version that they know.
+   * The highest version number that any host has reported for the current lease epoch. It may be ahead of the local
+   * state if the storage's path has changed. Numbering must continue from there, because replicas ignore lower
+   * versions.
    */
   get heardVersion(): number {
     const { epoch, version } = this.#known.newest;
@@ -309,7 +320,7 @@ export class StorageStatus {
 type LearnInput =
   Parameters<VersionTracker['learn']> extends [string, ...infer Rest] ? Rest : never;
 
-/** Builds the status row of local storage, which has no versions or replicas. */
+/** Builds the published status of a storage that is not replicated, and so has no versions or replicas. */
 function localRow(name: string, id: StorageRow['id'], epoch: number | null): StorageRow {
   const state = epoch === null ? 'absent' : 'active';
   const rest = { version: 0, lagMs: null, isInSync: true, bytes: 0, reason: null };

@@ -92,7 +92,10 @@ export async function pull(options: {
   readonly basis: Basis | null;
   readonly open: () => Promise<StorageStream>;
   readonly request: Omit<CopyRequest, 'v' | 'args'>;
-  /** Called when the primary starts sending, with its wall-clock time. Files that it changed before then are stable. */
+  /**
+   * Called when the primary starts sending, with its wall-clock time. Files that were last modified before then cannot
+   * have been copied half-written.
+   */
   readonly onBegin: (wallMs: number) => void;
   readonly signal: AbortSignal;
 }): Promise<CopyEnd> {

@@ -52,13 +52,13 @@ export class RsyncPrimary {
   }
 
   /**
-   * Scans for changes and assigns a new version if needed. Files that just changed may change again without a new
-   * timestamp, so the next scan counts another version.
+   * Scans the storage for changes and assigns a new version number if there are any. If a file changed just now, it
+   * could change again without a new timestamp, so the next scan assigns another version in any case.
    */
   async look(
     scan: (root: string) => Promise<Scan> = scanTree,
   ): Promise<Pick<Scan, 'fingerprint' | 'isSettled'> & { version: number }> {
-    // Only the primary may count versions. Otherwise an old replica would look like a new one.
+    // Only the primary may assign version numbers. Otherwise an old replica would look like a new one.
     if (this.#status.state.role !== 'active')
       throw new CopyError('STORAGE_NOT_ACTIVE', 'the host is no longer the primary');
     const beganMs = this.#parts.context.clock.monotonicMs();

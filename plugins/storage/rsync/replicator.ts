@@ -61,7 +61,7 @@ export class RsyncReplicator implements Replicator {
     const { status, layout } = this.#parts;
     await this.#primary.staging.drop();
     const roots = await layout.restore(quarantined);
-    // The replicas have the data that was just quarantined, so make the next scan count a new version.
+    // Clear the fingerprint, so that the next scan assigns a new version and the replicas receive the restored data.
     status.state = { ...status.state, roots, fingerprint: '' };
     await layout.write(status.state);
   }
@@ -69,7 +69,8 @@ export class RsyncReplicator implements Replicator {
   async demote(epoch: number): Promise<boolean> {
     const { status, layout } = this.#parts;
     await this.#primary.staging.drop();
-    // Count the writes since the last scan too. No data is lost only if the new primary started with them.
+    // Scan once more to include the latest writes. The local data can only become a replica if the new primary has
+    // those too.
     const isSame = !(await this.recognition.isAnother());
     if (isSame) await this.#primary.look(scanAtRest);
     const isTakenOver = isSame && status.isTakenOver(epoch);
@@ -99,7 +100,7 @@ export class RsyncReplicator implements Replicator {
       await promisify(execFile)('sync', ['-f', layout.copy]);
       await alone(async () => {
         const { role, epoch: now } = status.state;
-        // Another replica may have replaced it by now.
+        // Do nothing if a newer replica has replaced the flushed one in the meantime.
         if (stopped.aborted || role !== 'copy' || now !== epoch) return;
         status.state = await layout.writtenBack(status.state);
       });

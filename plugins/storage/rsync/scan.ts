@@ -55,7 +55,8 @@ export async function scanTree(root: string, stampedUntilMs = Infinity): Promise
       if (size > busy.largestBytes)
         Object.assign(busy, { largest: path.toString(), largestBytes: size });
     }
-    // Ignore the root's inode and ctime, because it differs on every host and is renamed with its storage.
+    // Ignore the inode and ctime of the top directory, which differ on every host and change when the directory is
+    // renamed.
     const ino = isRoot ? 0n : found.ino;
     const stamp = isRoot ? 0n : found.ctimeNs;
     hash.update(path);
@@ -69,7 +70,9 @@ export async function scanTree(root: string, stampedUntilMs = Infinity): Promise
   return { fingerprint: hash.digest('hex').slice(0, 32), isSettled, bytes, entries, busy };
 }
 
-/** Like `scanTree`, but retries briefly so that a tree whose writes have just stopped is settled. */
+/**
+ * Like `scanTree`, but if a file changed too recently for its timestamp to be reliable, waits briefly and scans again.
+ */
 export async function scanAtRest(root: string): Promise<Scan> {
   const scan = await scanTree(root);
   if (scan.isSettled) return scan;
@@ -102,8 +105,8 @@ export async function invalidateRecentFiles(root: string, changedSinceMs: number
     file.linksElsewhere--;
     late.set(found.ino, file);
   });
-  // A file with hard links outside this tree is shared with an earlier, complete replica. Links inside the tree are the
-  // service's own.
+  // Skip a file with hard links outside this tree, because it is shared with an earlier, complete replica and was not
+  // copied now. Links inside the tree were created by the service.
   for (const { path, linksElsewhere } of late.values())
     if (linksElsewhere === 0n) await utimes(inside(root, path), 0, 0);
 }

@@ -18,8 +18,8 @@ const pauseMsMax = 4_000;
 /** How far a file's timestamp may lag behind its content. */
 const stampMsMax = 1_000;
 /**
- * A staging copy younger than this is reused. The guard process does not allow more frequent pauses, and waits longer
- * after a long one.
+ * A consistent local copy younger than this is reused instead of pausing the services again. The guard process, which
+ * pauses them, does not allow more frequent pauses.
  */
 export const freshMs = 2_100;
 /** The exit code of an rsync pass that was killed for taking too long. */
@@ -38,9 +38,9 @@ export interface StagingOptions {
   readonly pause: (maxMs: number) => Promise<(() => Promise<boolean>) | null>;
   /** See `Flush.run`. */
   readonly flush: () => Promise<number>;
-  /** Assigns a version to the current data. Called while the services are paused. */
+  /** Assigns a version number to the current data. Called while the services are paused. */
   readonly count: () => Promise<number>;
-  /** Called when even the longest pause was too short. */
+  /** Called when the changes could not be copied even within the longest allowed pause of the services. */
   readonly onTooSlow: () => void;
 }
 
@@ -53,7 +53,7 @@ export class StagingCopy {
   #making: Promise<void> | null = null;
   #isTrusted = false;
   #pauseMs = pauseMsMin;
-  /** The guard process refuses another pause before this time. */
+  /** The earliest time at which the services may be paused again. */
   #pauseAgainMs = Number.NEGATIVE_INFINITY;
   #stop = new AbortController();
 
@@ -62,8 +62,9 @@ export class StagingCopy {
   }
 
   /**
-   * Provides a staging copy that is newer than `have` for the duration of `use`. Rejects with a CopyError if the data
-   * could not be copied within one pause.
+   * Calls `use` with a consistent local copy of the storage that is newer than version `have`, and keeps the copy
+   * unchanged until `use` finishes. Rejects with a CopyError if the data could not be copied while the services were
+   * paused.
    */
   async lend<T>(have: number, use: (version: number) => Promise<T>): Promise<T> {
     const { signal } = this.#stop;
@@ -136,7 +137,8 @@ export class StagingCopy {
     const pauseMs = this.#pauseMs;
     const resume = await pause(pauseMs);
     if (resume === null) {
-      // Fall back to the shortest pause, because the guard process of an earlier release refuses long ones.
+      // Request the shortest pause next time, because an older release of the process that freezes the services refuses
+      // long ones.
       this.#pauseMs = pauseMsMin;
       throw new CopyError(
         'STORAGE_COPY_FAILED',

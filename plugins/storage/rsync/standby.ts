@@ -14,9 +14,15 @@ import { pull } from './copy.ts';
 import { invalidateRecentFiles, scanTree } from './scan.ts';
 import { freshMs } from './staging.ts';
 
-/** The number of passes over the live data before the standby requests a consistent staging copy. */
+/**
+ * How many times rsync tries to copy the live data before the standby asks the primary to pause its services and make a
+ * consistent copy.
+ */
 const openPassesMax = 2;
-/** Storage that changed during every pass is tried without a staging copy again after this time. */
+/**
+ * If the data changed during every rsync pass, the standby asks for consistent copies (which pause the services) for
+ * this long before it tries the live data again.
+ */
 const restlessMs = 30_000;
 
 /** How far the primary's file timestamps may lag behind their content. */
@@ -26,7 +32,10 @@ export class RsyncStandby {
   readonly #parts: StorageParts;
   readonly #layout: Layout;
   readonly #status: StorageStatus;
-  /** Until this time, a staging copy is requested right away, because the storage changed during every pass. */
+  /**
+   * Until this time, the standby asks for a consistent copy right away, because the live data changed during every
+   * rsync pass.
+   */
   #restlessUntilMs = Number.NEGATIVE_INFINITY;
   /** True after a transfer ran out of disk space. The next one only starts when there is enough for all of it. */
   #wasDiskFull = false;
@@ -54,8 +63,8 @@ export class RsyncStandby {
   }
 
   /**
-   * Runs passes until one is consistent. Resolves to its version and the last time at which that was definitely the
-   * newest.
+   * Runs rsync until it gets a consistent copy. Resolves to the copy's version, and the last time at which that version
+   * was definitely the newest.
    */
   async #passes(
     active: Active,
@@ -68,8 +77,8 @@ export class RsyncStandby {
       const beganMs = this.#nowMs();
       const version = await this.#pullOnce(active, { isSnapshot, isLast }, signal);
       if (isSnapshot && pass > 0) this.#restlessUntilMs = this.#nowMs() + restlessMs;
-      // A staging copy may be older than the request for it. The final transfer is always current, because the services
-      // have stopped.
+      // The primary may reuse a consistent copy that it made shortly before the request, so allow for its age. The
+      // final transfer of a move is always current, because the services have stopped.
       if (version !== null)
         return {
           version,
@@ -98,8 +107,8 @@ export class RsyncStandby {
   }
 
   /**
-   * Runs one pass and returns the version in `next`. Null means that the copy is inconsistent and only serves as the
-   * base for the next pass.
+   * Runs rsync once and returns the version that is now in the `next` directory. Returns null if the data changed
+   * meanwhile, so that the copy only serves as the base for the next run.
    */
   async #pullOnce(
     active: Active,
