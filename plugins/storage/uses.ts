@@ -1,6 +1,7 @@
 /**
- * Determines which host used a storage last. Each use on a different host gets a higher number than all known ones.
- * Lease epochs cannot serve this purpose, because each lease counts separately and non-exclusive services have none.
+ * Determines which host used a storage last. Whenever the storage is used on a different host, that host takes a "use
+ * number" higher than all known ones. The counter that leases have (the epoch) cannot serve this purpose, because each
+ * lease counts separately and some services have no lease.
  */
 import type { DesiredInstance, DesiredStorage } from '../api.ts';
 
@@ -18,9 +19,9 @@ export function isUsed(
 }
 
 export interface UseInput {
-  /** This host's use number, or 0 if no service has used the storage here. */
+  /** The sequence number of this host's last use of the storage, or 0 if no service has used it here. */
   readonly own: number;
-  /** The highest use number known from other hosts. */
+  /** The highest sequence number that other hosts have reported for their use of the storage. */
   readonly others: number;
   readonly isUsed: boolean;
   /** Whether the storage was in use at this process's last check. */

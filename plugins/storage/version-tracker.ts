@@ -1,6 +1,7 @@
 /**
- * Tracks the newest version of a storage that this host knows of, from the primary's status facts and its own saved
- * state. Versions are numbered within an epoch, and times are by this host's clock.
+ * Tracks the newest version of a storage that this host knows of, from the status that the primary publishes and from
+ * this host's saved state. Version numbers restart with each lease epoch, that is, whenever a host becomes the primary.
+ * Times are by this host's clock.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type {
@@ -14,16 +15,22 @@ import { isIn, type StorageState } from './state.ts';
 /** A replica may be promoted if it lags no more than this behind the primary's last report. */
 export const lagMsMax = 10_000;
 const heardMax = 600;
-/** A replica of the newest version counts as having no lag while the primary has been quiet for less than this. */
+/**
+ * An up-to-date replica is reported with zero lag as long as the primary confirmed within this time that it has nothing
+ * newer.
+ */
 const quietMsMax = 2_000;
 
 export class VersionTracker {
   #epoch: number;
   #version: number;
   #bytes = 0;
-  /** The versions of the newest epoch, oldest first, each with the last time at which the primary had nothing newer. */
+  /**
+   * The versions that the current primary has reported, oldest first, each with the last time at which it was still the
+   * newest.
+   */
   #heard: { readonly version: number; lastMs: number }[] = [];
-  /** The latest time at which the newest epoch's primary was known to be up and could have been written to. */
+  /** The latest time at which the current primary was known to be up, so that services could have written to it. */
   #activeMs = Number.NEGATIVE_INFINITY;
   /** True if the primary's directory is missing. */
   #isLost = false;
@@ -33,7 +40,9 @@ export class VersionTracker {
     readonly epoch: number;
     readonly method: ReplicationMethod;
   } | null = null;
-  /** The content that an epoch's primary started with, and the versions that it descends from, newest first. */
+  /**
+   * The versions that the primary's data descends from, newest first, as reported by the primary with this lease epoch.
+   */
   #origin: {
     readonly epoch: number;
     readonly since: number;
@@ -56,8 +65,9 @@ export class VersionTracker {
   }
 
   /**
-   * Updates from other hosts' status facts. `ageMs` is the time since anything was heard from a host. `heldAgoMs` is
-   * how long ago another host was known to hold the lease, regardless of its daemon's reports, or null if none was.
+   * Takes in the storage status that other hosts have published. `ageMs` is the time since anything was heard from a
+   * host. `heldAgoMs` is how long ago another host was known to hold the storage's lease, even if its daemon is down,
+   * or null if none was.
    */
   learn(
     id: string,
@@ -114,8 +124,8 @@ export class VersionTracker {
   }
 
   /**
-   * Records that the primary was up at this time. Its status row shows its newest version, unless its scan failed or is
-   * late.
+   * Records that the primary was up at this time. Also records the reported version as the newest at that time, unless
+   * the primary's scan for changes failed or is overdue.
    */
   #recordReport({ version, reason, isLate }: StorageFact['storage'][number], atMs: number): void {
     // Replicas do not fall further behind a primary whose directory is missing, because nothing writes to it.
@@ -127,8 +137,8 @@ export class VersionTracker {
 
   /**
    * Returns a replica's lag in milliseconds: the time since the primary definitely had nothing newer. It grows while
-   * the primary may be written to, and stops growing when the primary is gone. Null if the replica is not from the
-   * newest epoch, or was offline when the missing data was written.
+   * the primary may be written to, and stops growing when the primary is gone. Null if the replica came from an earlier
+   * primary, or if this host was offline when the missing data was written.
    */
   lagMs(state: StorageState): number | null {
     if (state.role === 'active' && state.epoch >= this.#epoch) return 0;
@@ -142,8 +152,8 @@ export class VersionTracker {
   }
 
   /**
-   * Returns the last time at which the primary had nothing newer than `state`, and the last time at which it could
-   * write. Null if unknown.
+   * Returns the period whose writes a replica may lack: from the last time at which it was up to date, until the last
+   * time at which the primary could be written to. Null if unknown.
    */
   gap(state: StorageState): { readonly fromMs: number; readonly untilMs: number } | null {
     const had = this.#heard.findLast(({ version }) => version <= state.version);
@@ -157,32 +167,39 @@ export class VersionTracker {
     return state.role !== 'active' && isThere && this.isTakenOver(state, this.#epoch);
   }
 
-  /** Returns the first version in `epoch` that belongs to the primary's current directory, or 0 if all of them do. */
+  /**
+   * Returns the first version number after the directory of the primary with this lease epoch was recreated, or 0 if it
+   * was not recreated.
+   */
   sinceOf(epoch: number): number {
     return this.#origin?.epoch === epoch ? this.#origin.since : 0;
   }
 
-  /** Whether the primary of `epoch` has reported which content it started with. */
+  /** Whether the primary with this lease epoch has reported which version of the data it started from. */
   hasHeardOf(epoch: number): boolean {
     return this.#origin?.epoch === epoch;
   }
 
-  /** Returns the versions of a previous storage at the same path that the primary of `epoch` started with. */
+  /**
+   * Returns the versions of a removed storage at the same path that are included in the data of the primary with this
+   * lease epoch.
+   */
   inheritedBy(epoch: number): readonly InheritedVersion[] {
     return this.#origin?.epoch === epoch ? this.#origin.inherited : [];
   }
 
   /**
-   * Returns the versions that the content of `epoch` descends from, newest first, as far as its primary has reported
-   * them.
+   * Returns the earlier versions that are included in the data of the primary with this lease epoch, newest first, as
+   * far as it has reported them.
    */
   pastOf(epoch: number): readonly StorageVersion[] {
     return this.#origin?.epoch === epoch ? this.#origin.past : [];
   }
 
   /**
-   * Whether the content of `epoch` includes everything in `state`. It does not if its primary started from an older
-   * replica or its directory was recreated. Versions older than the hosts' history are assumed not to be included.
+   * Whether the primary with this lease epoch has all the data of version `state`. It does not if it started from an
+   * older replica or its directory was recreated. A version too old to appear in its reported history is assumed not to
+   * be included.
    */
   isTakenOver(state: StorageVersion, epoch: number): boolean {
     if (state.epoch === epoch) return state.version >= this.sinceOf(epoch);

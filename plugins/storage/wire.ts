@@ -12,13 +12,13 @@
 export interface CopyRequest {
   readonly v: 1;
   readonly id: string;
-  /** The epoch of the primary to replicate from. */
+  /** The lease epoch of the primary to replicate from. A primary with a different epoch rejects the request. */
   readonly epoch: number;
   /** Requests a consistent copy even if services are writing. They are paused briefly to make it. */
   readonly isSnapshot: boolean;
   /** True for the final transfer, when the services have stopped and no longer write. */
   readonly isLast: boolean;
-  /** The version of this epoch that the standby already has, or 0 for none. */
+  /** The version number of the standby's replica, or 0 if it has no replica from this lease epoch. */
   readonly have: number;
   /** The arguments with which the local rsync would start the remote one. */
   readonly args: readonly string[];
@@ -55,14 +55,14 @@ export type Part =
   | { readonly kind: 'json'; readonly value: unknown };
 
 /**
- * The options that a Trellis client passes to the sending rsync, which exits if nothing moves for the timeout in
- * seconds.
+ * The options that a standby passes to the rsync on the primary. `--timeout` makes that rsync exit after so many
+ * seconds without any data transfer.
  */
 export const senderOptions: readonly string[] = ['--timeout=20', '--numeric-ids'];
 /**
- * The allowed short options: those from `localOptions` and `--ignore-times` as rsync 3.1 to 3.5 pass them on, and `c`
- * from earlier Trellis releases. The capabilities follow `e`. Other options could follow links out of the storage or
- * (`s`) read new, unchecked arguments from the stream.
+ * The short rsync options that a standby may request: those that rsync 3.1 to 3.5 derive from `localOptions` and
+ * `--ignore-times`, and `c` from earlier Trellis releases. The letters after `e` are protocol capabilities. Other
+ * options could follow links out of the storage or (`s`) read new, unchecked arguments from the stream.
  */
 const senderFlags = /^-[lHogDtpAXrcIS]+e[0-9]*\.[0-9]*[a-zA-Z]*$/;
 const jsonBytesMax = 16 << 10;
