@@ -61,7 +61,9 @@ export function pinnedScript({
   return readSiblingFile('join.sh.template').replaceAll(/@([A-Z_]+)@/g, (_, name: string) => {
     const value = values[name];
     if (value === undefined)
-      throw new ClusterError('INTERNAL', { reason: `join script: no value for ${name}` });
+      throw new ClusterError('INTERNAL', {
+        reason: `cannot generate the join script: no value was given for ${name}`,
+      });
     return value;
   });
 }
