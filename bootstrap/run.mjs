@@ -63,7 +63,7 @@ async function tests(runtime, args) {
 
 /** Runs every static check even if one fails, so that a single run reports all problems. */
 async function check(runtime, args) {
-  if (args.length > 0) fail(`check takes no arguments: ${args.join(' ')}`);
+  if (args.length > 0) fail(`the check command takes no arguments, but got: ${args.join(' ')}`);
   const env = toolEnv(runtime);
   const steps = [
     ['tsc'],

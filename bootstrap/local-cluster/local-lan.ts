@@ -100,7 +100,7 @@ export class LocalLan {
   get switch(): LanSwitch {
     if (this.#switch === null)
       throw new ClusterError('CONFLICT', {
-        reason: "the network's switch has been destroyed",
+        reason: 'the virtual network switch that connects the local hosts has been removed',
         todo: 'create the network again',
       });
     return this.#switch;
