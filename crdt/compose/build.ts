@@ -322,7 +322,7 @@ export function inBuildOrder({ builds, services, warnings }: Project): readonly 
     const { service: _service, line: _line, file: _file, ...content } = made;
     const key = JSON.stringify(content);
     if ([...ordered].some(([other, { image }]) => image === made.image && other !== key)) {
-      const message = `${path} builds ${made.image} again with different options: the last build is used for all services`;
+      const message = `${path} builds ${made.image} with different options than another service does: all services use the image that is built last`;
       warnAt(warnings, made, path, message);
     }
     if (!ordered.has(key)) ordered.set(key, made);
