@@ -225,7 +225,7 @@ function ulimits(service: ServiceReading): DesiredFields {
       service.error(
         service.at('ulimits'),
         `ulimits.${key}`,
-        'has more than 15 digits; write -1 for unlimited',
+        'has more than 15 digits; use a smaller number, or write -1 for unlimited',
       );
   return { ulimits: Object.fromEntries(found) };
 }
