@@ -52,7 +52,7 @@ export function expandReplicas(service: ServiceReading, fields: DesiredFields): 
   }
   const tie =
     spread === false
-      ? 'is configured not to spread'
+      ? 'is restricted to one host by `spread: false`'
       : (pinReason(service, fields) ?? (spread === true ? null : sharedWriteOf(fields)));
   if (tie === null) {
     const { imageVolumes: _data, ...free } = withoutWriting(service, whole);

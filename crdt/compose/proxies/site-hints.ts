@@ -45,7 +45,7 @@ export function addSiteHints(service: ServiceReading, fields: DesiredFields): vo
       const todo = isValid
         ? commandFor(service, fields, { ...route, site })
         : `${JSON.stringify(route.site)} has no direct equivalent: see \`trellis site add --help\``;
-      const message = `${service.path}: Trellis ignores ${name} for routing; ${todo}`;
+      const message = `${service.path}: Trellis does not use ${name} to route traffic; ${todo}`;
       warnAt(service.project.siteHints, at, isValid ? site : '', message);
     }
   }
