@@ -10,7 +10,7 @@
  *   from an internal network.
  * - OWN, from NAT: handles service addresses (see `service-address-rules.ts`).
  * - IN, from INPUT: keeps containers from reaching loopback-only listeners on the host. The kernel would allow that,
- *   because the bridges route 127.0.0.1 for fixed ports.
+ *   because the bridges route 127.0.0.1 for published ports.
  *
  * Outgoing container traffic is accepted and masqueraded. The engine has the same rules, but they can be flushed. The
  * same applies within a project's network (see `project-networks.ts`).
