@@ -87,7 +87,12 @@ function placeIn(
     return nowhere;
   }
   if (of('type') === 'tmpfs') {
-    warnAt(warnings, entry.at, where, `${where}: each service gets a separate tmpfs`);
+    warnAt(
+      warnings,
+      entry.at,
+      where,
+      `${where}: this volume is a tmpfs, so each service gets its own copy and they do not share files`,
+    );
     return { ...nowhere, memory: of('o') };
   }
   const todo =

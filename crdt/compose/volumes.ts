@@ -310,7 +310,7 @@ function bindMount(service: ServiceReading, mount: Mount, isMissing: boolean): M
   const outside = [source, options].filter(Boolean).join(':');
   const scope = scopeOf(service.project.pathScopes, source);
   if (scope === 'local' && (!isMade || looksLikeFile(source, target))) {
-    const words = `${source} is declared local, so each host would create a directory at that path; declare it shared to prevent that`;
+    const words = `${source} is declared local, so each host would create a directory at that path; declare it shared if it must not be created as a directory`;
     return service.error(at, 'volumes', words) ?? null;
   }
   if (scope === 'shared' && isMissing)

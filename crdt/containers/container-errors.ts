@@ -78,7 +78,7 @@ function modeErrors(service: Service): FieldError[] {
     if (networkMode === 'host' && host !== container)
       faults.push({
         field: 'ports',
-        words: `port ${name} is host port ${container} when using ${place}; write \`host: ${container}\``,
+        words: `port ${name} cannot be remapped with ${place}, where the process listens directly on host port ${container}; write \`host: ${container}\``,
       });
     if (networkMode !== 'host' && host !== undefined)
       faults.push({
@@ -92,7 +92,7 @@ function modeErrors(service: Service): FieldError[] {
   if (networkMode === 'none' && health !== undefined && health.kind !== 'exec')
     faults.push({
       field: 'health',
-      words: `cannot reach the container with ${place}; use \`exec\``,
+      words: `cannot connect to the container, which has ${place}; use an \`exec\` health check`,
     });
   return faults;
 }
@@ -142,7 +142,10 @@ function joinErrors(
   const mode = other[field];
   if (joinedIn(mode) !== null)
     return [
-      { field, words: `${name} itself has \`${field}: ${mode}\`; refer to that service instead` },
+      {
+        field,
+        words: `${name} itself has \`${field}: ${mode}\`; use that value here too, instead of referring to ${name}`,
+      },
     ];
   if (mode === 'host' || mode === 'none')
     return [{ field, words: `${name} has \`${field}: ${mode}\`; use the same value here` }];
