@@ -140,7 +140,7 @@ function mismatchMessage(
   one: { readonly kind: string; readonly of: { readonly name: string } },
   storage: Storage,
 ): string {
-  return `differs from the setting of ${one.kind} ${one.of.name}, and both share the lease of storage ${storage.name}`;
+  return `differs from the setting of ${one.kind} ${one.of.name}; they must match, because both share the lease of storage ${storage.name}`;
 }
 
 function sameLease(a: LeaseSettings, b: LeaseSettings): boolean {

@@ -178,7 +178,8 @@ export class TrellisDocument {
       }
     });
     const change = A.getLastLocalChange(this.#doc);
-    if (change === undefined) throw new Error('an edit with modified leaves produced no change');
+    if (change === undefined)
+      throw new Error('the configuration edit modified fields, but Automerge recorded no change');
     return { change, changed: wanted.length };
   }
 
@@ -299,7 +300,8 @@ function makeGenesis(): Uint8Array {
     draft.objects = {};
   });
   const bytes = A.getLastLocalChange(doc);
-  if (bytes === undefined) throw new Error('the genesis change is empty');
+  if (bytes === undefined)
+    throw new Error('Automerge recorded no initial change for the new configuration document');
   return bytes;
 }
 

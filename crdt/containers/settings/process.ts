@@ -80,7 +80,7 @@ export const processSettings = {
   keeps: {
     title: 'writable files',
     about:
-      'Makes single files from `carries` writable. Maps each container path to a file in the storage that the service follows. Changes persist until `carries` refers to a different file.',
+      'Makes individual files from `carries` (the files copied to every host) writable. Maps each container path to a file in the storage that the service follows. Changes persist until `carries` refers to a different file.',
     example: '{ /acme.json: single/acme.json }',
     as: 'pairs',
     isKey: isMountPoint,
