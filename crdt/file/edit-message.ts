@@ -10,7 +10,7 @@ export function editMessage(summary: readonly ChangeSummary[], source: string | 
   const counts = `${counted.create} created, ${counted.update} changed, ${counted.delete} removed`;
   if (source !== null) return `apply ${shortSource(source)}: ${counts}`;
   return summary.length === 0 || summary.length > namedMax
-    ? `edit by hand: ${counts}`
+    ? `manual change: ${counts}`
     : summary.map(describeChange).join(', ');
 }
 
