@@ -88,8 +88,8 @@ export class CallInput implements AsyncIterable<ClientLine> {
     timer.cancel();
     if (seq <= this.#next || this.#isOver) return;
     throw new ClusterError('CONFLICT', {
-      reason: `received input ${seq} but input ${this.#next} is missing`,
-      todo: `send input ${this.#next} first`,
+      reason: `received input request number ${seq} for this call, but number ${this.#next} is missing`,
+      todo: `send input request number ${this.#next} first`,
       next: this.#next,
     });
   }
