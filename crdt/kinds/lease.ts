@@ -174,6 +174,6 @@ function checkFence(lease: LeaseSpec, { fields, path, errors }: FieldReader): vo
   if (lease.onLoss === 'keep' && (lease.fence === 'panic' || lease.fence === 'watchdog'))
     report(
       'onLoss',
-      `keep lets the service continue running, but fence: ${lease.fence} reboots the host; choose one`,
+      `\`keep\` leaves the service running when its lease is lost, but \`fence: ${lease.fence}\` reboots the host; choose one`,
     );
 }

@@ -66,7 +66,7 @@ const parts: PartsOf<WrittenPort> = {
   },
   host: {
     about:
-      "The fixed host port to publish. If omitted, the port is only reachable through the service's name.",
+      "The port number to publish on the host. If omitted, the port is only reachable through the service's name.",
     example: '8080',
     form: portNumber,
     privilege: 'none',
@@ -80,7 +80,7 @@ const parts: PartsOf<WrittenPort> = {
   },
   expose: {
     about:
-      "Which host addresses the fixed port is published on. `members`: only the address that cluster members use to reach the host; `public`: all of the host's addresses.",
+      "Which of a host's addresses the `host` port is published on. `members`: only the address that cluster members use to reach the host; `public`: all of the host's addresses.",
     example: 'public',
     form: oneOf(['members', 'public']),
     default: 'members',
@@ -88,7 +88,7 @@ const parts: PartsOf<WrittenPort> = {
   },
   reach: {
     about:
-      'Which hosts publish the fixed port. `host`: the host that runs the service; `cluster`: every host, forwarding to the service; `loopback`: the host that runs the service, on 127.0.0.1 only. An IP address such as `192.168.1.5`: the host that has this address, on that address only.',
+      'Which hosts publish the `host` port. `host`: the host that runs the service; `cluster`: every host, forwarding to the service; `loopback`: the host that runs the service, on 127.0.0.1 only. An IP address such as `192.168.1.5`: the host that has this address, on that address only.',
     example: 'cluster',
     form: reachForm,
     privilege: 'none',
@@ -102,9 +102,9 @@ const port = group<WrittenPort, PortSpec & Pick<WrittenPort, 'reach'>>(parts, {
   check: ({ expose, reach, protocol }, { fields, path, errors }, node) => {
     const report = (words: string): void => errors.add(node, path, `${path}${words}`);
     if (expose === 'public' && !fields.has('host'))
-      report(': expose: public requires a fixed `host` port');
+      report(': expose: public requires a published port; set `host` to a port number');
     if (reach !== undefined && !fields.has('host'))
-      report(`: reach: ${reach} requires a fixed \`host\` port`);
+      report(`: reach: ${reach} requires a published port; set \`host\` to a port number`);
     if ((reach === 'loopback' || isHostAddress(reach)) && expose === 'public')
       report(`: expose: public cannot be combined with reach: ${reach}`);
     if (isHostAddress(reach) && reach.includes(':') && protocol === 'udp')
