@@ -114,7 +114,13 @@ export function makeConfig(changes: Partial<Config>): Config {
     config.suspicionTimeoutMsMin <= config.suspicionTimeoutMsMax,
     'the minimum suspicion timeout must not exceed the maximum',
   );
-  invariant(config.editBytesMax < config.frameBytesMax, 'an edit must fit in a frame');
-  invariant(config.factBytesMax < config.frameBytesMax, 'a fact must fit in a frame');
+  invariant(
+    config.editBytesMax < config.frameBytesMax,
+    'the maximum size of a configuration change must be below the maximum size of a network message',
+  );
+  invariant(
+    config.factBytesMax < config.frameBytesMax,
+    "the maximum size of a host's status record must be below the maximum size of a network message",
+  );
   return Object.freeze(config);
 }
