@@ -334,7 +334,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     publish: {
       title: 'port publishing',
       inFile: 'ports',
-      about: 'Which hosts publish each fixed port.',
+      about: 'The hosts on which each published port is open.',
       form: publishForm,
       level: 2,
       change: 'nothing',
@@ -471,7 +471,8 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     runSince: {
       title: 'next run',
       inFile: null,
-      about: "Set by every edit that changes the job's schedule or what it runs.",
+      about:
+        "The time of the last edit that changed the job's schedule or what it runs. Set automatically.",
       form: whole({ min: 0, max: secondsMax }),
       level: 5,
       change: 'nothing',
@@ -489,7 +490,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     allow: {
       title: 'allowed networks',
       about:
-        "The networks that may connect to the service's fixed ports, in addition to the cluster's hosts. By default, each port's `expose` setting decides.",
+        "The networks that may connect to the service's published ports, in addition to the cluster's hosts. By default, each port's `expose` setting decides.",
       example: '[192.0.2.0/24]',
       form: networksForm,
       level: 6,

@@ -220,7 +220,10 @@ function checkCombinations(
       'shared storage cannot be replicated with sync; remove one of the two settings',
     );
   if (spec.driver === 'sync' && spec.isExclusive !== true)
-    report('driver', 'sync replicates from the one active host; set `exclusive: true`');
+    report(
+      'driver',
+      'sync replication requires the storage to be active on one host at a time; set `exclusive: true`',
+    );
   for (const field of ['lease', 'placement'] as const) {
     const at = fields.get(field)?.at;
     if (spec.isExclusive !== true && at !== undefined)
