@@ -214,7 +214,7 @@ export const errorTable = {
   BLOB_UNAVAILABLE: {
     exit: 1,
     http: 502,
-    text: 'no reachable host has blob {hash}; bring a host that has it back online',
+    text: 'no reachable host has the file or image layer with hash {hash}; bring a host that has it back online',
   },
   PLUGIN_CONFIG_INVALID: {
     exit: 2,
@@ -259,7 +259,7 @@ export const errorTable = {
   LEASE_PARKED: {
     exit: 3,
     http: 409,
-    text: 'lease {name} is parked by {host}; run `trellis lease unpark` on that host, or `trellis lease force-active` if it is permanently down',
+    text: 'lease {name} is parked by {host} (reserved for it indefinitely); run `trellis lease unpark` on that host, or `trellis lease force-active` if it is permanently down',
   },
   LEASE_DENIED: {
     exit: 3,
