@@ -200,9 +200,7 @@ function readPart(part: string, kind: FieldKind): readonly number[] | string {
   if (every === 0) return wrong('a step must be a number from 1 upward');
   const count = kind.names === dayNames ? dayNames.length : max - min + 1;
   if (every > count)
-    return wrong(
-      `a step restarts after the field's ${count} values, so it cannot be more than ${count}`,
-    );
+    return wrong(`a step cannot be more than ${count}, because the field has only ${count} values`);
   if (range === '*' || (range === '?' && step === undefined))
     // Sunday is both 0 and 7, and a step must not count it twice.
     return stepped(min, max === 7 ? 6 : max, every);
