@@ -111,10 +111,22 @@ export class JobScheduler {
   }
 
   register(job: Job): void {
-    invariant(/^[a-z0-9-]{1,40}$/.test(job.id), 'the job id is valid in a lease name');
-    invariant(job.everyMs >= jobLimits.everyMsMin, 'the job interval is at least the minimum');
-    invariant(this.#entries.length < jobLimits.jobsMax, 'the number of jobs is within the limit');
-    invariant(!this.#entries.some((entry) => entry.job.id === job.id), 'a job is registered once');
+    invariant(
+      /^[a-z0-9-]{1,40}$/.test(job.id),
+      'a job ID must consist of 1 to 40 lowercase letters, digits and hyphens',
+    );
+    invariant(
+      job.everyMs >= jobLimits.everyMsMin,
+      "a job's interval must not be shorter than the minimum",
+    );
+    invariant(
+      this.#entries.length < jobLimits.jobsMax,
+      'the number of registered jobs must not exceed the limit',
+    );
+    invariant(
+      !this.#entries.some((entry) => entry.job.id === job.id),
+      'a job must not be registered twice',
+    );
     this.#entries.push({
       job,
       begun: -1,
@@ -203,7 +215,10 @@ export class JobScheduler {
     const epochMin = tick * epochsPerTick;
     entry.isRunning = true;
     try {
-      invariant(epochMin <= leaseLimits.counterMax, "the tick's epoch is within range");
+      invariant(
+        epochMin <= leaseLimits.counterMax,
+        "the lease epoch computed from a job's run number must not exceed the maximum",
+      );
       await withLease(
         jobLeaseOf(node.env, id),
         { title: `job ${id}`, epochMin, signal: this.#ending.signal },
@@ -243,7 +258,7 @@ export class JobScheduler {
       this.#record({ id, tick, epoch, state: 'failed' });
       const { code, message } = asClusterError(error);
       const why = code === 'LEASE_LOST' ? 'its lease was lost before it finished' : message;
-      const text = `job ${id} failed in tick ${tick} and will not be retried: ${why}`;
+      const text = `job ${id} failed in scheduled run ${tick} and will not be retried: ${why}`;
       this.#options.node.emit({
         kind: 'job.failed',
         severity: 'warn',
@@ -279,7 +294,7 @@ export class JobScheduler {
     // before releasing the lease.
     if (before.state === 'started') {
       const where = host?.name ?? 'a host';
-      const text = `job ${id}: ${where} started tick ${before.tick} but never reported finishing it; it will not be run again`;
+      const text = `job ${id}: ${where} started scheduled run ${before.tick} but never reported finishing it; that run will not be repeated`;
       node.emit({
         kind: 'job.skipped',
         severity: 'warn',
@@ -289,7 +304,7 @@ export class JobScheduler {
     }
     const count = tick - before.tick - 1;
     if (count <= 0) return;
-    const text = `job ${id}: ${count} ticks before tick ${tick} were missed or not reported; they will not be run later`;
+    const text = `job ${id}: ${count} scheduled runs before run ${tick} were missed or not reported; they will not be run later`;
     node.emit({ kind: 'job.skipped', severity: 'info', text, details: { id, tick, count } });
   }
 }

@@ -107,7 +107,10 @@ async function giveAway(name: LeaseName, options: YieldOptions): Promise<string 
       // A parked lease is reserved for this host indefinitely. End the reservation first, or no other host could
       // acquire the lease if this one never returns.
       const reply = await link.command({ kind: 'unpark', name }, signal);
-      if (!reply.isOk) return isShutdown ? null : `cannot unpark lease ${name}: ${reply.code}`;
+      if (!reply.isOk)
+        return isShutdown
+          ? null
+          : `cannot end this host's reservation of lease ${name}: ${reply.code}`;
     }
     if (isShutdown && options.isSoleVoter === true) return null;
     if ((await link.command(what, signal)).isOk) return null;
