@@ -188,7 +188,7 @@ export class EnvViewCache {
     const { numbers, moved, without } = resolveNumbers(recorded, keys, { chosen });
     for (const { key, other, number } of moved) {
       const now = numbers.get(key) ?? 'none';
-      const detail = `service number ${number} was assigned to both ${other} and ${key}; ${key} now uses ${now}`;
+      const detail = `cluster port ${number} was assigned to both ${other} and ${key}; ${key} now uses ${now}`;
       problems.push({
         kind: 'combined',
         object: services.get(key.split('/')[0] ?? '')?.id ?? null,
@@ -200,7 +200,7 @@ export class EnvViewCache {
       problems.push({
         kind: 'combined',
         object,
-        detail: `there is no service number left for ${key}`,
+        detail: `cannot assign a cluster port to ${key}: all ports from 20000 to 29999 are in use`,
       });
     }
     return this.#withImagePorts(services, numbers);

@@ -101,7 +101,7 @@ function portError({ name }: CheckedSite, hasDomains: boolean): string | null {
   if (place.kind !== 'tcp') return null;
   const { port } = place;
   const owner = isServiceNumber(port)
-    ? 'the range of service numbers, 20000 to 29999'
+    ? 'the range that Trellis reserves for cluster ports, 20000 to 29999'
     : hasDomains && (port === 80 || port === 443)
       ? 'the HTTP sites'
       : reserved[port];
