@@ -90,9 +90,10 @@ function reasonToWait(
   if (newer !== undefined) return `waiting for ${newer.name}, which has newer data`;
   if ([...copies.keys()].some(isPrimary)) return null;
   const silent = others.find(({ id }) => !copies.has(id) && mightHold(subject, inputs, id));
-  if (silent !== undefined) return `waiting for ${silent.name} to report its data`;
+  if (silent !== undefined)
+    return `waiting for ${silent.name} to report how recent its copy of the storage is`;
   const isAnyHostDown = others.length < hosts.length - 1;
   return isAnyHostDown && waitedMs < silentPrimaryWaitMs
-    ? 'waiting for the last primary to boot'
+    ? 'waiting for the last primary host of the storage to boot'
     : null;
 }

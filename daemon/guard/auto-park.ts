@@ -205,7 +205,7 @@ export class AutoPark {
       // then expire once they are gone.
       const details = {
         env: this.#parts.status().env,
-        reason: 'the lease stays parked and its workload keeps running',
+        reason: 'the lease stays parked (reserved for this host) and its workload keeps running',
       };
       return { isOk: false, code: 'NO_QUORUM', details };
     }
