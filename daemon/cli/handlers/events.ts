@@ -49,7 +49,10 @@ async function showEventsAround(run: Run): Promise<number> {
     terminal.out(`${eventLine(event, terminal.style)}\n`);
   }
   if (rows.length === 0) terminal.note('no events were recorded within 30 seconds of that time');
-  if (leftOut > 0) terminal.note(`omitted ${count(leftOut, 'row')} further from that time`);
+  if (leftOut > 0)
+    terminal.note(
+      `omitted ${count(leftOut, 'row')}; only those closest to the requested time are shown`,
+    );
   for (const { host, reason } of unheard)
     terminal.note(`${host} ${reason}: only its most recent process exits are shown`);
   return 0;
