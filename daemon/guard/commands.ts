@@ -117,7 +117,9 @@ export class Commands {
       table.addAcquired(command.lease);
       return true;
     }
-    const reason = isGateName(gate) ? fencing.fault : `${String(gate)} is not a valid gate name`;
+    const reason = isGateName(gate)
+      ? fencing.fault
+      : `${String(gate)} is not a valid name for a lease's cgroup`;
     if (reason !== null) {
       const details = { host: run.desired?.self ?? '', reason };
       clients.reply(id, { isOk: false, code: 'GATE_FAULT', details });

@@ -280,7 +280,7 @@ export class Effects {
       if (stands === 'absent') gates.ensure(gate);
       else gates.shut(gate);
       const how = stands === 'absent' ? 'removed' : 'opened';
-      const text = `the lease's cgroup gate was ${how} by another process while this host does not hold the lease; it has been closed again`;
+      const text = `the cgroup that keeps this lease's workload frozen was ${how} by another process while this host does not hold the lease; it has been frozen again`;
       notice({ kind: 'event', event: 'lease.gate-tampered', severity: 'warn', name, text });
     } catch (error) {
       log.error('guard.gate-not-shut', { name, gate, error: reasonOf(error) });
@@ -300,7 +300,7 @@ export class Effects {
     else this.#intruded.delete(name);
     if (!isIntruded || checks === 0) return;
     const text =
-      'a process was started while this host does not hold the lease; it was kept frozen and is being killed';
+      "a process was started in the lease's cgroup while this host does not hold the lease; it was kept frozen and is being killed";
     // Report each occurrence once, so that an unkillable process does not cause repeated events.
     if (checks === 1)
       notice({ kind: 'event', event: 'lease.intruder', severity: 'warn', name, text });

@@ -49,7 +49,9 @@ export class GateHealth {
   /** The reason why exclusive workloads cannot be fenced on this host, or null if they can. */
   get fault(): string | null {
     if (typeof this.#gates === 'string') return this.#gates;
-    return this.#result === null ? 'the cgroup gate has not been tested yet' : this.#result.fault;
+    return this.#result === null
+      ? 'the guard process has not yet tested whether it can freeze cgroups'
+      : this.#result.fault;
   }
 
   times(): Record<string, number> {

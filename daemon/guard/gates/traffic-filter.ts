@@ -70,7 +70,7 @@ export class TrafficFilter {
       text:
         fault === null
           ? 'the packet filter rules for exclusive services are working again'
-          : `the packet filter cannot block exclusive services, so only the cgroup gate protects them: ${fault}`,
+          : `the packet filter cannot block the traffic of exclusive services, so they are only frozen, not cut off from the network, when their lease expires: ${fault}`,
     };
   }
 
