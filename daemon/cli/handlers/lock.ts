@@ -155,7 +155,8 @@ class Lock {
     if (gateProcs.length === 0)
       throw new ClusterError('GATE_FAULT', {
         host: 'here',
-        reason: 'the guard process did not provide a cgroup gate',
+        reason:
+          'the guard process granted the lock without a cgroup in which to run the command, so the command could not be stopped if the lock were lost',
       });
     if (this.interruptedBy !== 0) return 128 + this.interruptedBy;
     const epochFile = join(leaseDir, 'epoch');
@@ -182,7 +183,7 @@ class Lock {
     if (code === notEntered && !isInside(gateProcs))
       throw new ClusterError('GATE_FAULT', {
         host: 'here',
-        reason: 'the command could not join the cgroup gate',
+        reason: 'the command could not be moved into the cgroup that stops it if the lock is lost',
       });
     if (code === notEntered && !isOurs())
       throw new ClusterError('LEASE_LOST', {
@@ -310,7 +311,7 @@ const reasons: Readonly<Record<string, string>> = {
   LEASE_BUSY: 'another host holds it',
   LEASE_TIMED_OUT: 'another host holds it',
   TIMED_OUT: 'another host holds it',
-  NO_QUORUM: 'a quorum of voters is not reachable',
+  NO_QUORUM: 'a majority of the hosts that vote on leases cannot be reached',
 };
 
 function keepOutput(child: ChildProcess): { stdout: string; stderr: string } {

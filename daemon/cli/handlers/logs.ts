@@ -49,7 +49,7 @@ export async function run(run: Run): Promise<number> {
   const failed = missing.filter(({ isGone }) => isGone !== true);
   if (failed.length === 0) return missing.length === 0 ? 0 : 1;
   const names = failed.map(({ instance, host }) => `${instance} on ${host}`).join(', ');
-  const why = isOneTry ? 'had no logs for that attempt' : 'did not respond';
+  const why = isOneTry ? 'had no logs for the run selected with --attempt' : 'did not respond';
   terminal.note(`the output is incomplete: ${plainText(names)} ${why}`);
   return 1;
 }
