@@ -135,7 +135,7 @@ function checkLease(value: unknown): void {
   at(name, () => {
     const { gate } = lease;
     if (gate !== null && !isGateName(gate))
-      throw new Malformed(`${JSON.stringify(gate)} is not a valid gate name`);
+      throw new Malformed(`${JSON.stringify(gate)} is not a valid name for a lease's cgroup`);
     at('title', () => text(lease['title'], textCharsMax));
     at('why', () => text(lease['why'], textCharsMax));
     at('wish', () => text(lease['wish'] ?? '', textCharsMax));
