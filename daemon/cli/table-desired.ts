@@ -74,7 +74,7 @@ const pruneFlag: Flag = {
 const overwriteFlag: Flag = {
   name: 'overwrite',
   kind: 'boolean',
-  summary: 'Overwrite fields that were changed by other means since the last apply',
+  summary: 'Overwrite fields that were changed outside this file since it was last applied',
 };
 const setFlag: Flag = {
   name: 'set',
@@ -192,7 +192,7 @@ export const desiredCommands: readonly Command[] = [
       fileDryRunFlag,
       {
         ...overwriteFlag,
-        summary: 'Also remove objects that were changed by other means since the last apply',
+        summary: 'Also remove objects that were changed outside the file since it was last applied',
       },
     ],
     examples: [
@@ -258,7 +258,8 @@ export const desiredCommands: readonly Command[] = [
         name: 'without',
         kind: 'string',
         value: 'HOST',
-        summary: 'Plan as if this host were removed (this moves more than a drain would)',
+        summary:
+          'Plan as if this host were removed, moving even the services that a drain would leave on it',
         complete: 'host',
       },
     ],

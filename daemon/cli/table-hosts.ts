@@ -45,7 +45,7 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'set'],
     section: 'hosts',
-    summary: "Set a host's metadata, or freeze the host",
+    summary: "Set a host's metadata, or stop it from acquiring leases automatically",
     about:
       'An empty value removes the key. A frozen host does not acquire leases automatically. It keeps the leases that it already holds, and ' +
       'fencing still applies.',
@@ -97,7 +97,7 @@ export const hostCommands: readonly Command[] = [
   {
     words: ['host', 'rescan'],
     section: 'hosts',
-    summary: 'Refresh the inventory of a host',
+    summary: "Detect a host's hardware and software again",
     positionals: [{ ...hostPositional, isOptional: true }],
     examples: ['trellis host rescan', 'trellis host rescan h2'],
     call: 'host/rescan',
@@ -170,7 +170,7 @@ export const hostCommands: readonly Command[] = [
       {
         name: 'lose-majority',
         kind: 'boolean',
-        summary: 'Remove the host even if the remaining voters have no quorum',
+        summary: 'Remove the host even if too few voting hosts remain to grant leases',
       },
       ...editFlags,
     ],

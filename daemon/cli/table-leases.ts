@@ -32,7 +32,7 @@ export const leaseCommands: readonly Command[] = [
     words: ['lease', 'show'],
     section: 'leases',
     summary: "Show a lease's holder, failover candidates, time left and history",
-    about: `${leaseNameHelp} If you are logged in, the holder is queried, because only the holder knows the remaining time and the state of the cgroup gate.`,
+    about: `${leaseNameHelp} If you are logged in, the host that holds the lease is queried, because only that host knows the remaining time and whether the workload's processes are allowed to run.`,
     positionals: [leasePositional],
     examples: ['trellis lease show db', 'trellis lease show service db --json'],
     call: 'lease/show',
@@ -77,7 +77,7 @@ export const leaseCommands: readonly Command[] = [
     words: ['lease', 'freeze'],
     section: 'leases',
     summary: 'Disable automatic failover and handover for a lease',
-    about: `${leaseNameHelp} The current holder keeps the lease. A holder that becomes unreachable is still fenced.`,
+    about: `${leaseNameHelp} The current holder keeps the lease, but its workload is still stopped if the holder loses contact with the hosts that vote on the lease.`,
     positionals: [leasePositional],
     flags: editFlags,
     examples: ['trellis lease freeze db'],
@@ -100,7 +100,7 @@ export const leaseCommands: readonly Command[] = [
     section: 'leases',
     summary: 'Force a takeover of a lease whose holder is permanently down',
     about:
-      'Use this if the lost holder had parked the lease or was one of only two voters. If that host is still running, two hosts will run the workload at ' +
+      'Use this if the lost host had pinned the lease with `trellis lease park`, or was one of only two hosts that vote on leases. If that host is still running, two hosts will run the workload at ' +
       'once and data may be lost, so power it off first. Requires two confirmations.',
     positionals: [leasePositional],
     flags: [
@@ -189,7 +189,8 @@ function parkCommands(): Command[] {
     name: 'host',
     kind: 'string',
     value: 'H',
-    summary: 'Apply to all leases of this host (default: the local host)',
+    summary:
+      'Host whose leases to change (default: the holder of the named lease, or else this host)',
     complete: 'host',
   };
   return [
@@ -209,7 +210,7 @@ function parkCommands(): Command[] {
     {
       words: ['lease', 'unpark'],
       section: 'leases',
-      summary: 'Return parked leases to normal operation',
+      summary: 'Re-enable failover for leases that `trellis lease park` pinned to a host',
       positionals: [{ ...leasePositional, isOptional: true }],
       flags: [hostFlag],
       examples: ['trellis lease unpark', 'trellis lease unpark --host h2'],
@@ -224,7 +225,13 @@ function parkCommands(): Command[] {
         'If no other host is ready for a lease, its workload is stopped gracefully and the lease is released. This host then acquires no leases for ten minutes. When systemd or ' +
         'OpenRC shuts the host down, this happens automatically for all leases that are not parked.',
       positionals: [],
-      flags: [{ name: 'keep-parked', kind: 'boolean', summary: 'Keep parked leases on this host' }],
+      flags: [
+        {
+          name: 'keep-parked',
+          kind: 'boolean',
+          summary: 'Keep the leases that `trellis lease park` pinned to this host',
+        },
+      ],
       examples: ['trellis lease yield'],
       call: 'lease/yield',
       view: 'leaseYield',

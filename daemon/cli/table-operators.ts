@@ -126,7 +126,7 @@ export const operatorCommands: readonly Command[] = [
   {
     words: ['operator', 'revert'],
     section: 'cluster',
-    summary: "Revert an operator's changes that have not been modified since",
+    summary: "Revert an operator's changes, except those that someone has modified since",
     positionals: [name],
     flags: [
       {
@@ -193,7 +193,7 @@ export const operatorCommands: readonly Command[] = [
     section: 'cluster',
     summary: 'Create a new admin using the recovery key',
     about:
-      'Use this if all passphrases are lost or operators have removed each other. --without revokes the operators that you do not trust, and the changes of the others become valid again. ' +
+      'Use this if all passphrases are lost or operators have removed each other. --without revokes the operators that you do not trust, and changes made by the remaining operators become valid again. ' +
       '--check only verifies your copy of the key. The key is read from --key-file or entered at a prompt.',
     flags: [
       {

@@ -142,7 +142,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['service', 'stop'],
     section: 'services',
-    summary: 'Stop all instances of a service, keeping their placement',
+    summary: 'Stop all instances of a service, keeping them assigned to their hosts',
     positionals: [servicePositional],
     flags: runFlags,
     examples: ['trellis service stop site'],
@@ -282,7 +282,7 @@ export const serviceCommands: readonly Command[] = [
   {
     words: ['project', 'stop'],
     section: 'services',
-    summary: 'Stop all services of a project, keeping their placement',
+    summary: 'Stop all services of a project, keeping them assigned to their hosts',
     about: 'PROJECT is the name of a Compose project or the path of an applied desired-state file.',
     positionals: [projectPositional],
     flags: runFlags,
