@@ -314,7 +314,7 @@ export class ChainVoter {
   #forceFault(message: ChainAccept): string | null {
     const { config, ballot, generation, env } = message;
     if (config.generation !== generation || config.env !== env)
-      return 'the generation does not match';
+      return 'the proposed voter configuration belongs to a different environment or forced recovery than the request';
     const has = (host: HostId) => config.voters.includes(host);
     return has(this.#self) && has(ballot.host) ? validateConfig(config) : 'not a survivor';
   }

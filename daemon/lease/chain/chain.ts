@@ -421,7 +421,7 @@ export class Chain {
   #tickForce(chosen: ChosenConfig, now: Instant): CoreEffect[] {
     const { asked, fault } = this.#force.tick(chosen, now);
     if (fault !== null)
-      return [event('lease.force-failed', 'alarm', `cannot force new voters: ${fault}`)];
+      return [event('lease.force-failed', 'alarm', `cannot replace the voters by force: ${fault}`)];
     return asked.map((to) => requestConfig(to, this.askRef()));
   }
 

@@ -109,13 +109,15 @@ export function refOf(config: VoterConfig): ConfigRef {
 export function validateConfig(config: VoterConfig): string | null {
   const { n, generation, voters, ttlMsMax, floors, floorRest } = config;
   if (!inRange(n, 0, chainLimits.numberMax)) return 'the configuration number is out of range';
-  if (!inRange(generation, 0, chainLimits.numberMax)) return 'the generation is out of range';
+  if (!inRange(generation, 0, chainLimits.numberMax))
+    return 'the count of forced recoveries is out of range';
   if (!isSortedSet(voters) || voters.length === 0) return 'the voter list is empty or not sorted';
   if (voters.length > leaseLimits.votersMax) return 'too many voters';
   if (!inRange(ttlMsMax, chainLimits.ttlMsMin, chainLimits.ttlMsMax))
-    return 'the maximum TTL is out of range';
-  if (floors.length > chainLimits.floorsMax) return 'too many epoch floors';
-  if (!isSortedSet(floors.map((floor) => floor.name))) return 'the epoch floors are not sorted';
+    return 'the maximum lease duration is out of range';
+  if (floors.length > chainLimits.floorsMax) return 'it lists minimum epochs for too many leases';
+  if (!isSortedSet(floors.map((floor) => floor.name)))
+    return 'its list of minimum lease epochs is not sorted';
   const epochs = [floorRest, ...floors.map((floor) => floor.epoch)];
   if (!epochs.every((epoch) => inRange(epoch, 0, leaseLimits.counterMax)))
     return 'an epoch is out of range';
@@ -126,16 +128,21 @@ export function validateConfig(config: VoterConfig): string | null {
 export function validateStep(current: VoterConfig, next: VoterConfig): string | null {
   const fault = validateConfig(next);
   if (fault !== null) return fault;
-  if (next.env !== current.env) return 'the environment does not match';
-  if (next.generation !== current.generation) return 'the generation does not match';
-  if (next.n !== current.n + 1) return 'the configuration number is not consecutive';
-  if (next.prevHash !== configHash(current)) return 'it follows a different configuration';
+  if (next.env !== current.env)
+    return 'it is for a different environment than the previous configuration';
+  if (next.generation !== current.generation)
+    return 'its count of forced recoveries differs from that of the previous configuration';
+  if (next.n !== current.n + 1)
+    return 'its number does not directly follow that of the previous configuration';
+  if (next.prevHash !== configHash(current))
+    return 'it is based on a different previous configuration than the one this host has';
   const changed = distance(current.voters, next.voters);
   if (changed > 1) return 'more than one voter changes in one step';
   const isSameTtl = next.ttlMsMax === current.ttlMsMax;
-  if (changed === 1 && !isSameTtl) return 'the voters and the TTL change in the same step';
+  if (changed === 1 && !isSameTtl)
+    return 'it changes both the voters and the maximum lease duration in one step';
   if (changed === 0 && isSameTtl) return 'it is identical to the previous configuration';
-  if (!coversFloors(next, current)) return 'an epoch floor decreases';
+  if (!coversFloors(next, current)) return 'it lowers the minimum epoch of a lease';
   return null;
 }
 
