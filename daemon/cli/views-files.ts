@@ -53,7 +53,7 @@ export const filesViews: Views = {
     });
     return [
       `${style.bold(file.name)}: ${formatMounts(file)}`,
-      `mode ${file.mode}, owner ${file.owner}, on change ${file.onChange}, drift ${file.drift}`,
+      `mode ${file.mode}, owner ${file.owner}, on new content: ${file.onChange}, on manual edits: ${file.drift}`,
       ...texts,
     ].join('\n');
   },

@@ -195,7 +195,7 @@ export function quorumText(quorum: QuorumAnswer, style: Style): string {
     voter.lastHeardMs === null ? '' : ago(voter.lastHeardMs),
   ]);
   const chain =
-    quorum.n === null ? '' : `configuration ${quorum.n}, generation ${quorum.generation ?? 0}; `;
+    quorum.n === null ? '' : `voter set ${quorum.n}, generation ${quorum.generation ?? 0}; `;
   const more =
     quorum.survives < 0
       ? style.bad('no quorum: leases cannot move to another host')

@@ -33,7 +33,9 @@ export const operatorViews: Views = {
       row.id,
       row.operator,
       row.host,
-      row.isHeard ? when(row.until) : `${when(row.until)}, unless revoked since`,
+      row.isHeard
+        ? when(row.until)
+        : `${when(row.until)}, unless already revoked (not checked with its host)`,
     ]);
     const lines = table(['ID', 'OPERATOR', 'HOST', 'EXPIRES'], rows, style).trimEnd();
     if (unheard.length === 0) return lines || 'no operators are logged in';
@@ -88,7 +90,9 @@ export const operatorViews: Views = {
     ].join('\n'),
   operatorRevert: (data: RevertAnswer, { style, params }) => {
     const stays =
-      data.kept === 0 ? '' : `\nkept ${data.kept} more that other operators have modified since`;
+      data.kept === 0
+        ? ''
+        : `\nkept ${data.kept} more because other operators have modified them since`;
     if (data.changes.length === 0)
       return `none of this operator's changes are left to revert${stays}`;
     const rows = data.changes.map((row) => [
