@@ -74,7 +74,13 @@ export class Commands {
         this.#one(id, command.name, turn, (agent) => {
           if (agent.lease.gate.resumePaused(turn))
             turn.reply(id, { isOk: true, epoch: agent.lease.epoch });
-          else this.#busy(id, agent, 'the workload did not stay paused until now', turn);
+          else
+            this.#busy(
+              id,
+              agent,
+              'the workload did not stay paused until this request to resume it',
+              turn,
+            );
         });
         return;
       case 'daemon-stopping':
@@ -249,7 +255,8 @@ export class Commands {
       });
     else if (lease.handovers.source.isGiving)
       this.#busy(id, agent, 'a handover is in progress', turn);
-    else if (lease.isParking) this.#busy(id, agent, 'it is being parked', turn);
+    else if (lease.isParking)
+      this.#busy(id, agent, 'it is being parked (reserved for this host indefinitely)', turn);
     else if (to !== null && !others.includes(to))
       turn.refuse(id, 'LEASE_DENIED', { name, host: to, reason: 'it is no candidate' });
     else if (others.length === 0) this.#busy(id, agent, 'there is no other candidate host', turn);
@@ -321,15 +328,30 @@ export class Commands {
       turn.refuse(id, 'LEASE_DENIED', { name, host, reason });
     } else if (kind === 'park' && lease.isFencing)
       this.#busy(id, agent, 'its previous holder is being fenced', turn);
-    else if (lease.isParking) this.#busy(id, agent, 'it is being parked or unparked', turn);
+    else if (lease.isParking)
+      this.#busy(
+        id,
+        agent,
+        'it is being parked (reserved for this host indefinitely) or unparked',
+        turn,
+      );
     else if (kind === 'park') {
       if (lease.isParked) turn.reply(id, { isOk: true, epoch: lease.epoch });
       else if (!lease.isHolding)
-        turn.refuse(id, 'LEASE_NOT_HELD', { name, host, reason: 'only its holder can park it' });
+        turn.refuse(id, 'LEASE_NOT_HELD', {
+          name,
+          host,
+          reason: 'only its holder can park it (reserve it indefinitely)',
+        });
       else agent.park(id, turn);
     } else if (lease.isParked) agent.unpark(id, turn);
     else if (lease.isHolding) turn.reply(id, { isOk: true, epoch: lease.epoch });
-    else turn.refuse(id, 'LEASE_NOT_HELD', { name, host, reason: 'it is not parked by this host' });
+    else
+      turn.refuse(id, 'LEASE_NOT_HELD', {
+        name,
+        host,
+        reason: 'it is not parked (reserved indefinitely) by this host',
+      });
   }
 
   #onInner(inner: number, reply: GuardReply, turn: EventContext): void {
@@ -375,7 +397,9 @@ export class Commands {
     const { generation } = chain.ref();
     const answer = chain.force(voters, assertDead, now);
     if (!answer.isOk) {
-      turn.refuse(id, 'INVALID', { reason: `cannot force new voters: ${answer.reason}` });
+      turn.refuse(id, 'INVALID', {
+        reason: `cannot replace the voters by force: ${answer.reason}`,
+      });
       return;
     }
     for (const effect of answer.effects) turn.push(effect);
