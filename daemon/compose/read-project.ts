@@ -439,7 +439,7 @@ function errorInFile(error: unknown, fileName: string, made: ComposeProject): un
 function checkStorageOwner({ project }: ProjectGround, name: string): void {
   if (project === null || project.source === name) return;
   throw new ClusterError('CONFLICT', {
-    reason: `storage ${name} belongs to ${project.source || 'an unknown source'}, and a project with that name would need it`,
+    reason: `a project named ${name} would need storage ${name}, which already belongs to ${project.source || 'an unknown source'}`,
     todo: 'choose another project name with --project',
   });
 }
