@@ -106,7 +106,7 @@ export class Forcing {
     const waiting = this.#end();
     const { name } = this.#host;
     const holder = other?.host ?? '';
-    const reason = `${holder} ${why === 'parked' ? 'has parked it' : 'now holds it'} and was not declared dead`;
+    const reason = `${holder} ${why === 'parked' ? 'has parked (reserved) it' : 'now holds it'} and was not declared dead`;
     if (waiting) turn.refuse(waiting.id, 'LEASE_BUSY', { name, reason, holder });
   }
 
@@ -127,7 +127,7 @@ export class Forcing {
       return;
     }
     const waiting = this.#end();
-    const reason = `${owner.host} parked it in the meantime`;
+    const reason = `${owner.host} parked (reserved) it in the meantime`;
     if (waiting) turn.refuse(waiting.id, 'LEASE_BUSY', { name: this.#host.name, reason });
   }
 

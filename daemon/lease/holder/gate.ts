@@ -266,7 +266,7 @@ export class Gate {
       if (hadContents) this.#noticeClosed(turn, true);
     } else if (this.state === 'freezing' || this.state === 'opening') {
       // Freezing or thawing failed, so kill the processes instead.
-      this.clear(turn, `the gate reported the unexpected state ${result}`);
+      this.clear(turn, `the lease's cgroup is in the unexpected state ${result}`);
     } else if (this.state === 'clearing') {
       this.#fail(turn, result);
     }
@@ -278,7 +278,7 @@ export class Gate {
    */
   pause(turn: EventContext, maxMs: number, id: number): string | null {
     if (!this.hasGate) return 'it has no workload to pause';
-    if (this.state !== 'open') return 'its gate is not open';
+    if (this.state !== 'open') return 'its workload is not currently allowed to run';
     if (this.#pause !== null) return 'its workload is already paused';
     if (turn.authorityMs < this.#pauseAgainMs) return 'its workload was paused too recently';
     this.#pauseAgainMs = turn.authorityMs + pauseEveryMs(maxMs);
@@ -314,7 +314,7 @@ export class Gate {
       pause.id = null;
     } else if (result === 'open' && pause.stage === 'thawing') {
       this.#pause = null;
-    } else this.clear(turn, `the gate reported the unexpected state ${result}`);
+    } else this.clear(turn, `the lease's cgroup is in the unexpected state ${result}`);
   }
 
   #refusePause(turn: EventContext, pause: Pause, reason: string): void {
@@ -324,7 +324,7 @@ export class Gate {
 
   /** Cancels a temporary pause because the workload is being stopped for another reason. */
   #endPause(turn: EventContext): void {
-    if (this.#pause !== null) this.#refusePause(turn, this.#pause, 'its gate was closed');
+    if (this.#pause !== null) this.#refusePause(turn, this.#pause, 'its workload is being stopped');
     this.#pause = null;
   }
 
@@ -375,7 +375,7 @@ export class Gate {
         return;
       case 'unknown':
         this.#clearingFor = epoch;
-        this.clear(turn, 'the gate may contain unknown processes');
+        this.clear(turn, "the lease's cgroup may contain unknown processes");
         return;
       case 'failed':
         this.#retry(turn);
@@ -449,7 +449,7 @@ export class Gate {
 
   #retry(turn: EventContext): void {
     if (turn.authorityMs >= this.#retryMs)
-      this.clear(turn, 'retrying after a failure to empty the gate');
+      this.clear(turn, "retrying after a failure to kill the processes in the lease's cgroup");
   }
 
   #open(turn: EventContext, epoch: Epoch, untilMs: number): void {
