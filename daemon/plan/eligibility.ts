@@ -116,7 +116,9 @@ function obstacle(what: Placeable, host: PlanHost, platform: string | undefined)
       .filter(([key, value]) => host.meta[key] !== value)
       .map(([key, value]) => `${key} is ${host.meta[key] ?? 'not set'}, not ${value}`),
   ];
-  return obstacles.length === 0 ? 'has a dedicated role' : obstacles.join(', and ');
+  return obstacles.length === 0
+    ? 'has a dedicated role, which cannot be combined with other roles'
+    : obstacles.join(', and ');
 }
 
 /** Whether the host's CPU and memory inventory has been received. */
