@@ -109,22 +109,22 @@ export function silenceMs(ttlMsMax: number): number {
 for (const profile of Object.values(profiles)) {
   invariant(
     profile.authorityMs <= authorityWithin(profile.exclusionMs),
-    'the authority ends within the exclusion period',
+    "a holder's lease must expire before the voters may grant it to another host",
   );
   invariant(
     profile.freezeBeforeMs > profile.killBeforeMs,
-    'the workload is frozen before it is killed',
+    'a lease profile must freeze the workload before killing it',
   );
   invariant(
     profile.killBeforeMs > profile.verifiedBeforeMs,
-    'the workload is killed before the gate is verified empty',
+    'a lease profile must kill the workload before checking that its cgroup is empty',
   );
   invariant(
     profile.lastChanceMs >= profile.freezeBeforeMs + 2 * profile.resendMs,
-    'a late grant is renewed before the freeze',
+    'a lease profile must leave time to renew a lease that was granted late before the workload is frozen',
   );
   invariant(
     profile.renewMs * 2 + profile.resendMs < profile.authorityMs - profile.freezeBeforeMs,
-    'two renewal rounds can be lost before the freeze',
+    'a lease profile must allow two failed renewals before the workload is frozen',
   );
 }

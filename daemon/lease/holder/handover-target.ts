@@ -123,7 +123,9 @@ export class HandoverTarget {
     const taking = this.#taking;
     if (taking?.id !== message.id || taking.from !== from) {
       // This guard has restarted and lost the handover's state, so abort and let the holder continue.
-      this.#answer(from, 'abort', message.id, turn, { reason: 'the target has restarted' });
+      this.#answer(from, 'abort', message.id, turn, {
+        reason: 'the guard process on the target host restarted during the handover',
+      });
       return;
     }
     if (taking.step === 'settled') {

@@ -97,7 +97,7 @@ export class Parking {
     const { electorate, session } = this.#shared;
     if (!this.#host.isHolding) this.#refusePark('this host does not hold the lease', turn);
     else if (turn.authorityMs >= parking.untilMs)
-      this.#refusePark('the request to park the lease timed out', turn);
+      this.#refusePark('the request to park the lease (reserve it indefinitely) timed out', turn);
     else if (electorate && this.#mayPark && turn.authorityMs >= this.#candidacy.dueMs)
       this.#proposer.park(electorate, session, turn);
   }
@@ -107,7 +107,8 @@ export class Parking {
     const proposer = this.#proposer;
     if (turn.authorityMs >= unparking.untilMs) {
       this.#unparking = null;
-      const reason = 'the lease stays parked and its workload keeps running';
+      const reason =
+        'the lease stays parked (reserved for this host) and its workload keeps running';
       turn.refuse(unparking.id, 'NO_QUORUM', { env: this.#host.env, reason });
     } else if (
       electorate &&
@@ -131,14 +132,15 @@ export class Parking {
 
   onParkFailed(why: string, turn: EventContext): void {
     if (this.#parking && turn.authorityMs >= this.#parking.untilMs)
-      this.#refusePark(`the voters did not park the lease (${why})`, turn);
+      this.#refusePark(`the voters did not agree to reserve the lease indefinitely (${why})`, turn);
     this.#candidacy.backOff(0, turn.authorityMs);
     this.#renewFirst(turn);
   }
 
   /** Fails the park command because the lease expired first. */
   onLost(turn: EventContext): void {
-    if (this.#parking) this.#refusePark('the lease expired before it could be parked', turn);
+    if (this.#parking)
+      this.#refusePark('the lease expired before it could be parked (reserved indefinitely)', turn);
   }
 
   #refusePark(reason: string, turn: EventContext): void {
@@ -174,7 +176,7 @@ export class Parking {
     if (!this.#unparking) return;
     const { id } = this.#unparking;
     this.#unparking = null;
-    const reason = 'new voters were forced in the meantime';
+    const reason = 'the voters were replaced by force in the meantime';
     turn.refuse(id, 'LEASE_LOST', { name: this.#host.name, reason });
   }
 }
