@@ -97,7 +97,7 @@ export class LeasePlacer {
       this.#put(subject, load);
     } else if (stay !== undefined) {
       this.#outcome.warnings.push(
-        `${subject.title} stays on ${stay.host.name} although it ${leaving?.reason ?? ''}: no other host can take it`,
+        `${subject.title} stays on ${stay.host.name} although that host ${leaving?.reason ?? ''}: no other host can take it`,
       );
       this.#put(subject, stay);
     } else {
