@@ -27,7 +27,10 @@ export class ByteWriter {
   /** Writes an integer between 0 and `counterMax` as a varint. */
   number(value: number): void {
     const isFit = Number.isInteger(value) && value >= 0 && value <= leaseLimits.counterMax;
-    invariant(isFit, 'the number is within the range of the wire format');
+    invariant(
+      isFit,
+      "a number in a lease message must be an integer between 0 and the protocol's maximum",
+    );
     this.#reserve(8);
     let rest = value;
     while (rest >= 128) {

@@ -285,13 +285,17 @@ export class MessageReader {
 }
 
 function add<T>(table: T[], max: number, value: T): void {
-  if (table.length >= max) throw new Malformed('too many definitions on one connection');
+  if (table.length >= max)
+    throw new Malformed('the peer defined too many reusable values on one connection');
   table.push(value);
 }
 
 /** Reads an index and returns the value that the peer sent earlier under that index. */
 function readReference<T>(table: readonly T[], from: ByteReader): T {
-  if (table.length === 0) throw new Malformed('reference to a missing definition');
+  if (table.length === 0)
+    throw new Malformed(
+      'the message refers to a value that the peer has not sent on this connection',
+    );
   return table[from.number(table.length - 1)]!;
 }
 
