@@ -227,7 +227,7 @@ export class LoadedHosts {
     // Two instances on one host would share the same storage directory, so refuse a second one. This does not apply to
     // volumes declared by the image, which are separate for each instance.
     if (files.storage !== null && has(load.host.id) && service.count.perHost === undefined)
-      return `already runs an instance of ${service.name} on these files`;
+      return `already runs an instance of ${service.name}, and a second one would use the same storage directory`;
     const { hosts, why } = files.keepers;
     if (hosts === null || hosts.has(load.host.id)) return null;
     // Once every host with files has an instance, additional instances may start elsewhere without files.
