@@ -286,7 +286,7 @@ function bits(...flags: readonly boolean[]): number {
 
 function bytesOf(text: string, count: number): Uint8Array {
   const bytes = unhex(text);
-  invariant(bytes?.length === count, 'the identifier has the expected length');
+  invariant(bytes?.length === count, 'an ID in a lease message must have the expected length');
   return bytes;
 }
 

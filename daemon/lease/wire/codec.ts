@@ -62,7 +62,10 @@ export class FrameEncoder {
     let start = 0;
     let count = 0;
     const end = (at: number): void => {
-      invariant(at - start <= leaseLimits.frameBytesMax, 'the message fits in a frame');
+      invariant(
+        at - start <= leaseLimits.frameBytesMax,
+        'a lease message must not exceed the maximum frame size',
+      );
       if (at > start) frames.push(frame.slice(start, at));
       start = at;
       count = 0;
