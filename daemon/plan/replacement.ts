@@ -82,7 +82,7 @@ function stopFirstReason(service: Service, inputs: PlanInputs): string | null {
   if (other !== undefined) return `it shares a namespace with ${other}`;
   const sharer = sharersIn(inputs).get(service.name);
   if (sharer !== undefined) return `${sharer} shares a namespace with it`;
-  return service.update?.order === 'stop-first' ? 'its configuration requires it' : null;
+  return service.update?.order === 'stop-first' ? 'its update order is set to stop-first' : null;
 }
 
 /**

@@ -312,7 +312,8 @@ export class Rollouts {
       );
     const { host, instance } = refusing ?? failed ?? {};
     if (host === undefined || instance === undefined) return {};
-    const later = instance.healthAnswer ?? instance.reason ?? 'it failed after it had been ready';
+    const later =
+      instance.healthAnswer ?? instance.reason ?? 'the instance became ready but failed later';
     const reason = refusing?.instance.refused?.reason ?? later;
     return { refusal: { host: host.name, reason: reason.slice(0, reasonCharsMax) } };
   }
