@@ -67,7 +67,7 @@ function memberMetrics({ member, blobs }: MemberLifecycle): Metric[] {
     ),
     counter(
       'trellis_facts_rejected_total',
-      'Host status facts rejected as invalid.',
+      'Status records published by hosts that were rejected as invalid.',
       node.replica.facts.rejected,
     ),
     gauge(
@@ -77,7 +77,7 @@ function memberMetrics({ member, blobs }: MemberLifecycle): Metric[] {
     ),
     counter(
       'trellis_blob_fetched_bytes_total',
-      'Blob bytes fetched from other members.',
+      'Bytes of image layers and other files fetched from other cluster members.',
       blobs.fetchedBytes,
     ),
   ];
