@@ -21,7 +21,7 @@ function whyUnmoved({ relocatable, count }: Service): string {
   if (count.perRole === undefined) return 'it runs on every host with its role';
   return relocatable === 'yes'
     ? 'no other host can take it'
-    : 'it is only moved on request, see `trellis plan advise`';
+    : 'the service is only moved on request, see `trellis plan advise`';
 }
 
 export class SlotPlacer {

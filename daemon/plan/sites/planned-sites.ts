@@ -92,6 +92,6 @@ function describeTls({ place, tls }: ResolvedSite): string {
   if (place.kind === 'tcp') return 'plain TCP';
   if (tls === 'off') return 'plain HTTP';
   return tls === 'acme'
-    ? "HTTPS once its certificate is issued; ordering it accepts the certificate authority's terms"
+    ? "HTTPS once its certificate is issued; by ordering the certificate you accept the certificate authority's terms"
     : `HTTPS with certificate ${tls}`;
 }

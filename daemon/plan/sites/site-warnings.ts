@@ -65,8 +65,8 @@ export function portClashes(inputs: PlanInputs): readonly string[] {
       if (host === undefined) return [];
       const way =
         service === one.service
-          ? `remove the fixed port ${port} from the service, or add the site with \`trellis site add\`, which takes the port over`
-          : `remove the fixed port ${port} from the service; a site does not need it`;
+          ? `remove the published port ${port} from the service, or add the site with \`trellis site add\`, which takes the port over`
+          : `remove the published port ${port} from the service; a site does not need it`;
       return [
         `site ${one.site.name} needs port ${port} on ${host.name}, but service ${service.name} uses it; ${way}`,
       ];
