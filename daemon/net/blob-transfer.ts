@@ -153,7 +153,10 @@ export class BlobTransfer implements Blobs {
         await part.close(isWanted && part.size > 0);
       }
       const path = this.#options.store.path(hash);
-      invariant(path !== null, 'a completed download must be in the blob store');
+      invariant(
+        path !== null,
+        'a downloaded file must be in the local store once its download has completed',
+      );
       return path;
     } finally {
       this.#running--;
