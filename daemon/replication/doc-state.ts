@@ -88,7 +88,10 @@ export class DocState {
 
   add(entry: Entry): void {
     const chain = this.chain(entry.session);
-    invariant(entry.seq === chain.length + 1, 'an envelope chain must have no gaps');
+    invariant(
+      entry.seq === chain.length + 1,
+      "a session's configuration changes must be numbered without gaps",
+    );
     chain.push(entry);
     this.byChange.set(entry.changeHash, entry);
     this.byHash.set(entry.hash, entry);

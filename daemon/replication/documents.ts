@@ -150,10 +150,13 @@ export class Documents {
     const signed = seal(record, options.sign);
     const opened = openAs('envelope', signed);
     const change = decodeChange(made.change);
-    invariant(opened !== null && change !== null, 'a locally created envelope must be decodable');
+    invariant(
+      opened !== null && change !== null,
+      'a configuration change that this host has just signed must be decodable',
+    );
     invariant(
       change.seq === record.seq,
-      'the chain and the Automerge actor must have the same sequence number',
+      'a signed configuration change must have the same sequence number as the Automerge change in it',
     );
     const entry = entryOf(opened, this.#hashOf(opened.payload), indexOf(change));
     state.add(entry);
