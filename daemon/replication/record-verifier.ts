@@ -55,7 +55,9 @@ export class RecordVerifier {
       case 'fact':
       case 'plan':
       case 'call':
-        return { reason: `${record.kind} is not a roster record` };
+        return {
+          reason: `a record of type ${record.kind} does not belong in the list of hosts, operators and logins`,
+        };
     }
   }
 
@@ -70,7 +72,7 @@ export class RecordVerifier {
     const { record } = opened;
     if (record.signedBy !== undefined) {
       if (record.isFirst)
-        return { reason: 'only the cluster authority can appoint the first operator' };
+        return { reason: "the first operator must be appointed with the cluster's authority key" };
       return this.#verifyBySession(opened, record.signedBy as SessionId);
     }
     return this.#signedByAuthority(opened);
@@ -97,7 +99,8 @@ export class RecordVerifier {
 
   #verifyMember(opened: Opened<'member'>): Verdict {
     const { record } = opened;
-    if (!this.#hasConsent(record)) return { reason: "the host's consent signature is invalid" };
+    if (!this.#hasConsent(record))
+      return { reason: 'the signature with which the host agreed to join is invalid' };
     if (record.admittedBy === undefined) return this.#signedByAuthority(opened);
     if (record.invite === undefined)
       return { reason: 'the host was admitted without an invitation' };
@@ -106,9 +109,9 @@ export class RecordVerifier {
     if (!this.#hasProof(record, invite))
       return { reason: 'the host did not prove that it had the invitation code' };
     if (record.env !== invite.env)
-      return { reason: 'the environment does not match the invitation' };
+      return { reason: 'the host joined a different environment than its invitation allows' };
     if (record.roles.some((role) => !invite.roles.includes(role)))
-      return { reason: 'the invitation does not allow these roles' };
+      return { reason: 'the host has roles that its invitation does not allow' };
     if (this.#known.member(hex(record.admittedBy) as NodeId) === null)
       return { reason: '', wait: `member/${hex(record.admittedBy)}` };
     return this.#signedBy(opened, record.admittedBy);
@@ -144,7 +147,8 @@ export class RecordVerifier {
     const { record } = opened;
     if (record.by === 'authority') return this.#signedByAuthority(opened);
     if (record.by !== 'self') return this.#verifyBySession(opened, record.by as SessionId);
-    if (record.subject !== 'member') return { reason: 'only a member can remove itself' };
+    if (record.subject !== 'member')
+      return { reason: 'a self-signed revocation can only remove a host' };
     const member = this.#known.member(record.id as NodeId);
     if (member === null) return { reason: '', wait: `member/${record.id}` };
     return this.#signedBy(opened, member.hostKey);

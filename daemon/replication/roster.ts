@@ -378,7 +378,9 @@ export class Roster {
       case 'fact':
       case 'plan':
       case 'call':
-        throw new Error(`invariant broken: ${record.kind} is not a roster record`);
+        throw new Error(
+          `invariant broken: a record of type ${record.kind} does not belong in the list of hosts, operators and logins`,
+        );
     }
   }
 
