@@ -248,7 +248,10 @@ export class Admission {
 
   #authority(): AuthorityRecord {
     const authority = this.#options.roster.authority();
-    invariant(authority !== null, 'an admitting member must have the authority record');
+    invariant(
+      authority !== null,
+      "a host that admits new members must have the record of the cluster's authority key",
+    );
     return authority;
   }
 

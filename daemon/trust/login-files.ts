@@ -133,14 +133,14 @@ function parseLogin(
 ): Login | string {
   const content = parseLoginJson(bytes);
   if (typeof content === 'string') return content;
-  if (content['clusterId'] !== context.clusterId) return 'login is for another cluster';
+  if (content['clusterId'] !== context.clusterId) return 'the saved login is for another cluster';
   const seed = unhex(String(content['seed']));
   const opened = openAs('login', new Uint8Array(Buffer.from(String(content['record']), 'base64')));
   if (seed?.length !== 32 || opened === null) return 'damaged';
   const reason = loginProblem(opened, context);
   if (reason !== null) return reason;
   if (!equalBytes(systemCrypto.keyPair(seed).publicKey, opened.record.loginKey))
-    return 'key does not match';
+    return 'the saved private key does not belong to this login';
   const operator = operatorOf(context.roster, opened.record.operator);
   if (operator === undefined) return 'operator no longer exists';
   return {

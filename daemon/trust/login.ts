@@ -250,7 +250,7 @@ export class Logins {
     const known = roster.session(session.id);
     const isReplicated = isKept || roster.sessions().some(({ id }) => id === session.id);
     if (known === null || !isReplicated || roster.endOf(session.id) !== null) return;
-    const reason = `the login of ${session.operator} is over`;
+    const reason = `the login of ${session.operator} has ended`;
     const sign = (bytes: Uint8Array): Uint8Array => keys.sign(bytes);
     const ending = { by: session.id, reason, sign };
     const end = isBeside
