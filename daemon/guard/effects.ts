@@ -279,7 +279,7 @@ export class Effects {
       if (stands === 'closed') return;
       if (stands === 'absent') gates.ensure(gate);
       else gates.shut(gate);
-      const how = stands === 'absent' ? 'removed' : 'opened';
+      const how = stands === 'absent' ? 'removed' : 'thawed';
       const text = `the cgroup that keeps this lease's workload frozen was ${how} by another process while this host does not hold the lease; it has been frozen again`;
       notice({ kind: 'event', event: 'lease.gate-tampered', severity: 'warn', name, text });
     } catch (error) {
