@@ -324,7 +324,8 @@ export class Commands {
     const { name } = lease;
     const host = this.#parts.shared.self;
     if (kind === 'park' && lease.isByCommand) {
-      const reason = 'a lease that belongs to a client connection cannot be parked';
+      const reason =
+        'a lease that belongs to a client connection ends with that connection and cannot be parked (reserved indefinitely)';
       turn.refuse(id, 'LEASE_DENIED', { name, host, reason });
     } else if (kind === 'park' && lease.isFencing)
       this.#busy(id, agent, 'its previous holder is being fenced', turn);
