@@ -64,7 +64,7 @@ export class RecordVerifier {
   #verifyAuthority(opened: Opened<'authority'>): Verdict {
     const id = hex(this.#cluster.crypto.sha256(opened.record.publicKey)).slice(0, 32);
     if (id !== this.#cluster.clusterId)
-      return { reason: 'the authority belongs to another cluster' };
+      return { reason: 'the authority key in this record belongs to another cluster' };
     return this.#signedBy(opened, opened.record.publicKey);
   }
 
