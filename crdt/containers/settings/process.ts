@@ -102,7 +102,7 @@ export const processSettings = {
   networks: {
     title: 'networks',
     about:
-      "Networks shared with other services on the same host. Maps each network to this service's aliases in it. The networks keep working while the daemon is dead.",
+      "Networks shared with other services on the same host. Maps each network to this service's aliases in it. The networks keep working while the Trellis daemon is down.",
     example: '{ shop: [db] }',
     as: 'lists',
     isKey: isName,
