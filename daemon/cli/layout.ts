@@ -123,6 +123,7 @@ export function count(n: number, noun: string): string {
 const colors: Readonly<Record<string, 'good' | 'warn' | 'bad' | 'dim'>> = {
   ready: 'good',
   active: 'good',
+  primary: 'good',
   running: 'good',
   healthy: 'good',
   ok: 'good',

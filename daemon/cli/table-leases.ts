@@ -211,6 +211,8 @@ function parkCommands(): Command[] {
       words: ['lease', 'unpark'],
       section: 'leases',
       summary: 'Re-enable failover for leases that `trellis lease park` pinned to a host',
+      about:
+        'The holder keeps the leases and renews them as usual, so another host can take over again if the holder fails.',
       positionals: [{ ...leasePositional, isOptional: true }],
       flags: [hostFlag],
       examples: ['trellis lease unpark', 'trellis lease unpark --host h2'],

@@ -91,7 +91,9 @@ export const clusterViews: Views = {
   join: (data: Pick<JoinOutcome, 'name' | 'hostName' | 'env' | 'roles' | 'ended'>) =>
     [
       `${data.hostName} joined cluster ${data.name}, environment ${data.env}, ` +
-        (data.roles.length === 0 ? 'with no roles' : `with roles ${data.roles.join(', ')}`),
+        (data.roles.length === 0
+          ? 'with no roles'
+          : `with the ${data.roles.length === 1 ? 'role' : 'roles'} ${data.roles.join(', ')}`),
       ...removedContainerLines(data.ended),
     ].join('\n'),
   leave: (data: { name: string; toldPeers?: number; files?: readonly string[] }) =>

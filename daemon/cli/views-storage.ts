@@ -106,9 +106,10 @@ export const storageViews: Views = {
 };
 
 function replicaRow(row: StorageRow, copy: StorageCopyRow, style: Style): string[] {
+  const label = copy.state === 'active' ? 'primary' : copy.state;
   return [
     copy.host,
-    state(copy.isAlive ? copy.state : 'dead', style),
+    state(copy.isAlive ? label : 'dead', style),
     copy.epoch === 0 ? '' : String(copy.epoch),
     lagText(row, copy),
     copy.bytes === 0 ? '' : formatBytes(copy.bytes),

@@ -113,7 +113,7 @@ function describeChange({ steps, was, is }: Change): string {
   return [
     ...news,
     ...(isRecreated ? [`recreated on ${formatHosts(of('anew'))}`] : []),
-    ...(news.length === 0 && of('change').length > 0 ? ['changes'] : []),
+    ...(news.length === 0 && of('change').length > 0 ? ['settings are updated'] : []),
     ...(of('add').length === 0 ? [] : [`starts on ${formatHosts(of('add'))}`]),
     ...(of('start').length === 0 ? [] : [`starts again on ${formatHosts(of('start'))}`]),
     ...(of('stop').length === 0 ? [] : [`stops on ${formatHosts(of('stop'))}`]),
@@ -142,7 +142,7 @@ function describeStrategy(change: Change): string {
   const staying = steps.filter(({ effect }) => effect === 'change').length;
   const stay =
     recreated.length === 0
-      ? (describeReload(change) ?? 'without a restart')
+      ? (describeReload(change) ?? 'no restart is needed')
       : `${staying} ${staying === 1 ? 'is unchanged' : 'are unchanged'}`;
   const reasons = steps
     .filter(

@@ -120,10 +120,7 @@ function formatTemplateError(error: unknown): string {
     .replace(/^Maximum call stack size exceeded$/, tooDeep)
     .replace(/^undefined variable: (.*)$/s, 'variable $1 is not defined')
     .replace(/^undefined filter: (.*)$/s, 'there is no filter $1')
-    .replace(
-      /^tag (".*") not found$/s,
-      `there is no tag $1; the supported tags are ${tags.slice(2)}`,
-    )
+    .replace(/^tag (".*") not found$/s, `there is no tag $1; there are ${tags.slice(2)}`)
     .replaceAll(/[\p{Cc}\s]+/gu, ' ')
     .slice(0, faultCharsMax);
   return LiquidError.is(error)

@@ -39,9 +39,7 @@ export class MeteredContext extends Context {
   charge(units: number): void {
     this.work += units;
     if (this.work > workMax)
-      throw new Error(
-        'the template is too expensive to render: use shorter lists and texts, or fewer nested loops',
-      );
+      throw new Error('work limit exceeded: use shorter lists and texts, or fewer nested loops');
   }
 
   override _getFromScope(scope: unknown, path: Key[] | string, isStrict?: boolean): unknown {

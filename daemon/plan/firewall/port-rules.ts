@@ -109,7 +109,7 @@ function fixedRules(world: FirewallInputs, others: OthersPorts): readonly Desire
       port: port.host,
       ...(at === undefined ? {} : { at }),
       ...(networks === undefined ? {} : { from: { group: membersGroup, networks } }),
-      askedBy: `${key}, its fixed port`,
+      askedBy: `${key}, its published port`,
     });
   }
   const wholly = new Set(rules.own.filter(({ at }) => at === undefined).map(portKey));

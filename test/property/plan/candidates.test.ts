@@ -310,7 +310,7 @@ describe('placement policies', () => {
       'h3 does not have enough memory',
       'h4 is drained',
       'h5 has no role web',
-      'h6 has a dedicated role',
+      'h6 has a dedicated role, which cannot be combined with other roles',
       'h7 already uses port 8080, which s0 needs, for s2',
       'h8 is frozen',
     ]);

@@ -113,7 +113,7 @@ test('storage ls prints a line for each host', async () => {
     },
   ];
   const { stdout } = await cli(['storage', 'ls'], { 'storage/ls': () => rows });
-  expect(stdout).toMatch(/dbdata +h1 +active +3 +2\.1 MB/);
+  expect(stdout).toMatch(/dbdata +h1 +primary +3 +2\.1 MB/);
   expect(stdout).toMatch(/\n +h2 +replica +3 +1\.5 s/);
   expect(stdout).toMatch(/h3 +failed +3 +unknown, not eligible for failover +2\.1 MB +no rsync/);
   expect((await cli(['storage', 'ls'], { 'storage/ls': () => [] })).stdout).toBe(
@@ -133,7 +133,7 @@ test('lease show prints the holder, timing, candidates with reasons, voters and 
     ' eligible',
     'unreachable',
     'not voting',
-    'configuration 4, generation 1; quorum tolerates 0 more host failures',
+    'voter set 4, generation 1; quorum tolerates 0 more host failures',
     'it stops if one of h1, h2 also fails',
     'acquired',
   ])

@@ -209,7 +209,7 @@ test("preserves the guard's error code", async () => {
   expect(stderr).toContain('no freezer');
   guard.answer = () => ({ isOk: true, epoch: 1 });
   expect((await lock(['x', '--', 'true'])).stderr).toContain(
-    'the guard process did not provide a cgroup gate',
+    'the guard process granted the lock without a cgroup in which to run the command, so the command could not be stopped if the lock were lost',
   );
 });
 

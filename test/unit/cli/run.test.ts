@@ -491,7 +491,7 @@ test('logs --attempt shows how the run exited, and events --around shows who cha
       '2026-12-20 14:02:11Z  h1  warn  end  site-0 exited: exit code 1\n',
   );
   expect(shown.stderr).toBe(
-    'omitted 3 rows further from that time\nh2 is unreachable: only its most recent process exits are shown\n',
+    'omitted 3 rows; only those closest to the requested time are shown\nh2 is unreachable: only its most recent process exits are shown\n',
   );
   expect((await cli(['events', '--around', '5m', '-f'], moment)).exit).toBe(2);
 });

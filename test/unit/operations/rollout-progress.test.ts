@@ -133,7 +133,7 @@ describe('a rollout in progress', () => {
       '1 instance, start-first; the rollout halts if it does not become ready; 2 are unchanged',
     );
     runs('demo/site:1', 'demo/site:1', 'demo/site:1');
-    expect(await how()).toBe('without a restart');
+    expect(await how()).toBe('no restart is needed');
   });
 
   test('is sped up by --now, whose plan shows the instances replaced at once', async () => {

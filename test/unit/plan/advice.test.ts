@@ -88,7 +88,7 @@ test('suggests a move, or else a larger host, for an overcommitted host', () => 
   const now = planned(packed([1, 4]), hosts, { previous });
   expect(now.plan.warnings).toEqual([
     expect.stringMatching(
-      /although that host needs 4 CPUs.*: it is only moved on request, see `trellis plan advise`$/,
+      /although that host needs 4 CPUs.*: the service is only moved on request, see `trellis plan advise`$/,
     ),
   ]);
   expect(adviceToMove(now, makePlan)?.text).toMatch(/this resolves the overcommitment on h\d$/);

@@ -316,7 +316,7 @@ storage:
 `),
       ),
     ).toEqual([
-      '7 FILE_INVALID services.site.ports[0]: reach: cluster requires a fixed `host` port',
+      '7 FILE_INVALID services.site.ports[0]: reach: cluster requires a published port; set `host` to a port number',
       '8 FILE_INVALID services.site.ports[1].reach must be host or cluster or loopback or a host IP address such as 192.168.1.5',
       '9 FILE_INVALID services.site.ports[2]: expose: public cannot be combined with reach: loopback',
     ]);

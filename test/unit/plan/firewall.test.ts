@@ -137,9 +137,9 @@ test('own: keeps all published ports open to everyone, unless `allow` restricts 
   };
   const rules = rulesOn('w1', { services, running: { a: 'w1', game: 'w1', c: 'w1' } });
   expect(rules.toSorted()).toEqual([
-    '25565 at 10.0.0.1 < everybody: game/http, its fixed port',
-    '8080 at 10.0.0.1 < everybody: a/http, its fixed port',
-    '8081 < members 192.0.2.0/24: c/http, its fixed port',
+    '25565 at 10.0.0.1 < everybody: game/http, its published port',
+    '8080 at 10.0.0.1 < everybody: a/http, its published port',
+    '8081 < members 192.0.2.0/24: c/http, its published port',
     'N at 10.0.0.1 < members: a/http',
     'N at 10.0.0.1 < members: c/http',
   ]);
@@ -241,7 +241,7 @@ test('sites: load balancers open their ports and can reach the service, and all 
     '5432 < members 10.0.0.0/8: site :5432',
     '80 < everybody: site a.example.com and 1 more',
     '443 < everybody: site a.example.com',
-    '8080 at 10.0.0.5 < everybody: wiki/http, its fixed port',
+    '8080 at 10.0.0.5 < everybody: wiki/http, its published port',
   ]);
   expect(rulesOn('w1', scene)).toContain(
     'N at 10.0.0.1 < l1 w1 w2: shop/http, for load balancers l1',

@@ -277,7 +277,7 @@ describe('an exclusive service', () => {
     });
     expect(alone.places).toEqual(['s0-0@h0']);
     expect(alone.warnings).toContain(
-      'service s0 stays on h0 although it is drained: no other host can take it',
+      'service s0 stays on h0 although that host is drained: no other host can take it',
     );
   });
 

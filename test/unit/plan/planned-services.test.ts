@@ -46,7 +46,7 @@ test.each([
     'demo/site:1',
     'network mode | 3 instances, one at a time, stop-first: it uses the host network; rolls back to the previous version if the first does not become ready',
   ],
-  ['stopGrace: 40s', 'demo/site:1', 'stop grace period | without a restart'],
+  ['stopGrace: 40s', 'demo/site:1', 'stop grace period | no restart is needed'],
 ])('describes a service with %s and image %s as: %s', async (more, image, words) => {
   expect(lines(await plan(site(more, image)))).toEqual([`site: ${words}`]);
 });

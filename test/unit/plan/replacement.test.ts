@@ -28,7 +28,7 @@ test.each([
   ['exclusive: true', 'it is exclusive'],
   ["hostPaths: { /photos: '/mnt/photos' }", 'it writes to /mnt/photos on its host'],
   ['networkMode: host', 'it uses the host network'],
-  ['update: { order: stop-first }', 'its configuration requires it'],
+  ['update: { order: stop-first }', 'its update order is set to stop-first'],
 ])('gives the stop-first reason for a service with %s as: %s', async (service, why) => {
   expect(await whyOldFirst(service)).toBe(why);
 });

@@ -174,7 +174,7 @@ describe('a plan', () => {
     const one = planned([hostOf(0)], {}, two);
     expect([one.places, one.reasons]).toEqual([
       ['h0'],
-      ['h0 already runs an instance of s0 on these files'],
+      ['h0 already runs an instance of s0, and a second one would use the same storage directory'],
     ]);
     const asked = { perRole: { min: 2, max: 2 }, perHost: { min: 0, max: 2 } };
     const many = serviceOf(0, { count: asked, follows: 'd0' });

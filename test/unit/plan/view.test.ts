@@ -212,7 +212,7 @@ describe('environment view', () => {
       ['b/http', 21_001],
     ]);
     expect(problemsOf(doc)).toEqual([
-      'combined: service number 21000 was assigned to both a/http and b/http; b/http now uses 21001',
+      'combined: cluster port 21000 was assigned to both a/http and b/http; b/http now uses 21001',
     ]);
   });
 

@@ -79,7 +79,7 @@ test.each([
   ['"*.a.test": { service: shop }', 'trellis env set acme.dnsHook'],
   ['a.test: { service: shop, tls: office }', 'there is no certificate named office'],
   ['":22": { service: shop }', 'port 22 belongs to SSH'],
-  ['":20005": { service: shop }', 'belongs to the range of service numbers'],
+  ['":20005": { service: shop }', 'belongs to the range that Trellis reserves for cluster ports'],
   ['":443": { service: shop }\n  a.test: { service: shop }', 'belongs to the HTTP sites'],
   ['":5432": { service: shop, tls: acme }', 'a TCP site forwards traffic unchanged'],
   ['a.test: { service: shop, allow: [] }', 'is empty; remove it'],
