@@ -88,7 +88,7 @@ function describeDowntime(
       : [
           `${listed(pausing.map(({ service }) => service))} ${verb(pausing, 'is', 'are')} down${formatDowntime(pausing)}`,
         ]),
-    still.length === 0 ? 'no other downtime' : 'no other downtime',
+    'no other downtime',
   ].join(', ');
 }
 

@@ -166,4 +166,5 @@ test('every host returns errors with the right codes', async () => {
   });
   const doctor = await cluster.trellis(0, ['doctor', '--host', 'h2', '--json']);
   expect([doctor.code, doctor.stdout]).toEqual([0, expect.stringContaining('"members"')]);
+  expect(doctor.stdout).not.toContain('requires an operator login');
 });
