@@ -80,7 +80,7 @@ function voterAlerts(seen: AlertSnapshot): Alert[] {
     alert('voter-forgot', name, {
       text: `${name} has stopped voting because its lease log lost data`,
       todo: isSeenTo
-        ? `check the disk of ${name}; the other voters should remove it and add it again; if they do not, run \`trellis env set voters\` without it, then with it`
+        ? `check the disk of ${name}; the other voters should remove ${name} as a voter and add it again automatically; if they do not, run \`trellis env set voters\` without ${name}, then again with it`
         : 'check its disk, then reset the voters to those that are available; see `trellis help env force-voters`',
     }),
   ];

@@ -42,7 +42,7 @@ export function boundFindings(seen: Situation): Draft[] {
         subject,
         objects: objectRefs('service', names),
         text,
-        todo: `provide the same on another host, or accept this with \`trellis alert ack 'bound:${title}'\``,
+        todo: `provide the same directories or devices on another host, or accept the risk with \`trellis alert ack 'bound:${title}'\``,
       },
     ];
   });

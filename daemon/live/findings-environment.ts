@@ -86,7 +86,7 @@ export function roleFindings({ roles, hosts }: Situation): Draft[] {
       rank: ranks.warnings,
       subject: name,
       objects: objectRefs('role', [name]),
-      text: `hosts online with this role: ${live} (minimum ${minHosts})`,
+      text: `too few hosts with this role are online: ${live} (minimum ${minHosts})`,
       todo: `add the role to another host: \`trellis role add ${name} --host HOST\``,
     }));
 }

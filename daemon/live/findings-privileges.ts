@@ -19,8 +19,8 @@ export function privilegeFindings({ world }: Situation): Draft[] {
       rank: ranks.warnings,
       subject: 'privileges',
       objects: [],
-      text: `${text}; set by ${listed(operators)} without admin permission`,
-      todo: `as an admin, remove it, or review it and run \`trellis alert ack ${id}\``,
+      text: `${text}; this was set by ${listed(operators)} without admin permission`,
+      todo: `as an admin, either remove the setting, or review it and accept it with \`trellis alert ack ${id}\``,
     };
   });
 }
