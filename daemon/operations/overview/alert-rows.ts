@@ -100,7 +100,8 @@ function rowOf(
   reader: ReturnType<NodeApi['reader']>,
 ): AlertRow {
   const [first] = reports.toSorted((a, b) => a.alert.sinceWallMs - b.alert.sinceWallMs);
-  if (first === undefined) throw new Error('a group of alert reports must not be empty');
+  if (first === undefined)
+    throw new Error('cannot build an alert row from an empty list of reports');
   const { kind, severity, subject, text, todo, sinceWallMs } = first.alert;
   const seen = acknowledgementOf(reader, id);
   return {
