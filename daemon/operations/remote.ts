@@ -284,7 +284,7 @@ export class CallGuard {
     if (record.target !== self) throw this.#refused('it is addressed to another host', 'try again');
     const session = roster.session(record.session as SessionId);
     if (session === null)
-      throw this.#refused('its session is unknown on that host', 'log in again');
+      throw this.#refused('its login session is unknown on that host', 'log in again');
     if (!systemCrypto.verify(session.sessionKey, signedBytes(opened.payload), opened.signature)) {
       throw this.#refused('its signature is invalid', 'log in again');
     }
@@ -293,10 +293,10 @@ export class CallGuard {
       .find(({ publicKey }) => hex(publicKey) === session.operatorKey);
     const isGone = roster.endOf(session.id) !== null || operator === undefined;
     if (roster.endOf(session.id) !== null) this.#options.onLate?.(session.id);
-    if (isGone) throw this.#refused('its session was revoked', 'log in again');
+    if (isGone) throw this.#refused('its login session was revoked', 'log in again');
     const { expiresAtWallMs } = session;
     if (expiresAtWallMs <= clock.wallMs())
-      throw this.#refused('its session has expired', 'log in again');
+      throw this.#refused('its login session has expired', 'log in again');
     return { id: session.id, operator: operator.name, expiresAtWallMs };
   }
 

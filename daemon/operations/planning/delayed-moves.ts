@@ -70,12 +70,12 @@ export function withDelays(steps: readonly PlanStep[], around: DelayContext): He
     steps: steps.map((step) =>
       words.has(step) ? { ...step, reason: `${step.reason}; ${words.get(step)}` } : step,
     ),
-    summary: `${formatDelayed(frozen, 'only after the freeze')}${formatDelayed(careful, 'only in a maintenance window')}`,
+    summary: `${formatDelayed(frozen, 'only after the freeze is lifted')}${formatDelayed(careful, 'only in a maintenance window')}`,
   };
 }
 
 function formatRunNote(isNow: boolean): string {
-  return `a run in progress is ${isNow ? 'stopped' : 'allowed to finish'}, and the output of past runs is not moved`;
+  return `a run in progress is ${isNow ? 'stopped' : 'allowed to finish'}, and the logs of past runs stay on the old host`;
 }
 
 function formatWindowNote(move: Move, isDrained: boolean): string | null {
@@ -110,7 +110,11 @@ function awaitingCapacity(
       .filter(({ kind, lease }) => (kind === 'start' || kind === 'move') && lease === undefined)
       .filter((step) => step.host === host.name && memoryOf([step.service]) > 0)
       .map(
-        (step) => [step, `waits for the capacity used by ${listed(staying.map(nameOf))}`] as const,
+        (step) =>
+          [
+            step,
+            `waits for the memory used by ${listed(staying.map(nameOf))} to be freed`,
+          ] as const,
       );
   });
 }
