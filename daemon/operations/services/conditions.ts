@@ -210,7 +210,7 @@ function evaluateOutdated(seen: SeenInstance, name: string): Verdict {
       ? {
           ...running,
           state: 'outdated',
-          cause: `${name} is running the old version and waiting for its rollout step`,
+          cause: `${name} is running the old version and waiting for its turn in the rollout`,
         }
       : { ...running, state: 'starting', cause: `${name} is being recreated` };
   const cause = `${name} is still running the old version: ${refusal.words}`;
@@ -326,7 +326,8 @@ const startFailures: Readonly<Record<string, Omit<StartFailure, 'words'>>> = {
   // Do not treat a missing directory or device as permanent yet, because it may be attached shortly.
   PART_MISSING: {
     isLasting: 'perhaps',
-    todo: () => 'provide it on an eligible host, or remove it from the file',
+    todo: () =>
+      "provide the missing directory or device on an eligible host, or remove it from the service's file",
   },
   CONTAINER_FOREIGN: {
     isLasting: true,

@@ -58,6 +58,6 @@ function notFound(name: string, all: readonly Service[]): ClusterError {
   if (own.length > 0)
     error.message = `${name} is a project with the services ${firstOf(own, namedMax)}; specify one of them, or use \`trellis project\` for all of them`;
   else if (near !== null)
-    error.message = `no service named ${name}, did you mean ${near}?; ${next}`;
+    error.message = `no service named ${name} (did you mean ${near}?); ${next}`;
   return error;
 }

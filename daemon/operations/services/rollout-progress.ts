@@ -285,8 +285,8 @@ function pauseReason(
     return {
       why:
         former === undefined
-          ? 'no quorum, so no host can coordinate it'
-          : `its coordinator ${former.name} is unreachable; another host takes over automatically if there is a quorum`,
+          ? 'no quorum, so no host can coordinate the rollout'
+          : `${former.name}, which coordinates the rollout, is unreachable; another host takes over automatically if there is a quorum`,
     };
   }
   const { window = view.window } = service;
@@ -302,7 +302,7 @@ function pauseReason(
     return {
       why: first.isBack
         ? `its dependency ${first.name} was rolled back; fix that service, or roll back both with \`trellis service rollback\``
-        : `${first.name} is updated first`,
+        : `waiting for its dependency ${first.name} to be updated first`,
     };
   const missing = slots.find(({ state }) => state === 'missing');
   const silent = missing === undefined ? deadReplacingHost(service.id, node) : undefined;
@@ -317,7 +317,7 @@ function pauseReason(
   return {
     why:
       missing === undefined
-        ? 'the next step has not started yet'
+        ? 'waiting to replace the next instance'
         : `${missing.instance} on ${missing.host} is not ready${isDead ? waysOut : ''}`,
   };
 }
