@@ -175,7 +175,7 @@ function withLeaseBlockers(
     const other = failing.get(unheldLeaseOf(row.name) ?? '');
     const isWaiting = row.condition === 'starting' && row.cause === null;
     if (other === undefined || !isWaiting) return status;
-    const cause = `${row.name} starts together with ${other}, which cannot start`;
+    const cause = `${row.name} must start together with ${other}, which cannot start`;
     return { ...status, row: { ...row, cause }, judged: { ...status.judged, cause } };
   });
 }

@@ -254,7 +254,7 @@ async function rowAfter(
       isSettled(node, row()?.certificate ?? null) || clock.monotonicMs() >= endMs ? true : null,
     timedOut: () =>
       new ClusterError('INTERNAL', {
-        reason: 'the wait for the certificate exceeded its deadline',
+        reason: 'timed out waiting for the certificate',
       }),
   });
   return row();

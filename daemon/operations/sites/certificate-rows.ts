@@ -13,7 +13,7 @@ import type { NodeOfSites, CertificateStatus } from '../../certificates/status.t
 import type { NodeApi } from '../../node-api.ts';
 import type { CertificateRow } from './site-answers.ts';
 
-const beingOrdered = 'the order is in progress';
+const beingOrdered = 'the certificate is being ordered';
 
 /** Returns the row of each certificate, by certificate ID. */
 export function certificateRows(
@@ -60,7 +60,8 @@ function uploadedState({ best }: CertificateStatus, settings: SiteSettings, nowM
   if (!matchesSettings(best, settings))
     return {
       state: 'missing',
-      reason: 'no reachable host has the certificate, and a different one with this name is active',
+      reason:
+        'no reachable host has the uploaded certificate, and a different one with the same name is in use',
     };
   return { state: best.untilMs <= nowMs ? 'expired' : 'valid', reason: null };
 }
