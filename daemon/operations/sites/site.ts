@@ -154,7 +154,7 @@ async function remove(
     ...answer,
     warnings: [
       ...(answer.warnings ?? []),
-      `the site is still defined in ${source} and will be recreated when that is applied again`,
+      `the site is still defined in ${source} and will be recreated the next time you apply ${source}`,
     ],
   };
 }

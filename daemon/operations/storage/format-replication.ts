@@ -14,7 +14,9 @@ export function replicationLines(notes: readonly ReplicationNote[]): readonly st
       `${isNew ? 'will be ' : ''}replicated with ${method}`,
       ...(reason === null ? [] : [reason]),
       ...(isImport
-        ? ['existing files are copied once, and rsync is used if there is no space for that']
+        ? [
+            'existing files are copied once into btrfs, and rsync is used instead if there is no space for that copy',
+          ]
         : []),
       ...(hasNetworkVolumes === true ? ['files on NFS and CIFS volumes are not replicated'] : []),
     ].join('; ');
