@@ -96,7 +96,7 @@ function planOf(
     `copy ${storage.path} on ${primary.name} into ${target}, and keep the previous files`,
     ...(services.length === 0
       ? []
-      : [`stop ${listed(services)} during the final pass and the checksum verification`]),
+      : [`stop ${listed(services)} during the final copy and the checksum verification`]),
     ...(to === 'rsync' ? ['delete the automatic snapshots and quarantine the manual ones'] : []),
     'copy all data to the other hosts again; they cannot take over until that is done',
   ];

@@ -77,7 +77,7 @@ function toHostReplica(node: NodeApi, host: HostView, row: Row, isCopied: boolea
 
 function contentOf(row: Row, isCopied: boolean): string {
   if (!isCopied)
-    return row.use === undefined || row.use === 0 ? 'files that were never used' : 'its files';
+    return row.use === undefined || row.use === 0 ? 'files that no service has used' : 'its files';
   if (row.state === 'active') return `the primary data at epoch ${row.epoch}`;
   const lag = row.lagMs === null ? 'lag unknown' : `${formatSpan(row.lagMs)} behind`;
   return `a replica at epoch ${row.epoch}, ${lag}`;
@@ -117,7 +117,7 @@ export function localOnlyData(node: NodeApi, self: HostView): readonly string[] 
     ),
     ...mounted.map(
       (storage) =>
-        `${alone.includes(storage) ? '' : 'unless another host takes over, '}the files of ${storage.name} stay readable in ${storage.path}, which /etc/fstab mounts from btrfs; keep the x-trellis lines in that file and the pool that they refer to`,
+        `${alone.includes(storage) ? '' : 'unless another host takes over, '}the files of ${storage.name} stay readable in ${storage.path}, which /etc/fstab mounts from btrfs; keep the x-trellis lines in /etc/fstab and any btrfs image file that they refer to`,
     ),
     ...asides.map(({ path, name }) => `the quarantined data next to ${path} is kept: ${name}`),
   ];

@@ -177,7 +177,7 @@ async function removeHere(
       check: () => (plugin.snapshots(storage.id).at(-1)?.name === name ? null : true),
       timedOut: () =>
         new ClusterError('CONFLICT', {
-          reason: 'that host still uses the snapshot as its replica',
+          reason: 'a standby host still uses the snapshot as its replica',
           todo: 'wait until the host has caught up',
         }),
     });
