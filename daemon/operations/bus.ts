@@ -168,7 +168,7 @@ export class Bus {
       stopWatching?.();
       session?.release();
       // Cancel any streams and remote calls that the operation left open.
-      const reason = 'the operation that started it has finished';
+      const reason = 'the operation that started this call has finished';
       limit.abort(new ClusterError('COMMAND_FAILED', { command: nameOf(operation), reason }));
     }
   }
