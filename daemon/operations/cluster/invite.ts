@@ -232,7 +232,7 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
           new ClusterError('TIMED_OUT', {
             what: `invitation ${invite.id.slice(0, 8)}`,
             seconds: roundedSeconds(given.timeoutMs),
-            todo: 'the hosts continue to join; run `trellis invite ls` to check their progress',
+            todo: 'hosts can still join with the invitation; run `trellis invite ls` to check their progress',
           }),
       });
       return { id: invite.id, progress };
@@ -346,7 +346,7 @@ function publish(cluster: ClusterAccess, record: Uint8Array): void {
   const added = cluster.roster.add(record);
   if (added.kind !== 'parked' && added.kind !== 'rejected') return;
   throw new ClusterError('CONFLICT', {
-    reason: `this host rejected the signed record: ${added.reason}`,
+    reason: `this host rejected the record signed by your login: ${added.reason}`,
     todo: 'log in again',
   });
 }

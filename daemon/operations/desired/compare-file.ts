@@ -140,7 +140,7 @@ export function sourcesOf(
 ): Pick<ApplyInputs, 'source' | 'former'> {
   if (given.source === undefined && given.prune) {
     const reason =
-      'prune requires `source`, because it removes only objects that were created from that source';
+      '`prune` requires `source`, because pruning removes only objects that were created from that source';
     throw new ClusterError('USAGE', { reason, command: 'apply' });
   }
   const { source = sourceDefault } = given;

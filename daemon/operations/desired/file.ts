@@ -39,7 +39,8 @@ export const fileOperations: readonly Operation[] = [
   define({
     group: 'file',
     command: 'salt',
-    summary: "Get the salt of a project's packed files, so that unchanged files keep their hashes",
+    summary:
+      "Get the random salt used to hash a project's uploaded files, so that unchanged files keep their hashes",
     // Not available to read-only operators: with the salt, they could check guesses of a password in a file against the
     // file's hash.
     access: 'local',
