@@ -26,7 +26,7 @@ export async function editDocument(
       done = { hash: hash ?? done.hash, changed: done.changed + changed };
     } catch (error) {
       if (done.changed === 0) throw error;
-      const reason = `${index} of ${pieces.length} parts were written before this error: ${reasonOf(error)}`;
+      const reason = `only ${index} of ${pieces.length} parts of the change were saved before this error: ${reasonOf(error)}`;
       throw new ClusterError('CONFLICT', { reason, todo: 'run the command again' }, error);
     }
   }

@@ -169,7 +169,7 @@ function refuseUnpushed({ here }: ImagesOfFile): void {
   const only = here.filter((image) => !hasRegistry(image));
   if (only.length === 0) return;
   throw new ClusterError('CONFLICT', {
-    reason: `only this host has ${only.join(', ')}`,
+    reason: `only this host has these images, so other hosts cannot get them: ${only.join(', ')}`,
     todo: 'run `trellis image push`, or omit --no-push',
   });
 }

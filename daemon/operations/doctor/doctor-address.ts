@@ -15,7 +15,7 @@ export async function addressCheck(
   tools: Pick<HostTools, 'probe'>,
 ): Promise<CheckResult> {
   const { advertise, addresses, peerPort } = own;
-  const detail = `this host advertises ${advertise}, but its interfaces have ${addresses.join(', ') || 'no address'}`;
+  const detail = `this host advertises the address ${advertise}, but its network interfaces have ${addresses.join(', ') || 'no address'}`;
   const owner = others.find((host) => host.addresses.includes(advertise));
   if (owner !== undefined) return bad(`${detail}; ${advertise} belongs to ${owner.name}`, fix);
   // A failed probe is only a warning, because not every NAT lets a host reach its own external address.

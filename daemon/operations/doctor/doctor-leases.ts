@@ -73,11 +73,13 @@ function guardCheck(world: LeaseWorld, grade: typeof bad): CheckResult {
   if (status.silentMs > 0) {
     const seconds = Math.ceil(status.silentMs / 1_000);
     return warn(
-      `${detail}; not voting for another ${seconds} s, because it lost its earlier votes`,
+      `${detail}; not voting for another ${seconds} s, because the guard lost the record of its earlier votes`,
       'wait',
     );
   }
-  return good(status.isParked ? `${detail}; parked` : detail);
+  return good(
+    status.isParked ? `${detail}; leases are parked (reserved across a shutdown)` : detail,
+  );
 }
 
 /**
@@ -88,20 +90,27 @@ async function gateCheck(
   leases: LeaseApi | null,
   grade: typeof bad,
 ): Promise<CheckResult> {
-  if (leases === null) return grade('not tested: no guard is running', 'see the guard check');
+  if (leases === null)
+    return grade(
+      'not tested: no guard is running',
+      'fix the problem reported by the `guard` check first',
+    );
   let reply: GuardReply;
   try {
     reply = await leases.testGate(context.signal);
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'GUARD_UNREACHABLE') throw error;
-    return grade('not tested: the guard is not responding', 'see the guard check');
+    return grade(
+      'not tested: the guard is not responding',
+      'fix the problem reported by the `guard` check first',
+    );
   }
   if (reply.isOk)
-    return good('test processes were frozen, started behind the gate and killed successfully');
+    return good('test processes were successfully frozen, started and killed in a fencing cgroup');
   const { reason, why } = reply.details;
   const words = typeof reason === 'string' ? reason : typeof why === 'string' ? why : reply.code;
   const todo =
-    'exclusive services cannot run on this host until the cgroup gate works: run the daemon as root with cgroups enabled';
+    'exclusive services cannot run on this host until Trellis can freeze their cgroups: run the daemon as root with cgroups enabled';
   return grade(words, todo);
 }
 
@@ -112,7 +121,7 @@ function cgroupsCheck(node: NodeApi, grade: typeof bad): CheckResult {
   if (version === 'none')
     return grade(
       'cgroups are not available',
-      'mount cgroups, which the gate for exclusive services requires',
+      'mount cgroups, which Trellis needs to freeze an exclusive service that loses its lease',
     );
   return good(version);
 }
@@ -125,8 +134,11 @@ async function trafficCheck(tools: HostTools): Promise<CheckResult> {
   const problem = await tools.tryProgram('nft', ['list', 'tables']);
   if (problem === null) return good('nft works');
   const how = tools.installCommand(['nft']);
-  const todo = `${how}: the kernel can then also block the traffic of fenced exclusive services`;
-  return warn(`only the cgroup gate provides fencing: nft ${problem}`, todo);
+  const todo = `${how}: the kernel can then also block the traffic of an exclusive service that loses its lease`;
+  return warn(
+    `an exclusive service that loses its lease is frozen, but its traffic cannot be blocked: nft ${problem}`,
+    todo,
+  );
 }
 
 /** Checks the hardware watchdog. This runs only if a lease is configured with `fence: watchdog`. */
@@ -150,7 +162,9 @@ function votersCheck(world: LeaseWorld, isNeeded: boolean): CheckResult {
   const names = quorum.voters.map(({ host }) => host);
   const choices = twoHostChoices(world.node, names);
   if (quorum.mode === 'none') {
-    return isNeeded ? warn(quorum.ifOneMoreGoes, 'see the guard check') : good('no voters yet');
+    return isNeeded
+      ? warn(quorum.ifOneMoreGoes, 'fix the problem reported by the `guard` check first')
+      : good('no voters yet');
   }
   const detail = `${names.join(', ')}; ${quorum.ifOneMoreGoes}`;
   if (!quorum.hasQuorum && quorum.mode !== 'pair')

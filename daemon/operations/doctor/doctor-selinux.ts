@@ -28,7 +28,8 @@ export async function selinuxCheck(
       'SELinux prevents haproxy from connecting to services',
       'run `setsebool -P haproxy_connect_any 1`',
     ]);
-  if (problems.length === 0) return good('enforcing; labels and booleans are set');
+  if (problems.length === 0)
+    return good('SELinux is enforcing, and the required labels and booleans are set');
   return bad(
     problems.map(([detail]) => detail).join('; '),
     problems.map(([, todo]) => todo).join('; '),

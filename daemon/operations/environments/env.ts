@@ -194,7 +194,9 @@ async function set(context: OperationContext, given: SetGiven): Promise<EditAnsw
   ];
   if (given.wait && !given.dryRun && key === 'voters') {
     if (put.value === null)
-      notes.push('not waiting, because automatically selected voters are not known in advance');
+      notes.push(
+        '--wait is ignored, because automatically selected voters are not known in advance',
+      );
     else await waitForVoters(context, put.value as readonly string[], given.timeoutMs);
   }
   return { ...answer, warnings: notes };
@@ -322,7 +324,7 @@ async function forceVoters(
   if (given.dryRun) return { ...answer, plan };
   if (given.confirm !== node.env) {
     throw new ClusterError('CONFIRMATION_NEEDED', {
-      action: `forcing the voters of ${node.env}`,
+      action: `forcibly replacing the voters of ${node.env}`,
       risk: forceRisk(answer.dead),
       confirm: node.env,
       plan,
@@ -432,7 +434,7 @@ function assertCovers(world: LeaseWorld, known: readonly HostId[], survivors: nu
  */
 function forceRisk(dead: readonly string[]): string {
   return dead.length === 0
-    ? 'a voter that is not listed and is unknown to this host may keep operating, so two hosts could run an exclusive service at the same time'
+    ? 'if there is another voter that this host does not know about, it may keep granting leases, so two hosts could run an exclusive service at the same time'
     : `if any of ${dead.join(', ')} is still running an exclusive service, two hosts could run it at the same time`;
 }
 
@@ -440,10 +442,10 @@ function forcePlan(answer: ForceVotersAnswer): string[] {
   const dead = answer.dead.join(', ');
   const aboutDead = [
     `declare ${dead} dead: if an exclusive service is still running there, two hosts could run it at the same time and data could be lost`,
-    `first make sure that you have powered off ${dead}; a host that comes back follows the new voters`,
+    `first make sure that you have powered off ${dead}; a host that comes back online accepts the new voters`,
   ];
   return [
-    `make ${answer.voters.join(', ')} the only voters of ${answer.env}, starting a new generation`,
+    `replace all voters of ${answer.env} with ${answer.voters.join(', ')}, without the agreement of the old voters`,
     ...(dead === '' ? [forceRisk([])] : aboutDead),
     'wait for all leases granted by the old voters to expire',
   ];

@@ -47,7 +47,9 @@ function hostsOf(node: NodeApi): HostView[] {
 
 function refused(wanted: number, behind: readonly HostView[]): ClusterError {
   const words = behind.map(({ name, level }) =>
-    level === undefined ? `${name} has not reported its level` : `${name} supports level ${level}`,
+    level === undefined
+      ? `${name} has not reported its feature level`
+      : `${name} supports level ${level}`,
   );
   return new ClusterError('CONFLICT', {
     reason: `not every host supports feature level ${wanted}: ${words.join(', ')}`,
