@@ -117,7 +117,7 @@ export function twoHostChoices(node: NodeApi, voters: readonly string[]): string
     `keep ${first} as the only voter: if ${second} fails, ${first} keeps running and takes over; ` +
       `if ${first} fails, exclusive services on ${second} stop within seconds, and ${second} does not take over until you force it`,
     '`env set voters pair`: a lease holder keeps running if the other host fails or is cut off; ' +
-      'there is no automatic failover, and a holder that restarts while the other host is down must be forced active',
+      'there is no automatic failover, and a holder that restarts while the other host is down needs `trellis lease force-active`',
     '`env set voters witness H` with a third host that only votes: if either of the two hosts fails, the other takes over automatically; ' +
       'if the witness fails as well, exclusive services stop',
   ];

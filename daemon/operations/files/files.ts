@@ -155,7 +155,7 @@ function bodyOf(node: NodeApi, { name, text, blob, as }: NewBody): FileBody {
   const nameFault = fileNameError(name);
   if (nameFault !== null) refuse(`a file name ${nameFault}`);
   if ((text === undefined) === (blob === undefined))
-    refuse('exactly one of text and blob is required');
+    refuse('specify exactly one of the parameters `text` and `blob`');
   const known = node.envView().configFiles.get(name);
   const isTemplate = as === undefined ? known?.template !== undefined : as === 'template';
   if (text === undefined)

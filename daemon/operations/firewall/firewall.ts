@@ -116,7 +116,7 @@ function withoutRules(node: NodeApi): FirewallReport {
     needs < firewallLevel
       ? `the environment is at feature level ${needs}; the firewall is enabled after \`trellis env set level ${firewallLevel}\``
       : node.committedPlan() === null
-        ? 'nothing has been applied yet'
+        ? 'no configuration has been applied yet'
         : 'the daemon has just started and the previously confirmed rules still apply; try again shortly';
   return { state: 'none', reason, rows: [], refused: [], others: [] };
 }

@@ -57,7 +57,7 @@ export function formatOtherFirewall(chain: string): string {
 export function formatKeepOutcome({ host, outcome }: FirewallKeptAnswer): string {
   return {
     kept: `the firewall rules on ${host} are confirmed`,
-    again: `the trial period on ${host} had expired, so the rules are on trial again: open a new SSH session and run \`trellis firewall keep\` in it`,
-    nothing: `no firewall rules are on trial on ${host}`,
+    again: `the time to confirm the firewall rules on ${host} had expired, so they are on trial again: open a new SSH session and run \`trellis firewall keep\` in it`,
+    nothing: `no firewall rules are on trial (waiting for confirmation) on ${host}`,
   }[outcome];
 }

@@ -122,7 +122,7 @@ async function previewHost(
     ...(refused.length === 0
       ? []
       : [
-          `${host.name} has seen connections that it would block: ${firstOf(refused, itemsShown)}; list a service in its clients' \`dependsOn\`, and admit other clients with \`trellis firewall allow PORT\` or the service's \`allow\` setting`,
+          `${host.name} has seen connections that it would block: ${firstOf(refused, itemsShown)}; to allow them, add the target service to \`dependsOn\` of each service that connects to it, and admit other clients with \`trellis firewall allow PORT\` or the service's \`allow\` setting`,
         ]),
     ...(taken.length === 0
       ? []
