@@ -216,10 +216,10 @@ function removeOperation(tools: HostTools): Operation {
 function refuseLastVoter({ name, liveness }: HostView, lost: LostMajority): never {
   const todo =
     liveness === 'alive' || liveness === 'suspect'
-      ? 'run `trellis leave` on it, which transfers its vote first; to remove it immediately, add --lose-majority'
+      ? 'run `trellis leave` on that host, which first hands its vote to another host; to remove it immediately, add --lose-majority'
       : `bring it back online, or if it is permanently lost, reset the voters first: \`${forceCommand(lost)}\``;
   throw new ClusterError('CONFLICT', {
-    reason: `removing ${name} would lose quorum, so no exclusive service could start`,
+    reason: `removing ${name} would leave too few voters for a quorum, so no exclusive service could start`,
     todo,
   });
 }
