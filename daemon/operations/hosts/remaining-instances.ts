@@ -144,8 +144,8 @@ function whyItStays(plan: Plan | undefined, begin: string): string | null {
 /** Explains why an instance stays on a drained host when the plan has no warning that gives the reason. */
 function unplanned(inputs: PlanInputs | undefined, { id }: HostView): string {
   return inputs?.hosts.find((host) => host.id === id)?.isDrained === true
-    ? 'it is tied to this host'
-    : 'the drain has not been planned yet, see `trellis plan`';
+    ? 'it cannot be moved to another host'
+    : 'the drain has not been planned yet; see `trellis plan`';
 }
 
 /** Whether the instance should move but no other host can run it. */

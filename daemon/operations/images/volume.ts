@@ -96,7 +96,7 @@ function findVolumeHost(node: NodeApi, names: readonly string[], given?: string)
   );
   const [host, ...others] = common ?? [];
   if (host !== undefined && others.length === 0) return findHost(node, host);
-  const reason = `${names.join(' and ')}: ${host === undefined ? 'not on the same host' : `found on ${common?.join(' and ')}`}`;
+  const reason = `${names.join(' and ')}: ${host === undefined ? 'these volumes are not on the same host' : `found on ${common?.join(' and ')}`}`;
   throw new ClusterError('CONFLICT', { reason, todo: 'specify the host with --host' });
 }
 
@@ -117,7 +117,7 @@ async function removeHere(
         todo: 'remove the service first',
       });
     const size = volume.bytes === null ? 'size unknown' : inMiB(volume.bytes, Math.ceil);
-    return `permanently delete ${volume.path} of ${volume.instance} on ${host.name} (${size}): ${name}`;
+    return `permanently delete volume ${name} (${volume.path} of ${volume.instance} on ${host.name}, ${size})`;
   });
   if (dryRun) return { removed: [], plan };
   for (const name of names) await runtime.removeVolume(name);
