@@ -47,7 +47,7 @@ export function leasesOf(context: OperationContext): LeaseApi {
   const host = selfHost(nodeOf(context)).name;
   throw new ClusterError('GUARD_UNREACHABLE', {
     host,
-    reason: 'this daemon is not connected to a guard yet',
+    reason: 'this daemon is not connected to its guard process yet',
   });
 }
 
@@ -138,7 +138,7 @@ export function guardError(
   const { code, details } = reply;
   if (!Object.hasOwn(errorTable, code))
     return new ClusterError('INTERNAL', {
-      reason: `unexpected reply from the guard: ${code.slice(0, 60)}`,
+      reason: `unexpected reply from the guard process: ${code.slice(0, 60)}`,
     });
   const names = hostNames(node);
   const self = names.get(node.self.host) ?? 'this host';
@@ -147,7 +147,8 @@ export function guardError(
   return new ClusterError(code as ErrorCode, {
     env: node.env,
     ...details,
-    reason: typeof why === 'string' ? withHostNames(why, names) : 'the guard gave no reason',
+    reason:
+      typeof why === 'string' ? withHostNames(why, names) : 'the guard process gave no reason',
     host: typeof host === 'string' ? (names.get(host) ?? host) : self,
     name: about.name,
   });

@@ -34,8 +34,14 @@ import type { HostReplica } from '../storage/storage-copies.ts';
 const hostParam = z.string().min(1).max(64);
 
 export const parkOperations: readonly Operation[] = [
-  parkOperation('park', "Park a host's leases so that it keeps them through a complete shutdown"),
-  parkOperation('unpark', "Resume normal operation of a host's parked leases"),
+  parkOperation(
+    'park',
+    "Reserve a host's leases so that it keeps them through a complete shutdown",
+  ),
+  parkOperation(
+    'unpark',
+    'Resume normal renewal of the leases that a host reserved with `lease park`',
+  ),
   define({
     group: 'lease',
     command: 'yield',
@@ -143,7 +149,7 @@ function whereToPark(
 export const forceOperation: Operation = define({
   group: 'lease',
   command: 'force-active',
-  summary: 'Force a lease away from a host that you declare dead',
+  summary: 'Move a lease by force from a host that you declare dead',
   access: 'admin',
   privilege: 'none',
   isMutation: true,
@@ -194,7 +200,7 @@ async function forceActive(
     return moveAnswer(world, subject, { from, to: target.name, epoch, tookMs: 0, plan });
   if (given.confirm === undefined || ![given.name, title, name].includes(given.confirm)) {
     throw new ClusterError('CONFIRMATION_NEEDED', {
-      action: `forcing ${title} active`,
+      action: `forcing a takeover of ${title}`,
       risk: 'if the current holder is still running, two hosts will run the service at the same time and data may be lost',
       confirm: JSON.stringify(given.name),
       plan,
@@ -321,6 +327,6 @@ function forcePlan(subject: LeaseSubject, from: string | null, to: string): stri
       : `${to} takes over ${subject.title} from ${from} without contacting ${from}`,
     `if ${from ?? 'an unreachable host'} is still running ${work}, two hosts will run it at the same time and data may be lost or corrupted`,
     `first make sure that ${from ?? 'the last holder'} is powered off, or that ${work} is stopped there`,
-    'the takeover happens immediately if the lease is parked, and otherwise when it expires',
+    'the takeover happens when the lease expires, or immediately if it was reserved with `trellis lease park`',
   ];
 }

@@ -116,7 +116,7 @@ function leaseProblems(
   if (holder?.state === 'frozen')
     lines.push('the lease is about to expire, so the workload is frozen');
   if (holder !== null && statusOfLease(world, subject.name)?.gate === 'failed')
-    lines.push('the cgroup gate could not be closed');
+    lines.push('the workload could not be frozen or killed through its cgroup');
   if (
     quorum.mode !== 'none' &&
     !quorum.hasQuorum &&
@@ -189,7 +189,7 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
   if (world.view.hosts.get(id)?.isFrozen === true) add('host-frozen', 'the host is frozen');
   if (world.view.isFrozen) add('environment-frozen', 'the environment is frozen');
   if (subject.settings?.isFrozen === true) add('lease-frozen', 'the lease is frozen');
-  if ((fact?.leasePort ?? 0) === 0) add('guard-down', 'its guard is not responding');
+  if ((fact?.leasePort ?? 0) === 0) add('guard-down', 'its guard process is not responding');
   else if (fact?.gateFault !== null && fact?.gateFault !== undefined && hasGate(subject))
     add('gate-fault', fact.gateFault);
   const engine = hostFactOf(world.node, host)?.engine;

@@ -193,7 +193,7 @@ function assertCanSwitch(
   const host = target.name;
   const row = rows.find((one) => one.host === host);
   if (row === undefined) {
-    const reason = 'it is no candidate for this lease';
+    const reason = 'it is not a candidate for this lease';
     throw new ClusterError('LEASE_DENIED', { name, host, reason });
   }
   const [first] = row.reasons;
