@@ -79,7 +79,7 @@ function isOverridable({ code }: CandidateRow['reasons'][number]): boolean {
 
 function whyNot(rows: readonly CandidateRow[], name: string): string {
   const reasons = rows.find(({ host }) => host === name)?.reasons ?? [];
-  return reasons.map(({ text }) => text).join(', ') || 'it is no candidate';
+  return reasons.map(({ text }) => text).join(', ') || 'it is not a candidate for the lease';
 }
 
 /**

@@ -82,7 +82,7 @@ export function spanOf(
   const run = runs[place];
   if (run === undefined)
     throw new ClusterError('CONFLICT', {
-      reason: `${host} has records of only ${runs.length} attempts of ${fact.instance}, including the current one`,
+      reason: `${host} has records of only ${runs.length} attempts to run ${fact.instance}, including the current one`,
       todo: 'request a more recent attempt',
     });
   const begin = runs[place - 1]?.endedAt ?? null;
