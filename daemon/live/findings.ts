@@ -141,19 +141,19 @@ function inProgressFindings(
       text: line(
         reported(
           starting.map(({ name }) => name),
-          'starts',
-          'start',
+          'is starting',
+          'are starting',
         ),
         reported(
           stopping.map(({ name }) => name),
-          'stops',
-          'stop',
+          'is stopping',
+          'are stopping',
         ),
         ...held.slice(0, heldNamedMax).map(({ row }) => row.cause),
         held.length > heldNamedMax
           ? `${held.length - heldNamedMax} more rollouts are waiting`
           : null,
-        reported(extra, 'ends', 'end'),
+        reported(extra, 'is being removed', 'are being removed'),
         ...copying.map(({ summary }) => summary),
         ...[...new Set(hosts.map(({ state }) => state))].map((state) => {
           const own = hosts.filter((host) => host.state === state).map(({ name }) => name);

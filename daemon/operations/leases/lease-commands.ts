@@ -250,11 +250,20 @@ export async function withSteps<T>(
   }
 }
 
+/** What each state of the lease's cgroup on this host means for the workload, as a suffix for a progress line. */
+const gateNotes = {
+  none: '',
+  closed: '; not allowed to run on this host',
+  open: '; allowed to run on this host',
+  clearing: '; killing its processes on this host',
+  failed: '; its processes on this host could not be frozen or killed',
+} as const;
+
 function formatLeaseStep(world: LeaseWorld, subject: LeaseSubject): string {
   const { title } = subject;
   const holder = holderOf(world, subject.name);
   const own = statusOfLease(world, subject.name);
-  const gate = own === null || own.gate === 'none' ? '' : `, local gate ${own.gate}`;
+  const gate = gateNotes[own?.gate ?? 'none'];
   if (holder === null) return `${title}: no holder${gate}`;
   const who = hostName(world, holder.host);
   const moving = own?.moving ?? null;

@@ -84,7 +84,7 @@ export function describeRollout(
 
 function describeAction({ what, from, to }: Pick<ChangeAnswer, 'what' | 'from' | 'to'>): string {
   if (what === '') return 'is updating';
-  if (what === 'restart') return 'restarts';
+  if (what === 'restart') return 'is restarting';
   return what.startsWith('image ') ? `is updating from ${from} to ${to}` : `is updating (${what})`;
 }
 

@@ -135,7 +135,7 @@ class Waiting {
     const blocker = isNews
       ? describeBlocker(this.#node, seen.missing, this.#wanted.services)
       : null;
-    if (blocker !== null) this.#report(`it ${blocker}`);
+    if (blocker !== null) this.#report(`still waiting: ${blocker}`);
     for (const words of isNews ? [...seen.waits, ...this.#copies()] : []) this.#report(words);
     for (const { name } of seen.onPlan)
       this.#planSeenMs.set(name, this.#planSeenMs.get(name) ?? nowMs);
@@ -184,7 +184,9 @@ class Waiting {
       todo: [
         ...this.#tried.slice(0, failuresNamedMax),
         ...this.#copies(),
-        `the change was saved, and ${blocker ?? 'it continues in the background; check `trellis status`'}`,
+        blocker === null
+          ? 'the change was saved, and it continues in the background; check `trellis status`'
+          : `the change was saved, but is blocked: ${blocker}`,
       ].join('; '),
       missing,
     });
@@ -210,7 +212,7 @@ function describeBlocker(
   const ofWork = all.find(
     ({ alert: { kind, subject } }) => kind === 'all-failed' && untaken.has(subject),
   );
-  if (ofWork !== undefined) return `is blocked: ${ofWork.alert.text}`;
+  if (ofWork !== undefined) return ofWork.alert.text;
   const found = all.find(
     ({ host, alert }) =>
       alert.kind === 'host-fault' &&
@@ -223,7 +225,7 @@ function describeBlocker(
   const { host, alert } = found;
   const isNamed = [' ', ': '].some((end) => alert.text.startsWith(`${host.name}${end}`));
   const text = isNamed ? alert.text : `${host.name}: ${alert.text}`;
-  return `is blocked: ${text}; ${alert.todo}`;
+  return `${text}; ${alert.todo}`;
 }
 
 /**

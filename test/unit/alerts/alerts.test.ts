@@ -607,7 +607,7 @@ describe('alert watcher', () => {
     watching.look();
     expect(emittedEvents()).toEqual([{ kind: 'alert.slow-change', severity: 'warn' }]);
     const [row] = alertsOfAll(node);
-    expect(row?.alert.text).toContain('no quorum, so no host can coordinate it');
+    expect(row?.alert.text).toContain('no quorum, so no host can coordinate the rollout');
     expect(row?.alert.todo).toContain('`trellis service rollout`');
   });
 

@@ -322,7 +322,7 @@ test('groups changes in progress into one lowest-ranked finding that needs no ac
     {
       id: 'under-way:prod',
       rank: 8,
-      text: 'site starts · wiki stops · h5 is joining',
+      text: 'site is starting · wiki is stopping · h5 is joining',
       todo: 'no action is needed',
     },
   ]);

@@ -1210,7 +1210,7 @@ services: { home: { role: web, image: x, exclusive: true, hostPaths: { /run/dbus
       const failed = expect(waiting).rejects.toMatchObject({
         code: 'SERVICE_FAILED',
         message: expect.stringContaining(
-          'has no /run/dbus; provide it on an eligible host',
+          'has no /run/dbus; provide the missing directory or device on an eligible host',
         ) as string,
       });
       await eventually(() => node.committed !== null, { withinMs: 5_000 });
@@ -1293,7 +1293,7 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
     node.setFact('alerts', 'h1', { v: 1, alerts: [alert] });
     const waiting = apply(file(), { wait: true, timeoutMs: 30 });
     await expect(waiting).rejects.toThrow(
-      'the change was saved, and is blocked: h1: the engine cannot create networks; restart it',
+      'the change was saved, but is blocked: h1: the engine cannot create networks; restart it',
     );
     const { holdsUp: _, ...announced } = alert;
     node.setFact('alerts', 'h1', { v: 1, alerts: [announced] });
@@ -1314,7 +1314,7 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
     };
     node.setFact('alerts', 'h1', { v: 1, alerts: [alert] });
     const waiting = apply(file(), { wait: true, timeoutMs: 30 });
-    await expect(waiting).rejects.toThrow(`the change was saved, and is blocked: ${alert.text}`);
+    await expect(waiting).rejects.toThrow(`the change was saved, but is blocked: ${alert.text}`);
     const other = { ...alert, subject: 'service photos' };
     node.setFact('alerts', 'h1', { v: 1, alerts: [other] });
     await expect(apply(file(), { wait: true, timeoutMs: 30 })).rejects.toThrow(

@@ -333,7 +333,7 @@ test('reports a host path that is missing on all hosts as a start failure, not a
   expect(evaluateInstance(rows[0]!)).toMatchObject({
     state: 'failing',
     cause: 'site-0 on h1 cannot start: h1 has no /run/dbus',
-    todo: 'provide it on an eligible host, or remove it from the file',
+    todo: "provide the missing directory or device on an eligible host, or remove it from the service's file",
     isLasting: 'perhaps',
   });
 });

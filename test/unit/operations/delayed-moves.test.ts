@@ -199,7 +199,7 @@ test('evicting a `relocatable: careful` service waits for its window, as plan, s
   await apply({ r, big: 'count: { perRole: 1 }, resources: { memory: 7Gi }' });
   const { steps } = await run<PlanAnswer>('plan/make-room');
   expect(steps.map(({ reason }) => reason)).toEqual([
-    expect.stringMatching(/waits for the capacity used by r-\d$/),
+    expect.stringMatching(/waits for the memory used by r-\d to be freed$/),
     'it frees capacity for big; waits for its maintenance window (Sun 02:00-05:00)',
   ]);
   const text = expect.stringMatching(

@@ -473,7 +473,7 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
     const cause = 'web-0 on h1 cannot start: image nginx:alpin is unavailable: manifest unknown';
     const announced = (): readonly string[] => status().differences;
     expect(announced()).toEqual([
-      'service db: 0 of 1 instances running (db starts together with web, which cannot start)',
+      'service db: 0 of 1 instances running (db must start together with web, which cannot start)',
       `service web: 0 of 1 instances running (${cause})`,
     ]);
     expect(serviceProblems(node, null)).toMatchObject([{ service: 'web', text: cause }]);

@@ -310,7 +310,9 @@ describe('moving a lease', () => {
     expect(leases.commands).toEqual([
       { kind: 'switch', name: db, to: h2, reason: 'switched by ada' },
     ]);
-    expect(reported).toEqual(['service db: handing-over on h1, epoch 7, local gate open']);
+    expect(reported).toEqual([
+      'service db: handing-over on h1, epoch 7; allowed to run on this host',
+    ]);
   });
 
   test('is forwarded to the holder at most once', async () => {

@@ -81,7 +81,7 @@ test('reads a single run of a process, including its exit', async () => {
   expect(await ask({ attempt: 3 })).toMatchObject([
     {
       instance: 'site-0',
-      reason: expect.stringContaining('h1 has records of only 3 attempts of site-0'),
+      reason: expect.stringContaining('h1 has records of only 3 attempts to run site-0'),
     },
   ]);
   // A host that has no recorded runs yet returns all lines.

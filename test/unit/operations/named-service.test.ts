@@ -59,7 +59,7 @@ test('suggests a similar name for an unknown service', async () => {
     'NOT_FOUND shop is a project with the services shop-db, shop-web; specify one of them',
   );
   expect(refusal(node, 'shop-wbe')).toBe(
-    'NOT_FOUND no service named shop-wbe, did you mean shop-web?; list them with `trellis service ls`',
+    'NOT_FOUND no service named shop-wbe (did you mean shop-web?); list them with `trellis service ls`',
   );
   expect(refusal(node, 'mailserver')).toBe(
     'NOT_FOUND no service named mailserver; list them with `trellis service ls`',

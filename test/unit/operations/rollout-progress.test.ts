@@ -116,7 +116,7 @@ describe('a rollout in progress', () => {
       ['outdated', true],
     ]);
     expect(rows[2]?.cause).toMatch(
-      /^site-2 on h\d is running the old version and waiting for its rollout step$/,
+      /^site-2 on h\d is running the old version and waiting for its turn in the rollout$/,
     );
     expect(statusOf(world.node, 0).differences[0]).toContain('1 of 3 done');
     const [problem] = watchedServices(world.node, null);
@@ -242,9 +242,9 @@ describe('a rollout in progress', () => {
     [
       'the coordinator is dead',
       () => (world.node.host('h1').liveness = 'dead'),
-      'its coordinator h1 is unreachable',
+      'h1, which coordinates the rollout, is unreachable',
     ],
-    ['no specific cause is known', () => undefined, 'the next step has not started yet'],
+    ['no specific cause is known', () => undefined, 'waiting to replace the next instance'],
   ])('explains why it is waiting when %s', async (_what, happens, words) => {
     turns(null);
     happens();
