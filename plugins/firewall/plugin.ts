@@ -208,7 +208,9 @@ class Firewall implements RunningFirewall {
   forget(member: Parameters<typeof tableNameOf>[0]): void {
     if (tableNameOf(member) === this.#parts.table.name) return;
     this.#previousTables.add(tableNameOf(member));
-    this.#parts.context.requestReconcile('found a previous identity of this host');
+    this.#parts.context.requestReconcile(
+      "found firewall rules from this host's previous cluster membership",
+    );
   }
 
   /** Stops the plugin. The nftables table stays loaded, and unconfirmed rules expire on their own. */
@@ -261,11 +263,13 @@ class Firewall implements RunningFirewall {
     witness.answer();
     if (this.#fault === null) this.#retries = 0;
     else if (this.#fault.code === 'COMMAND_FAILED' && !this.#isBusy && this.#retries++ < retriesMax)
-      context.requestReconcile('retrying to load the firewall rules');
+      context.requestReconcile('trying again to load the firewall rules');
     if (this.#desired === undefined || this.#reconciler.activeRules === null) return;
     const mark = lookout.mark(this.#desired);
     if (mark !== this.#mark || trials.running !== null)
-      context.requestReconcile('members, containers or a firewall trial changed');
+      context.requestReconcile(
+        'cluster members or containers changed, or new firewall rules are waiting for confirmation',
+      );
     this.#mark = mark;
   }
 
@@ -399,7 +403,8 @@ function conflict(item: string, reason: string, todo: string): ItemFailure {
 
 const consequences = {
   firewall: 'the firewall rules are not active',
-  'former-firewall': "rules from this host's previous identity may still block ports",
+  'former-firewall':
+    "firewall rules from this host's previous cluster membership may still block ports",
   'firewall-connections': 'connections that the firewall now forbids may still be open',
   'other-firewall': 'another firewall may block the ports of sites',
 };
