@@ -118,7 +118,8 @@ export class FirewallReconciler {
     const forbidden = all.filter((one) => one.isOpen && !admits(one));
     for (const one of forbidden.slice(0, closedMax)) await closeConnection(machine, one);
     if (forbidden.length <= closedMax || ++this.#sweeps >= sweepsMax) this.#unswept = [];
-    else context.requestReconcile('more forbidden connections need to be closed');
+    else
+      context.requestReconcile('some connections that the firewall rules now block are still open');
     const count = Math.min(forbidden.length, closedMax);
     return count === 0 ? [] : [`closed the connections of ${count} blocked clients`];
   }
@@ -151,7 +152,7 @@ export class FirewallReconciler {
         ? null
         : [...this.#unswept, ...changedPorts(before.policy, policy)].slice(0, unsweptMax);
     if (trial !== null && trial !== before?.trial)
-      return ['closed other ports, pending confirmation'];
+      return ['closed the ports that are not explicitly allowed, pending confirmation'];
     if (trial === null && before?.trial != null)
       return [
         trials.hasLapsed
