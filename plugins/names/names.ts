@@ -148,7 +148,9 @@ class Names implements RunningNames {
 
   forget(host: HostId): void {
     this.#previousHosts.add(host);
-    this.#context.requestReconcile('found a previous identity of this host');
+    this.#context.requestReconcile(
+      "found forwarding rules from this host's previous cluster membership",
+    );
   }
 
   async reconcile(view: DesiredView, signal: AbortSignal): Promise<ReconcileOutcome> {
@@ -275,7 +277,7 @@ class Names implements RunningNames {
   async #removePreviousHosts(run: Run, signal: AbortSignal): Promise<void> {
     for (const host of this.#previousHosts) {
       if (await purgeRules(this.#config.iptables, chainsOf(host), signal))
-        run.changes.push("removed the forwarding rules of this host's previous identity");
+        run.changes.push("removed the forwarding rules of this host's previous cluster membership");
       await this.#keepHostsBlock(run, '', host);
       this.#previousHosts.delete(host);
     }
