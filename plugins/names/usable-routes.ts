@@ -50,7 +50,7 @@ export function usableRoutes(view: Pick<DesiredView, 'routes' | 'advertise'>): U
         failure(
           route,
           'CONFLICT',
-          `port number ${route.port.number} is already forwarded to ${itemOf(other)}; give one of them a different number`,
+          `cluster port ${route.port.number} is already forwarded to ${itemOf(other)}; give one of them a different number`,
         ),
       );
     } else if (byNumber.size >= routesMax) {
