@@ -88,7 +88,7 @@ export class Pool {
     if (!(await exists('/dev/loop-control'))) return 'the kernel has no loop devices';
     const available = await availableOn(dirname(this.#directory));
     if (available >= imageBytesMin) return null;
-    return `a pool needs ${formatBytes(imageBytesMin)} in ${dirname(this.#directory)}, and ${formatBytes(available)} is available`;
+    return `a pool needs ${formatBytes(imageBytesMin)} in ${dirname(this.#directory)} for its btrfs image file, but only ${formatBytes(available)} is available`;
   }
 
   /**
@@ -138,7 +138,7 @@ export class Pool {
     const available = Math.max(0, freeBytes - floorBytes) + (await availableOn(this.#directory));
     if (available < bytes)
       throw new NoRoomError(
-        `the data needs ${formatBytes(bytes)} in the pool ${this.#directory}, and ${formatBytes(available)} is available on that disk`,
+        `the data needs ${formatBytes(bytes)} in the btrfs pool ${this.#directory}, but only ${formatBytes(available)} is available on that disk`,
       );
     await this.maintain(bytes);
   }

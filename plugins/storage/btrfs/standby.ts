@@ -94,7 +94,10 @@ export class SnapshotStandby {
         receiveSnapshot({ into, pipes, signal }, chunks),
       );
       if (!(await isSubvolume(`${into}/files`)))
-        throw new CopyError('STORAGE_COPY_FAILED', 'the stream contained no snapshot');
+        throw new CopyError(
+          'STORAGE_COPY_FAILED',
+          'the data received from the primary contained no snapshot',
+        );
       await syncFileSystem(into);
       this.#failedParents.clear();
     } catch (error) {
