@@ -206,9 +206,11 @@ export class ManagedStorage {
     const { epoch, snapshots } = incoming.request;
     if (this.#state.role !== 'active') refuse('the source host is not the primary');
     if (epoch !== this.#state.epoch)
-      refuse(`the primary is at epoch ${this.#state.epoch}, not ${epoch}`);
+      refuse(
+        `the primary is at lease epoch ${this.#state.epoch}, but the standby asked for epoch ${epoch}`,
+      );
     if ((snapshots === undefined ? 'rsync' : 'snapshots') !== this.method)
-      refuse(`the primary replicates with ${this.method}`);
+      refuse(`the primary replicates with ${this.method}, but the standby uses a different method`);
     await this.#replicator.serve(incoming);
   }
 
@@ -347,7 +349,7 @@ export class ManagedStorage {
       const asides = await this.#layout.asides.dropInherited(inherited);
       if (asides.length === 0) return;
       log.info('storage.copies-inherited', { storage: this.#desired.name, asides });
-      this.#context.requestReconcile('deleted the replicas of a previous storage');
+      this.#context.requestReconcile('deleted replicas left over from a removed storage');
     } catch (error) {
       log.warn('storage.copies-not-dropped', {
         storage: this.#desired.name,
