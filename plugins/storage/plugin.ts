@@ -372,7 +372,8 @@ class Storage implements RunningStorage {
 
   async accept(id: ObjectId): Promise<boolean> {
     const isAccepted = await this.#paths.accept(id);
-    if (isAccepted) this.#context.requestReconcile("an operator accepted a storage's disk");
+    if (isAccepted)
+      this.#context.requestReconcile('an operator accepted the disk that a storage is now on');
     return isAccepted;
   }
 

@@ -231,7 +231,8 @@ async function feed(
     const next = await messages.next();
     if (next.done === true) return;
     const part = readPart(next.value);
-    if (part?.kind !== 'bytes') throw new Error('expected a data message');
+    if (part?.kind !== 'bytes')
+      throw new Error('received an unexpected message instead of rsync data');
     await write(input, part.bytes);
   }
 }

@@ -169,7 +169,7 @@ export class StagingCopy {
     const isLate = exit === 0 || exit === tooLateExit;
     if (isLate && pauseMs === pauseMsMax) this.#options.onTooSlow();
     const why = isLate
-      ? `cannot copy the changes within a pause of ${pauseMs} ms`
+      ? `cannot copy the changes within the ${pauseMs} ms for which the services may be paused`
       : `rsync exited with code ${exit}`;
     throw new CopyError('STORAGE_COPY_FAILED', why);
   }
