@@ -202,7 +202,7 @@ export class StorageStatus {
     const { since = 0 } = this.state;
     if (version >= since && (have === 0 || have >= since)) return;
     const why =
-      "the primary's directory was recreated, so replicas of the previous one must be quarantined first";
+      "the primary's directory was recreated, so replicas of the old directory must be quarantined first";
     throw new CopyError('STORAGE_NOT_ACTIVE', why);
   }
 
