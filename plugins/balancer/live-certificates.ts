@@ -23,7 +23,8 @@ export async function updateTlsFiles(
     // unused private key must not stay in memory.
     const wanted = new Set(list);
     const stale = [...listed].find((line) => /^[^#\s]/.test(line) && !wanted.has(line));
-    if (stale !== undefined) throw new Error(`${stale} is still listed`);
+    if (stale !== undefined)
+      throw new Error(`haproxy's certificate list still has the outdated entry ${stale}`);
     for (const [file, pem] of certificates)
       if (known.get(file) !== pem) await updateCertificate(control, certificatePath(file), pem);
     for (const line of list.filter((one) => !listed.has(one)))

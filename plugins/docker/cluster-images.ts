@@ -31,7 +31,8 @@ export async function fetchManifest(
     throw toUnavailable(image, error);
   });
   const content = decodeManifest(await readFile(path));
-  if (content === null) throw imageUnavailable(image, `blob ${manifest} is not an image manifest`);
+  if (content === null)
+    throw imageUnavailable(image, `the data stored as ${manifest} is not an image manifest`);
   if (`sha256:${content.config.hash}` !== imageId)
     throw imageUnavailable(image, `manifest ${manifest} does not match image ${imageId}`);
   return content;
