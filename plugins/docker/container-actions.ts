@@ -150,7 +150,7 @@ export class ContainerActions {
       if (!isLeftoverTaskError(error)) throw error;
       await terminateProcesses(old.id, { graceMs: stopGraceMs });
       await this.#create(instance, view, { old });
-      return `recreated ${containerName} (the engine could not start it after being killed)`;
+      return `recreated ${containerName} (the engine could not restart the container after it was killed)`;
     }
     this.#situations.settle(instance.instance, null);
     return `started ${containerName}`;
@@ -227,7 +227,7 @@ export class ContainerActions {
     const joined = joinedIds(instance, view, listedId(containers));
     if (joined === null)
       throw new Error(
-        `a container whose namespaces or volumes ${instance.instance} shares was just removed`,
+        `${instance.instance} shares namespaces or volumes with a container that was just removed`,
       );
     const isAhead = containers.some(
       ({ id, state }) => state !== 'running' && [...joined.values()].includes(id),

@@ -130,7 +130,8 @@ export class Containers {
     this.#faults = new ContainerFailures({ ...parts, situations });
     this.#tasks = new Tasks({
       toFailure: (item, error) => this.#faults.toFailure(item, error),
-      onLateEnd: (item) => this.#context.requestReconcile(`finished work on ${item}`),
+      onLateEnd: (item) =>
+        this.#context.requestReconcile(`a background container operation on ${item} finished`),
     });
     this.#gates = parts.gates;
     this.#forwarding = parts.forwarding;

@@ -429,7 +429,8 @@ const wrongInstance = 'it was created for another instance';
  * When a container is recreated, any container that shared its network namespace loses its network and must be
  * recreated too.
  */
-const sharedRecreated = 'a container whose namespaces or volumes it shares was recreated';
+const sharedRecreated =
+  'it shares namespaces or volumes with another container, which was recreated';
 
 /**
  * Whether a second container can run alongside this one. It cannot if both need the same port, address, files or
