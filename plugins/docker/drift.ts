@@ -104,7 +104,7 @@ export class Drift {
       if (limits.length === 0) return [];
       const own = instances.find(({ containerName }) => names.includes(containerName));
       if (own === undefined) return [];
-      const reason = `${own.instance} has a limit from \`docker update\` that its service does not set (${limits.join(', ')})`;
+      const reason = `${own.instance} has a resource limit that was set with \`docker update\` and is not in its service's configuration (${limits.join(', ')})`;
       const todo = `run \`trellis service restart ${own.service}\` to recreate it`;
       const message = `${reason}; ${todo}`;
       const details = { reason, todo };

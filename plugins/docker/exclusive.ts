@@ -388,7 +388,7 @@ export class Exclusive {
     if (exclusive === undefined) return;
     const parent = cgroupParentOf(exclusive.gate, await this.#options.engine.cgroupDriver());
     if (gateDirOf(parent) !== null) return;
-    const reason = `the container engine places containers in cgroup ${parent}, but no cgroup gate exists there`;
+    const reason = `the container engine places containers in cgroup ${parent}, but the cgroup that Trellis freezes when the lease is lost does not exist there`;
     throw new PluginError('GATE_FAULT', { host: 'this host', reason }, reason);
   }
 
@@ -407,7 +407,9 @@ export class Exclusive {
     this.#wakeTimer = setTimeout(
       () => {
         this.#wakeTimer = null;
-        this.#options.context.requestReconcile('an exclusive container may be due to start');
+        this.#options.context.requestReconcile(
+          "the start delay of an exclusive service's container has passed",
+        );
       },
       Math.max(0, dueMs - this.#nowMs()),
     );
