@@ -81,7 +81,7 @@ export function unpreparedReason(
     if (!isThere) return `${instance.containerName} is being recreated`;
     const { heldBackBy } = instance.exclusive ?? {};
     if (heldBackBy !== undefined)
-      return `${instance.service} is still on ${heldBackBy} with its configuration from before it needed this lease`;
+      return `${instance.service} may still be running on ${heldBackBy} with an older configuration that does not use this lease`;
   }
   return null;
 }
