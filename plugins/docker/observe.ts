@@ -263,7 +263,9 @@ export class Observer {
     this.changed();
     const instance = seen?.labels[label.instance] ?? '';
     if (seen?.state === 'running' && this.#containers.inPlace.isUnwatched(instance))
-      this.#context.requestReconcile(`${seen.name} needs readiness monitoring`);
+      this.#context.requestReconcile(
+        `${seen.name} is running and its readiness is not being monitored yet`,
+      );
     if (seen === undefined || seen.state === 'running' || seen.isLooping) return;
     this.#wantReconcile(seen.name, `${seen.name} is ${seen.state}`);
   }

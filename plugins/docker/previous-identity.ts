@@ -216,7 +216,7 @@ export class PreviousIdentity {
 }
 
 function describeRemoved(ended: readonly string[]): string {
-  return `removed the containers of this host's previous identity and kept their data: ${firstOf(ended, namedMax)}`;
+  return `removed the containers of this host's previous cluster membership and kept their data: ${firstOf(ended, namedMax)}`;
 }
 
 function unknownOwnerFailure(container: Listed): ItemFailure {
