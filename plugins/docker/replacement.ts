@@ -113,7 +113,7 @@ export class Replacement {
     next ??= await this.#find(instance);
     if (next !== null) await lifecycle.remove(next, instance.stopGraceMs);
     if (typeof outcome !== 'object' || !('refusal' in outcome))
-      return `kept ${name}: the desired configuration changed during the replacement`;
+      return `canceled the replacement of ${name} and kept the old container, because the service's configuration changed again`;
     await tries.refuse(instance, outcome.refusal);
     situations.settle(instance.instance, null);
     context.requestReconcile(`the new container for ${name} did not become ready`);
