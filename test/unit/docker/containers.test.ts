@@ -366,7 +366,7 @@ test.each([
     const { failures, changes } = await reconcile();
     expect([made, failures, containers.situations.of('db-0')]).toEqual([['new'], [], null]);
     expect(changes).toEqual([
-      expect.stringContaining('the engine could not start it after being killed'),
+      expect.stringContaining('the engine could not restart the container after it was killed'),
     ]);
   },
 );

@@ -244,7 +244,7 @@ describe("a service that cannot start under its project's lease", () => {
         waitsFor: ({ instance }: DesiredInstance) => (waits.includes(instance) ? 'app' : null),
       },
     } as unknown as ConstructorParameters<typeof Exclusive>[0]);
-    await expect(exclusive.start(own, 'id')).rejects.toThrow('no cgroup gate exists there');
+    await expect(exclusive.start(own, 'id')).rejects.toThrow('does not exist there');
     const instances = db_ === null ? [own] : [{ ...db, ...db_ }, own];
     rmSync(leaseDir, { recursive: true });
     return exclusive.failures({ instances } as unknown as DesiredView, []);
