@@ -195,7 +195,7 @@ async function set(context: OperationContext, given: SetGiven): Promise<EditAnsw
   if (given.wait && !given.dryRun && key === 'voters') {
     if (put.value === null)
       notes.push(
-        '--wait is ignored, because automatically selected voters are not known in advance',
+        'not waiting for the change to finish, because automatically selected voters are not known in advance',
       );
     else await waitForVoters(context, put.value as readonly string[], given.timeoutMs);
   }
