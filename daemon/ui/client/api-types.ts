@@ -116,14 +116,14 @@ export interface CertificateRow {
   /** Start of the validity period in ISO 8601, or null if there is no certificate. */
   readonly from: string | null;
   readonly until: string | null;
-  /** Time of the next order or check, or null if none is scheduled. */
+  /** When the certificate will next be ordered or checked for renewal, or null if that is not scheduled. */
   readonly next: string | null;
   /** The names of the hosts that have the certificate. */
   readonly hosts: readonly string[];
 }
 
 export interface CertificatePutAnswer {
-  /** The hash of the edit, or null if nothing needed to change. */
+  /** The hash that identifies the configuration change, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
   /** With `wait`, the names of the online members that have received the change. */
@@ -140,7 +140,7 @@ export interface CertificatePutAnswer {
 
 /** A plan. If it was requested for a file, it also includes the notes about that file. */
 export interface PlanAnswer {
-  /** Objects ('<kind> <name>') that were created from this source but are no longer in the file. They are kept unless `prune` is set. */
+  /** Objects ('<kind> <name>') that an earlier version of the file created but that are no longer in it. They are kept unless `prune` is set. */
   readonly absent?: readonly string[];
   /** Services in the file that an operator has stopped. */
   readonly stopped?: readonly string[];
@@ -163,7 +163,7 @@ export interface PlanAnswer {
   readonly services?: readonly PlannedService[];
   /** Number of services that the plan does not change. Omitted by daemons that run an older release. */
   readonly unchanged?: number;
-  /** Set if the plan has no steps but contains newer information than the active plan. */
+  /** Set if the plan requires no action on any host, but was computed from newer information than the active plan. */
   readonly isQuiet?: true;
   readonly warnings: readonly string[];
   readonly unplaceable: readonly Unplaceable[];
@@ -192,7 +192,7 @@ export interface ApartServices {
   readonly other: string;
 }
 
-/** Storage that already existed when a host was requested for its initialization. */
+/** Storage that was requested to be created on a specific host but already exists, so the request had no effect. */
 export interface SettledStorage {
   readonly storage: string;
   /** The hosts on which the storage is active or has its files. */
@@ -203,7 +203,7 @@ export interface SettledStorage {
   readonly isCopied: boolean;
 }
 
-/** An object that belongs to another file, as reported by `apply`, `plan` and `diff`. */
+/** Fields of an object that the applied file omits but that keep their values, because the object belongs to another file. Reported by `apply`, `plan` and `diff`. */
 export interface ForeignFields {
   /** The object's kind and name, such as 'service site'. */
   readonly object: string;
@@ -218,7 +218,7 @@ export interface UnseenImage {
   readonly image: string;
   /** The services that use the image. */
   readonly services: readonly string[];
-  /** All services that wait for these services to start, directly or indirectly. */
+  /** All services that cannot start until the services that use the image have started, directly or indirectly. */
   readonly waiting: readonly WaitingService[];
   /** Whether this host's container engine was checked for the image. */
   readonly isLookedFor: boolean;
@@ -226,7 +226,7 @@ export interface UnseenImage {
 
 export interface WaitingService {
   readonly service: string;
-  /** One of the dependencies that the service's file lists. */
+  /** The dependency that this service is waiting for, as listed in its file. */
   readonly waitsFor: string;
 }
 
@@ -234,7 +234,7 @@ export interface ReplicationNote {
   readonly storage: string;
   /** The replication method: 'snapshots' or 'rsync'. */
   readonly method: string;
-  /** The storage has never been active, so `method` is a prediction. */
+  /** True if the storage has not been used on any host yet, so that `method` is only a prediction. */
   readonly isNew: boolean;
   /** Why the storage uses rsync or a different method than its file specifies. Null if neither applies. */
   readonly reason: string | null;
@@ -253,12 +253,12 @@ export interface PlanStep {
   /** The target host, or '' if it is not known yet because a lease decides it. */
   readonly host: string;
   readonly from?: string;
-  /** The lease that the workload runs under, such as 'storage shop'; `host` is then its current holder. Omitted if the plan decides the host. */
+  /** The lease that decides where the service runs, such as 'storage shop'; `host` is then its current holder. Omitted if the planner chooses the host. */
   readonly lease?: string;
   readonly reason: string;
 }
 
-/** The effect of a plan step. `add` and `remove` are permanent, whereas `start` and `stop` keep the placement. `anew` recreates the instance, and `change` updates it without stopping it. */
+/** The effect of a plan step on an instance. `add` and `remove` create and delete it, whereas `start` and `stop` leave it assigned to its host. `anew` recreates it, and `change` updates it without stopping it. */
 export type StepEffect = 'add' | 'remove' | 'start' | 'stop' | 'move' | 'anew' | 'change';
 
 /** Identifies the position of one instance within its service, such as '0', '3' or 'a1b2c3-0'. */
@@ -285,7 +285,7 @@ export interface Unplaceable {
 
 export interface Interruption {
   readonly service: string;
-  /** The number of instances that stop at about the same time, out of `of` that are running now. */
+  /** The number of instances that stop at about the same time. `of` is the number that are running now. */
   readonly stops: number;
   readonly of: number;
   /** Whether the service has no running instance during the interruption. */
@@ -299,7 +299,7 @@ export interface Interruption {
 
 /** The response of every operation that changes the configuration. */
 export interface EditAnswer {
-  /** The hash of the edit, or null if nothing needed to change. */
+  /** The hash that identifies the configuration change, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
   /** With `wait`, the names of the online members that have received the change. */
@@ -353,22 +353,22 @@ export interface BalancerRow {
 export interface BalancerTrial {
   /** Whether the configuration was validated. False if the host has no haproxy. */
   readonly isTried: boolean;
-  /** The errors that haproxy reported. `site` is null for an error in the administrator's file. */
+  /** The errors that haproxy reported. `site` is null for an error in the administrator's own haproxy configuration file. */
   readonly refusals: readonly {
     readonly site: string | null;
     readonly reason: string;
   }[];
-  /** The lines that Trellis adds to its copy of the administrator's file. */
+  /** The lines that Trellis adds to its copy of the administrator's haproxy configuration file. */
   readonly insertions: readonly {
     readonly section: string;
     readonly lines: readonly string[];
   }[];
-  /** Which of ports 80 and 443 the administrator's file listens on for IPv4 only. Omitted if the host does not report it. */
+  /** Those of ports 80 and 443 on which the administrator's haproxy configuration listens for IPv4 only. Omitted if the host does not report it. */
   readonly withoutIpv6?: readonly number[];
 }
 
 export interface SiteAddAnswer {
-  /** The hash of the edit, or null if nothing needed to change. */
+  /** The hash that identifies the configuration change, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
   /** With `wait`, the names of the online members that have received the change. */
@@ -389,7 +389,7 @@ export interface SiteAddAnswer {
     readonly why: string;
   }[];
   readonly names: readonly NameInDns[];
-  /** The equivalent desired state file. */
+  /** The text of a Trellis file that would create the same site. */
   readonly text: string;
   /** The resulting site, or null in a dry run. */
   readonly site: SiteRow | null;
@@ -506,7 +506,7 @@ export interface FirewallKeptAnswer {
   readonly outcome: Kept;
 }
 
-/** The result of confirming the rules. `kept`: the rules on trial are now permanent. `again`: they had been reverted and are on trial again. */
+/** The result of confirming the rules. `kept`: the new rules are now permanent. `again`: they had already been reverted, and are now active again and waiting for confirmation. */
 export type Kept = 'kept' | 'again' | 'nothing';
 
 export interface FirewallAnswer {
@@ -514,7 +514,7 @@ export interface FirewallAnswer {
   readonly state: 'in-force' | 'none' | 'trial' | 'taken-back' | 'failed' | 'supposed';
   /** An explanation of the state and what to do about it. Omitted if everything is in order. */
   readonly reason?: string;
-  /** The time remaining in the trial, in milliseconds. */
+  /** The time in milliseconds until the new rules are reverted unless they are confirmed. */
   readonly leftMs?: number;
   readonly rows: readonly FirewallRow[];
   /** Containers that tried to reach a service without declaring it. In a preview, the recent connections that would be blocked. */
@@ -573,13 +573,13 @@ export interface ValueRow {
   readonly from: 'environment' | 'default' | 'missing' | 'unset';
   readonly default: string | null;
   readonly description: string;
-  /** The edit that set the value. Null if there is no value or this host no longer has that edit. */
+  /** The configuration change that set the value. Null if there is no value or this host no longer has that change in its history. */
   readonly setBy: {
     readonly operator: string;
     readonly at: string;
     readonly edit: string;
   } | null;
-  /** The services that use the value, and host files that use it, listed as 'file NAME'. */
+  /** What uses the value: services by name, and files that are written to hosts as 'file NAME'. */
   readonly usedBy: readonly string[];
   /** The file that declares the value. */
   readonly source: string;
@@ -587,7 +587,7 @@ export interface ValueRow {
 
 export interface FileRow {
   readonly name: string;
-  /** The kind of the file's default content, or null if it has only variants. */
+  /** Whether the file's default content is a template or plain content. Null if the file has only host-specific variants. */
   readonly kind: 'template' | 'content' | null;
   readonly variants: number;
   readonly onChange: 'restart' | 'reload' | 'none';
@@ -608,7 +608,7 @@ export interface FileRow {
 
 export interface FileDetails {
   readonly name: string;
-  /** The kind of the file's default content, or null if it has only variants. */
+  /** Whether the file's default content is a template or plain content. Null if the file has only host-specific variants. */
   readonly kind: 'template' | 'content' | null;
   readonly variants: number;
   readonly onChange: 'restart' | 'reload' | 'none';
@@ -629,21 +629,21 @@ export interface FileDetails {
   readonly texts: readonly {
     readonly when: Readonly<Record<string, string>> | null;
     readonly kind: 'template' | 'content';
-    /** The text, or null if the content is large or binary and is stored as a blob. */
+    /** The file's text, or null if the content is large or binary and is stored separately under the hash in `blob`. */
     readonly text: string | null;
     readonly blob: string | null;
   }[];
   /** The file as rendered for the requested host. Omitted if no host was requested. */
   readonly filled?: {
     readonly host: string;
-    /** The text, or null if the content is large or binary and is stored as a blob. */
+    /** The file's text, or null if the content is large or binary and is stored separately under the hash in `blob`. */
     readonly text: string | null;
     readonly blob: string | null;
   };
 }
 
 export interface AlertAckAnswer {
-  /** The hash of the edit, or null if nothing needed to change. */
+  /** The hash that identifies the configuration change, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
   /** With `wait`, the names of the online members that have received the change. */
@@ -794,7 +794,7 @@ export interface LeaveAnswer {
   readonly toldPeers?: number;
   /** One line for each storage whose data exists only on this host. Omitted if there is none. */
   readonly files?: readonly string[];
-  /** With `dryRun`, the lines that `files` would contain. */
+  /** With `dryRun`, one line for each storage whose data exists only on this host. */
   readonly plan?: readonly string[];
 }
 
@@ -812,9 +812,9 @@ export interface MapAnswer {
   readonly height: number;
   readonly lanes: readonly MapLane[];
   readonly boxes: readonly MapBox[];
-  /** The links between boxes, which are drawn when a user selects a box. */
+  /** The relationships between boxes, which are drawn as lines when a user selects a box. */
   readonly links: readonly MapLink[];
-  /** The number of links that were omitted because there are too many. */
+  /** The number of relationships between boxes that were omitted from `links` because there are too many. */
   readonly moreLinks: number;
 }
 
@@ -824,9 +824,9 @@ export interface MapLane {
   readonly y: number;
   readonly width: number;
   readonly height: number;
-  /** The lane's name, such as '10.0.1.0/24', 'dc=east' or 'role web'. It can be passed as the `lane` parameter. */
+  /** The name of this group of boxes, such as '10.0.1.0/24', 'dc=east' or 'role web'. Pass it as the `lane` parameter to expand the group. */
   readonly name: string;
-  /** The lane's title, split into lines as drawn. */
+  /** The title of this group of boxes, split into lines as drawn. */
   readonly title: readonly string[];
 }
 
@@ -835,11 +835,11 @@ export interface MapBox {
   readonly y: number;
   readonly width: number;
   readonly height: number;
-  /** The box's ID, such as 'host/web-1', 'service/site' or 'storage/files'. A collapsed lane has an ID such as 'lane/10.0.1.0/24'. */
+  /** The box's ID, such as 'host/web-1', 'service/site' or 'storage/files'. The summary box of a collapsed group has an ID such as 'lane/10.0.1.0/24'. */
   readonly id: string;
   readonly kind: 'host' | 'service' | 'storage' | 'hosts' | 'services';
   readonly name: string;
-  /** The name of the lane that contains the box. */
+  /** The name of the lane (the group of boxes on the map) that contains this box. */
   readonly lane: string;
   /** The status text, such as 'ready', 'dead: last seen 14:01 UTC', '1 of 2 running, failing' or '12 ready, 1 dead'. */
   readonly state: string;
@@ -853,7 +853,7 @@ export interface MapBox {
   /** The host's address. Present only for hosts. */
   readonly address?: string | null;
   readonly roles?: readonly string[];
-  /** For a collapsed lane, the number of hosts, or of services and storage, that it contains. */
+  /** The number of hosts, or of services and storage, that this box summarizes. Present only if the box represents a collapsed group. */
   readonly count?: number;
 }
 
@@ -861,7 +861,7 @@ export interface MapBox {
 export type MapTone = 'ok' | 'busy' | 'warn' | 'bad' | 'unknown' | 'off';
 
 export interface MapLink {
-  /** The ID of the service or storage box where the link starts. `to` is the ID of the related box. */
+  /** The ID of the service or storage box at which this line on the map starts. `to` is the ID of the related box. */
   readonly from: string;
   readonly to: string;
   readonly relation: MapRelation;
@@ -937,13 +937,13 @@ export interface StatusAnswer {
   readonly planIsStale: boolean;
   /** One line for each difference between the desired and the actual state. */
   readonly differences: readonly string[];
-  /** One line for each storage that has quarantined data. This does not affect `ok`. Omitted if there is none, and by older releases. */
+  /** One line for each storage with files that Trellis moved aside instead of deleting. This does not affect `ok`. Omitted if there is none, and by older releases. */
   readonly setAside?: readonly string[];
-  /** One line for each long copy in progress, and for each failover whose previous primary is still offline. Omitted if there is none, and by older releases. */
+  /** One line for each long-running storage copy, and for each storage failover whose previous primary host is still offline. Omitted if there is none, and by older releases. */
   readonly replication?: readonly string[];
   /** One line for each drained host that still runs instances or has been drained for a long time. Omitted if there is none, and by older releases. */
   readonly drains?: readonly string[];
-  /** One line for each move that is waiting for a maintenance window, and for each overbooked host. Omitted if there is none, and by older releases. */
+  /** One line for each instance whose move is waiting for a maintenance window, and for each host whose resources are overcommitted. Omitted if there is none, and by older releases. */
   readonly placing?: readonly string[];
 }
 
@@ -999,12 +999,12 @@ export interface ExclusiveRow {
   readonly state: string;
   /** How many more host failures the service tolerates without intervention. 0 means that the next failure may stop it, and -1 that it is not running or no host can take it over. */
   readonly survives: number;
-  /** Why the service cannot tolerate more failures than `survives`. */
+  /** A description of what keeps the service from tolerating more host failures than the number in `survives`. */
   readonly limit: string;
 }
 
 export interface QuorumAnswer {
-  /** The sequence number of the voter configuration. This and `generation` are null if this host knows of no configuration. */
+  /** The sequence number of the current set of voters. This and `generation` are null if this host does not know the voters yet. */
   readonly n: number | null;
   readonly generation: number | null;
   readonly mode: 'none' | 'single' | 'pair' | 'majority';
@@ -1016,7 +1016,7 @@ export interface QuorumAnswer {
   readonly survives: number;
   /** A description of what happens if one more voter fails. */
   readonly ifOneMoreGoes: string;
-  /** Explains why this information comes from other hosts. '' if this host's guard process is responding. */
+  /** A notice that this information comes from other hosts, because this host's guard process is not responding. Empty otherwise. */
   readonly note: string;
 }
 
@@ -1045,7 +1045,7 @@ export interface ConflictRow {
   }[];
 }
 
-/** The value of a leaf. Lists are atomic: two concurrent lists conflict and are never merged. */
+/** The value of one configuration field. Lists are atomic: two concurrently written lists conflict and are never merged. */
 export type LeafValue = null | boolean | number | string | readonly unknown[];
 
 /** Response of `display add`. */
@@ -1059,16 +1059,16 @@ export interface DisplayAnswer {
   readonly fingerprint: string;
 }
 
-/** One row of `display ls`. */
+/** A wall display (a screen with a read-only view of the cluster), as listed by `trellis display ls`. */
 export interface DisplayRow {
   readonly name: string;
-  /** The operator who added the display. */
+  /** The operator who added the wall display. */
   readonly operator: string;
   readonly since: string;
 }
 
 export interface ApplyAnswer {
-  /** Objects ('<kind> <name>') that were created from this source but are no longer in the file. They are kept unless `prune` is set. */
+  /** Objects ('<kind> <name>') that an earlier version of the file created but that are no longer in it. They are kept unless `prune` is set. */
   readonly absent: readonly string[];
   /** Services in the file that an operator has stopped. */
   readonly stopped: readonly string[];
@@ -1102,7 +1102,7 @@ export interface ApplyAnswer {
   readonly plan: PlanAnswer | null;
   readonly dryRun: boolean;
   readonly seenBy?: readonly string[];
-  /** After waiting, the services that still run their previous version because a maintenance window or a freeze delays their rollout. Omitted if there are none. */
+  /** The services that still run their previous version after the wait, because their rollout is waiting for a maintenance window or an operator has frozen changes. Omitted if there are none. */
   readonly held?: readonly string[];
 }
 
@@ -1118,7 +1118,7 @@ export interface DiffAnswer {
   /** Number of changes omitted because the list is too long. */
   readonly more: number;
   readonly pruned: readonly string[];
-  /** Objects from this source that are no longer in the file. They are kept unless `prune` is set. */
+  /** Objects that an earlier version of the file created but that are no longer in it. They are kept unless `prune` is set. */
   readonly absent: readonly string[];
   readonly foreign: readonly ForeignFields[];
 }
@@ -1139,7 +1139,7 @@ export interface EnvRow {
   readonly name: string;
   readonly hosts: number;
   readonly live: number;
-  /** The environment's voters. Empty for environments other than this host's, whose voters it does not know. */
+  /** The hosts that vote on leases in the environment. Empty for other environments, because a host knows only the voters of its own. */
   readonly voters: readonly string[];
   readonly hasQuorum: boolean | null;
   readonly frozen: boolean | null;
@@ -1150,7 +1150,7 @@ export interface EnvDetails {
   readonly name: string;
   readonly hosts: number;
   readonly live: number;
-  /** The environment's voters. Empty for environments other than this host's, whose voters it does not know. */
+  /** The hosts that vote on leases in the environment. Empty for other environments, because a host knows only the voters of its own. */
   readonly voters: readonly string[];
   readonly hasQuorum: boolean | null;
   readonly frozen: boolean | null;
@@ -1164,7 +1164,7 @@ export interface EnvDetails {
   readonly settings?: Readonly<Record<string, string>>;
   /** The feature level that a host must support to make changes in the environment. */
   readonly level: number;
-  /** The highest feature level that all hosts support, and so the maximum for `env set level`. */
+  /** The highest feature level that all hosts support, which is the highest that `trellis env set level` accepts. */
   readonly levelMax: number;
   readonly quorum: QuorumAnswer;
   /** The host that creates plans automatically, or null if there is none. */
@@ -1182,7 +1182,7 @@ export interface EnvDetails {
 export interface ProjectSalt {
   /** The salt, or null if none of the project's files has one. */
   readonly salt: string | null;
-  /** The hashes of all files that are distributed with the project. */
+  /** The hashes of all files that the project has uploaded to the cluster. */
   readonly names: readonly string[];
 }
 
@@ -1193,13 +1193,13 @@ export interface HistoryRow {
   readonly session: string;
   readonly at: string;
   readonly message: string;
-  /** With `values`, the edit's changes, limited to the requested object if there is one. */
+  /** The fields that this configuration change modified, limited to the requested object if there is one. Present only if `values` was requested. */
   readonly changes?: readonly HistoryChange[];
   /** Number of this edit's changes omitted from `changes`, because they concern other objects or the list is too long. */
   readonly more?: number;
   /** Number of fields that still have the value that this edit set. If it is 0, there is nothing to undo. */
   readonly standing?: number;
-  /** With `values`, whether `history undo` would currently change anything. A restart, for example, cannot be undone. */
+  /** Whether `history undo` would currently revert any part of this change. A restart, for example, cannot be undone. Present only if `values` was requested. */
   readonly isUndoable?: boolean;
 }
 
@@ -1211,7 +1211,7 @@ export interface HistoryChange {
   /** The previous value, or null if it was not set. Long values are truncated and end with '…'. */
   readonly from: LeafValue;
   readonly to: LeafValue;
-  /** Set if the field may contain a password. The values are then hidden, and only show whether they were set. */
+  /** Set if the field may contain a password. The old and new values are then replaced with a placeholder, or are null if they were not set. */
   readonly isHidden?: true;
   /** Set if the previous value is no longer known. `from` is then null. */
   readonly isFromLost?: true;
@@ -1221,7 +1221,7 @@ export interface HistoryChange {
 
 /** Response of `history undo`. */
 export interface UndoAnswer {
-  /** The hash of the edit, or null if nothing needed to change. */
+  /** The hash that identifies the configuration change, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
   /** With `wait`, the names of the online members that have received the change. */
@@ -1233,12 +1233,12 @@ export interface UndoAnswer {
   readonly planned: PlanAnswer | null;
   /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
   readonly dryRun?: true;
-  /** The edit being undone. */
+  /** The configuration change that is being undone. */
   readonly of: HistoryRow;
-  /** The changes from the current values to the values before that edit. */
+  /** What the undo changes: each field with its current value and the earlier value that is restored. */
   readonly changes: readonly ValueChange[];
   readonly kept: readonly KeptField[];
-  /** Number of entries omitted from `changes` and `kept` because the lists are too long. */
+  /** The number of entries left out of the lists of reverted (`changes`) and unreverted (`kept`) fields, because the lists are too long. */
   readonly more: number;
 }
 
@@ -1250,7 +1250,7 @@ export interface ValueChange {
   /** The previous value, or null if it was not set. Long values are truncated and end with '…'. */
   readonly from: LeafValue;
   readonly to: LeafValue;
-  /** Set if the field may contain a password. The values are then hidden, and only show whether they were set. */
+  /** Set if the field may contain a password. The old and new values are then replaced with a placeholder, or are null if they were not set. */
   readonly isHidden?: true;
 }
 
@@ -1270,7 +1270,7 @@ export interface KeptField {
 }
 
 export interface DrainAnswer {
-  /** The hash of the edit, or null if nothing needed to change. */
+  /** The hash that identifies the configuration change, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
   /** With `wait`, the names of the online members that have received the change. */
@@ -1346,7 +1346,7 @@ export interface HostRow {
 }
 
 export interface HostRemovedAnswer {
-  /** The hash of the edit, or null if nothing needed to change. */
+  /** The hash that identifies the configuration change, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
   /** With `wait`, the names of the online members that have received the change. */
@@ -1364,7 +1364,7 @@ export interface HostRemovedAnswer {
 
 export interface ReconnectAnswer {
   readonly host: string;
-  /** The member was already connected, so the address was not used. */
+  /** True if the host was already connected, so the given address was not used. */
   readonly wasConnected: boolean;
   /** With `dryRun`, the steps that would be taken. */
   readonly plan?: readonly string[];
@@ -1375,7 +1375,7 @@ export interface RescanAnswer {
   readonly inventory: InventoryFact;
 }
 
-/** The 'inventory' status fact: a host's hardware and software. It is collected at startup, periodically and on demand, with bounded lists to keep it small. Sizes are in bytes. */
+/** The inventory that a host publishes of its hardware and software. It is collected at startup, periodically and on demand, with bounded lists to keep it small. Sizes are in bytes. */
 export interface InventoryFact {
   readonly v: 1;
   /** When the inventory was collected, by the host's wall clock. For display only. */
@@ -1487,7 +1487,7 @@ export interface HostDetails {
   readonly engine: string | null;
   /** Metadata that the host supplied when it joined and that no operator has confirmed with `host set`. */
   readonly ownMeta: Readonly<Record<string, string>>;
-  /** Whether the host is frozen, so that it does not acquire leases automatically. */
+  /** Whether an operator has frozen the host, which keeps it from automatically taking over exclusive services. */
   readonly frozen: boolean;
   readonly apiPort: number | null;
   readonly peerPort: number | null;
@@ -1502,7 +1502,7 @@ export interface InstanceRow {
   readonly state: string;
   readonly health: string;
   readonly image: string;
-  /** The fencing epoch of the lease, or null if this host does not hold the lease or the service needs none. */
+  /** The epoch of the service's lease, a number that increases with every new holder. Null if the instance's host does not hold the lease or the service needs none. */
   readonly epoch: number | null;
   readonly ports: readonly {
     readonly name: string;
@@ -1565,7 +1565,7 @@ export interface WaitedAnswer {
 
 export interface ImageRow {
   readonly reference: string;
-  /** The hash of the image's manifest. In a `dryRun` push of an image that is not stored yet, this is '' and the size is 0. */
+  /** The hash of the image's manifest. In a dry run of a push for an image that is not stored yet, this is empty and `sizeBytes` is zero. */
   readonly manifest: string;
   readonly imageId: string;
   readonly sizeBytes: number;
@@ -1587,7 +1587,7 @@ export interface ImagesFound {
 }
 
 export interface ImagesRemovedAnswer {
-  /** The hash of the edit, or null if nothing needed to change. */
+  /** The hash that identifies the configuration change, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
   /** With `wait`, the names of the online members that have received the change. */
@@ -1733,10 +1733,10 @@ export interface MoveAnswer {
   readonly title: string;
   /** The host that holds the lease, or null if this host knows of none. */
   readonly holder: string | null;
-  /** The holder's fencing epoch, or the newest known epoch. 0 if the lease has never been held. */
+  /** The lease's epoch, a number that increases with every new holder. Without a holder, this is the latest known epoch, or 0 if the lease has never been held. */
   readonly epoch: number;
   readonly voters: readonly string[];
-  /** Time until the holder's lease expires, as known on this host. The holder renews it long before then. Null if the time is unknown, or the lease is not held or is parked. */
+  /** Time until the lease expires, as known on this host. The holder renews it long before then. Null if the time is unknown, no host holds the lease, or it is parked (held indefinitely without renewal). */
   readonly expiresInMs: number | null;
   readonly from: string | null;
   readonly to: string | null;
@@ -1755,12 +1755,12 @@ export interface LeaseRow {
   readonly services: readonly string[];
   /** The host that holds the lease, or null if this host knows of none. */
   readonly holder: string | null;
-  /** The holder's fencing epoch, or the newest known epoch. 0 if the lease has never been held. */
+  /** The lease's epoch, a number that increases with every new holder. Without a holder, this is the latest known epoch, or 0 if the lease has never been held. */
   readonly epoch: number;
-  /** The holder's state: 'opening', 'active', 'frozen', 'handing-over' or 'parked'. Without a holder, 'acquiring' or 'waiting' if this host is trying to get the lease, and otherwise 'free'. */
+  /** The holder's state: 'opening', 'active', 'frozen', 'handing-over' or 'parked' (held without renewal across a restart). Without a holder, 'acquiring' or 'waiting' if this host is trying to get the lease, and otherwise 'free'. */
   readonly state: string;
   readonly voters: readonly string[];
-  /** Time until the holder's lease expires, as known on this host. The holder renews it long before then. Null if the time is unknown, or the lease is not held or is parked. */
+  /** Time until the lease expires, as known on this host. The holder renews it long before then. Null if the time is unknown, no host holds the lease, or it is parked (held indefinitely without renewal). */
   readonly expiresInMs: number | null;
   /** The hosts that may hold the lease, in order of preference. */
   readonly candidates: readonly string[];
@@ -1788,12 +1788,12 @@ export interface LeaseDetails {
   readonly services: readonly string[];
   /** The host that holds the lease, or null if this host knows of none. */
   readonly holder: string | null;
-  /** The holder's fencing epoch, or the newest known epoch. 0 if the lease has never been held. */
+  /** The lease's epoch, a number that increases with every new holder. Without a holder, this is the latest known epoch, or 0 if the lease has never been held. */
   readonly epoch: number;
-  /** The holder's state: 'opening', 'active', 'frozen', 'handing-over' or 'parked'. Without a holder, 'acquiring' or 'waiting' if this host is trying to get the lease, and otherwise 'free'. */
+  /** The holder's state: 'opening', 'active', 'frozen', 'handing-over' or 'parked' (held without renewal across a restart). Without a holder, 'acquiring' or 'waiting' if this host is trying to get the lease, and otherwise 'free'. */
   readonly state: string;
   readonly voters: readonly string[];
-  /** Time until the holder's lease expires, as known on this host. The holder renews it long before then. Null if the time is unknown, or the lease is not held or is parked. */
+  /** Time until the lease expires, as known on this host. The holder renews it long before then. Null if the time is unknown, no host holds the lease, or it is parked (held indefinitely without renewal). */
   readonly expiresInMs: number | null;
   readonly profile: string | null;
   readonly onLoss: string | null;
@@ -1810,7 +1810,7 @@ export interface LeaseDetails {
     readonly to: string | null;
     readonly step: 'preparing' | 'stopping' | 'clearing' | 'settling';
   } | null;
-  /** The state of the holder's cgroup gate, or null if the holder could not be queried. */
+  /** The state of the cgroup that freezes the holder's containers if the lease is lost. Null if the holder could not be queried. */
   readonly gate: {
     readonly host: string;
     readonly state: string;
@@ -1820,7 +1820,7 @@ export interface LeaseDetails {
   /** The lease's recent events, oldest first. */
   readonly history: readonly LeaseHistoryRow[];
   readonly quorum: QuorumAnswer;
-  /** How many more host failures, of any hosts, the lease tolerates without intervention. See `QuorumAnswer.survives`. */
+  /** How many more hosts can fail, whichever they are, before the lease needs operator action. See `QuorumAnswer.survives`. */
   readonly survives: number;
   /** The host that produced this response, which is the holder if it could be reached. */
   readonly seenFrom: string;
@@ -1828,7 +1828,7 @@ export interface LeaseDetails {
 
 export interface CandidateRow {
   readonly host: string;
-  /** The host's rank among the candidates, starting at 1. Null if the host has the role but is not a candidate. */
+  /** The host's position in the order of preference for the lease, starting at 1. Null if the host has the required role but is not eligible. */
   readonly place: number | null;
   readonly isHolder: boolean;
   /** Whether the host would acquire the lease if the holder failed now. */
@@ -1853,7 +1853,7 @@ export interface CandidateReason {
   readonly text: string;
 }
 
-/** The durations defined by the lease's timing profile. */
+/** The lease's renewal interval and timeouts, as defined by its timing profile. */
 export interface LeaseTiming {
   readonly exclusionMs: number;
   readonly authorityMs: number;
@@ -1879,10 +1879,10 @@ export interface YieldAnswer {
 
 export interface NameRow {
   readonly service: string;
-  /** The DNS name, in the form '<service>.<env>.internal'. It resolves to `address`, where the port is reached as `number`. */
+  /** The DNS name, in the form '<service>.<env>.internal'. It resolves to the cluster-wide `address`, on which this port has the port number `number`. */
   readonly name: string;
   readonly address: string;
-  /** The service's own address, where the port keeps its container port number. Inside containers, the short service name resolves to it. Omitted if some hosts do not support such addresses. */
+  /** An address for this service alone, on which each port has the same number as in the container. Inside containers, the short service name resolves to it. Omitted if some hosts do not support such addresses. */
   readonly ownAddress?: string;
   readonly port: string;
   readonly protocol: string;
@@ -1935,7 +1935,7 @@ export interface LoginAnswer {
 
 export interface LoginsAnswer {
   readonly logins: readonly LoginRow[];
-  /** The hosts that did not respond. Their logins are missing from the list unless they have changed something. */
+  /** The hosts that did not respond. A login on one of them is listed only if it has been used to change something. */
   readonly unheard: readonly UnheardHost[];
 }
 
@@ -1945,7 +1945,7 @@ export interface LoginRow {
   readonly operator: string;
   readonly host: string;
   readonly until: string;
-  /** Whether the login's host reported it. If false, the login is known only from records that it signed and may no longer be active. */
+  /** Whether the host on which the operator logged in confirmed the login. If false, the login is known only from changes that it signed and may no longer be active. */
   readonly isHeard: boolean;
 }
 
@@ -1961,14 +1961,14 @@ export interface LogoutAnswer {
   /** Number of matching logins that the caller is not allowed to revoke. */
   readonly refused: number;
   readonly notReached: readonly UnheardHost[];
-  /** The operator whose login this host's socket uses from now on, or null if there is none. */
+  /** After the logout, the operator that commands on this host's local socket run as, or null if none is logged in. */
   readonly next?: string | null;
 }
 
 /** Result of logging out on this host, or of logging out the current token. */
 export interface OwnLogoutAnswer {
   readonly operators: readonly string[];
-  /** The operator whose login this host's socket uses from now on, or null if there is none. Omitted over HTTPS. */
+  /** After the logout, the operator that commands on this host's local socket run as, or null if none is logged in. Omitted over HTTPS. */
   readonly next?: string | null;
 }
 
@@ -1994,7 +1994,7 @@ export interface PassphraseAnswer {
 }
 
 export interface RevertAnswer {
-  /** The hash of the edit, or null if nothing needed to change. */
+  /** The hash that identifies the configuration change, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
   /** With `wait`, the names of the online members that have received the change. */
@@ -2017,7 +2017,7 @@ export interface ChangeRow {
   readonly now: string | null;
   readonly before: string | null;
   readonly at: string;
-  /** The host of the login that signed the change. */
+  /** The host on which the operator was logged in when they made the change. */
   readonly host: string;
   readonly login: string;
 }
@@ -2071,7 +2071,7 @@ export interface ProjectGround {
     readonly profiles?: readonly string[];
     /** The image of each service without its tag, keyed by the service's name in the file. Omitted by older releases. */
     readonly images?: Readonly<Record<string, string>>;
-    /** Whether the project includes packed files (see `file salt`). Omitted by older releases. */
+    /** Whether files were uploaded to the cluster with the project. Omitted by older releases. */
     readonly hasFiles?: boolean;
     /** The host that holds the project's lease. Omitted if the project has no lease or no host holds it. */
     readonly runsOn?: string;
@@ -2087,7 +2087,7 @@ export interface ProjectGround {
     readonly isAlive: boolean;
     /** Why the host cannot hold leases, or null if it can. */
     readonly leaseFault: string | null;
-    /** Set, for a new project, if this host is the only voter of a two-host environment. */
+    /** Set if this host is the only lease voter in a two-host environment. Reported only for a project that does not exist yet. */
     readonly isSoleVoter?: true;
     /** Whether the host already has files in the directory where a new project would store its data. */
     readonly hasFiles: boolean;
@@ -2100,7 +2100,7 @@ export interface ProjectGround {
   readonly declared?: Readonly<Record<string, readonly string[]>>;
   /** Whether each requested image defines a health check. Images that are not available on this host are omitted. */
   readonly checks?: Readonly<Record<string, boolean>>;
-  /** Non-empty volumes in this host's container engine that Trellis does not manage. Omitted if the project already exists or the volumes are unknown. */
+  /** Non-empty volumes in this host's container engine that Trellis does not manage. Omitted if the project already exists or the engine could not be queried. */
   readonly volumes?: readonly UnmanagedVolume[];
   /** Other projects that were last applied from this host. Omitted if the project already exists. */
   readonly others?: readonly FormerProject[];
@@ -2192,13 +2192,13 @@ export interface ChangeAnswer {
   readonly to: string;
   /** The state of the rollout. - `going`: instances are being replaced. - `waiting`: it is paused. - `halted`: the new version failed, and the rollout stopped. - `back`: the new version failed and was rolled back. - `done`: it is complete. */
   readonly state: 'going' | 'waiting' | 'halted' | 'back' | 'done';
-  /** Set when the rollout is paused on purpose, by a maintenance window or a frozen environment. */
+  /** Set when the rollout is paused on purpose, because it waits for a maintenance window or an operator has frozen the environment. */
   readonly isHeld?: true;
   /** When an operator started the rollout (ISO 8601), or null if that is no longer known. */
   readonly since: string | null;
   /** The host that coordinates the rollout, or null if there is none or none is needed. */
   readonly turnsFrom: string | null;
-  /** The state of each slot, in plan order. */
+  /** The state of each instance, in the order of the plan. */
   readonly slots: readonly ChangedSlot[];
   /** A description of the rollout's progress and of what is blocking it, or null if it is complete. */
   readonly cause: string | null;
@@ -2208,16 +2208,16 @@ export interface ChangeAnswer {
   readonly back: string | null;
 }
 
-/** The rollout state of one slot of a service. */
+/** The progress of a rollout for one instance of a service. */
 export interface ChangedSlot {
   /** The instance name, such as 'site-0'. */
   readonly instance: string;
   readonly host: string;
-  /** The state of the slot. - `there`: it runs the target version. - `replacing`: its instance is being replaced. - `waiting`: it runs the old version and is waiting for its rollout step. - `refused`: the new version did not become ready. - `missing`: it has no ready instance. */
+  /** The instance's state in the rollout. - `there`: it runs the target version. - `replacing`: it is being replaced. - `waiting`: it runs the old version and is waiting to be replaced. - `refused`: the new version did not become ready. - `missing`: no ready container exists for it. */
   readonly state: 'there' | 'replacing' | 'waiting' | 'refused' | 'missing';
-  /** The running version, in the same form as `from` and `to`, or null if nothing is running. */
+  /** The version that the instance is running, such as the image tag ':1', or null if it is not running. */
   readonly version: string | null;
-  /** Why the new version failed or cannot be started in this slot, or null if no problem is known. */
+  /** Why the new version of this instance failed or cannot be started, or null if no problem is known. */
   readonly why: string | null;
 }
 
@@ -2267,7 +2267,7 @@ export interface ConvertAnswer {
   readonly method: string;
   /** Whether the method was changed. False in a dry run, or if the storage already uses that method. */
   readonly isChanged: boolean;
-  /** The name of the quarantined data that contains the previous files on `host`. Omitted if there were no files. */
+  /** The name of the directory to which the files from before the conversion were moved on `host`. Omitted if there were no files. */
   readonly aside?: string;
   /** With `dryRun`, one line for each action that would be taken. Omitted if there is nothing to do. */
   readonly plan?: readonly string[];
@@ -2296,7 +2296,7 @@ export interface StorageRow {
   readonly lease: string | null;
   /** The host that holds the storage's lease, or null if this host knows of none. */
   readonly active: string | null;
-  /** The holder's epoch, or 0 if the lease has never been held. */
+  /** The epoch of the storage's lease, a number that increases with every new holder. 0 if the lease has never been held. */
   readonly epoch: number;
   /** The names of the services that use the storage. */
   readonly services: readonly string[];
@@ -2304,7 +2304,7 @@ export interface StorageRow {
   readonly hosts: readonly StorageCopyRow[];
   /** The replication method: 'snapshots' or 'rsync'. Omitted if the storage is not replicated or has never been active. */
   readonly method?: string;
-  /** The writes that the last failover left behind. Omitted if no host has any. */
+  /** The writes that had not been replicated at the last failover and exist only on the previous primary. Omitted if there are none. */
   readonly lostWrites?: LostWrites;
 }
 
@@ -2327,7 +2327,7 @@ export interface StorageCopyRow {
   readonly reason: string | null;
   /** Whether the host has files at the path or a complete replica next to it. Null if the host does not report this. */
   readonly hasFiles: boolean | null;
-  /** A usage counter. The host with the highest value used the storage last, and 0 means that this host never did. */
+  /** A counter that orders hosts by when they used the storage: the host with the highest value used it last. 0 means that this host never did. */
   readonly use: number;
   /** Set if files remain at the path of a removed storage. Omitted if there are none or the host does not report them. */
   readonly isLeft?: true;
@@ -2337,7 +2337,7 @@ export interface StorageCopyRow {
   readonly asides: readonly AsideRow[];
 }
 
-/** Data that was quarantined next to a storage's path, because it was in the way or may exist nowhere else. It is kept until an operator discards it. */
+/** Quarantined data: files that Trellis moved to a directory next to the storage's path, because they were in the way or may exist nowhere else. They are kept until an operator discards them. */
 export interface AsideRow {
   readonly name: string;
   /** When the data was quarantined, in ISO 8601 by its host's clock. */
@@ -2349,11 +2349,11 @@ export interface AsideRow {
 export interface LostWrites {
   /** The previous primary, which has the writes. */
   readonly host: string;
-  /** The name of the quarantined data that contains the writes. Null until the previous primary is back online. */
+  /** The name of the directory to which the previous primary moved the data with these writes. Null until that host is back online. */
   readonly aside: string | null;
   /** When the failover happened, in ISO 8601. */
   readonly at: string;
-  /** The time of the data that the storage continued from, or null if unknown. */
+  /** How recent the replica's data was when it became the primary, as a timestamp, or null if unknown. */
   readonly dataAt: string | null;
   /** The estimated length of the period whose writes are missing, or null if unknown. */
   readonly missingMs: number | null;
@@ -2477,7 +2477,7 @@ export interface LiveCluster {
   }[];
   /** The number of plan steps that have not been applied yet. */
   readonly stepsWaiting: number;
-  /** The hash of the most recent configuration change on this host, or null if there is none. */
+  /** The hash of the most recent configuration change that this host knows of, or null if there is none. */
   readonly newestEdit: string | null;
   /** Why this host was removed from the cluster, or null if it is a member. */
   readonly removed: string | null;
@@ -2549,7 +2549,7 @@ export interface LiveHost {
   readonly meta: Readonly<Record<string, string>>;
   /** Set when the host's container engine is not available (`absent`) or not responding (`hung`). */
   readonly engineFault?: 'absent' | 'hung';
-  /** The state of the drain, if an operator has drained the host and it is reachable. Older releases omit it. */
+  /** The progress of moving services off this host, if an operator has drained it and it is reachable. Older releases omit this field. */
   readonly drain?: LiveDrain;
 }
 
@@ -2574,9 +2574,9 @@ export type RowsLeases = Readonly<
       readonly services: readonly string[];
       /** The host that holds the lease, or null if this host knows of none. */
       readonly holder: string | null;
-      /** The holder's fencing epoch, or the newest known epoch. 0 if the lease has never been held. */
+      /** The lease's epoch, a number that increases with every new holder. Without a holder, this is the latest known epoch, or 0 if the lease has never been held. */
       readonly epoch: number;
-      /** The holder's state: 'opening', 'active', 'frozen', 'handing-over' or 'parked'. Without a holder, 'acquiring' or 'waiting' if this host is trying to get the lease, and otherwise 'free'. */
+      /** The holder's state: 'opening', 'active', 'frozen', 'handing-over' or 'parked' (held without renewal across a restart). Without a holder, 'acquiring' or 'waiting' if this host is trying to get the lease, and otherwise 'free'. */
       readonly state: string;
       readonly voters: readonly string[];
       /** The hosts that may hold the lease, in order of preference. */
@@ -2611,7 +2611,7 @@ export interface OutputText {
   readonly host: string;
   readonly instance: string;
   readonly stream: 'stdout' | 'stderr';
-  /** The timestamp from the instance's host, in ISO 8601 with nanoseconds. It can be passed unchanged as `before`. */
+  /** The timestamp from the instance's host, in ISO 8601 with nanoseconds. Pass it unchanged as the `before` parameter to fetch earlier lines. */
   readonly at: string;
   /** The line, with terminal escape sequences preserved and invalid UTF-8 replaced. */
   readonly text: string;
@@ -3034,7 +3034,7 @@ export interface Operations {
       readonly now?: boolean | undefined;
       /** Delete objects that this file created earlier but no longer contains */
       readonly prune?: boolean | undefined;
-      /** Overwrite fields that were changed by other means since the last apply */
+      /** Overwrite fields that were changed outside this file since it was last applied */
       readonly overwrite?: boolean | undefined;
       readonly firstRole?: string | undefined;
       /** Initialize new storage from the existing files on this host */
@@ -3239,7 +3239,7 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** Get the salt of a project's packed files, so that unchanged files keep their hashes */
+  /** Get the random salt used to hash a project's uploaded files, so that unchanged files keep their hashes */
   'file/salt': {
     readonly params: {
       /** Environment to use (default: this host's environment) */
@@ -3469,7 +3469,7 @@ export interface Operations {
       readonly host: string;
       /** Remove the host even if it is online */
       readonly force?: boolean | undefined;
-      /** Remove the host even if the remaining voters have no quorum */
+      /** Remove the host even if too few voting hosts remain to grant leases */
       readonly loseMajority?: boolean | undefined;
     };
     readonly answer: HostRemovedAnswer;
@@ -3624,7 +3624,7 @@ export interface Operations {
       readonly image: string;
     };
     readonly answer: {
-      /** The hash of the edit, or null if nothing needed to change. */
+      /** The hash that identifies the configuration change, or null if nothing needed to change. */
       readonly hash: string | null;
       readonly changed: number;
       /** With `wait`, the names of the online members that have received the change. */
@@ -3637,7 +3637,7 @@ export interface Operations {
       /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
       readonly dryRun?: true;
       readonly reference: string;
-      /** The hash of the image's manifest. In a `dryRun` push of an image that is not stored yet, this is '' and the size is 0. */
+      /** The hash of the image's manifest. In a dry run of a push for an image that is not stored yet, this is empty and `sizeBytes` is zero. */
       readonly manifest: string;
       readonly imageId: string;
       readonly sizeBytes: number;
@@ -3878,7 +3878,7 @@ export interface Operations {
     readonly answer: BalancerTrial;
     readonly message: never;
   };
-  /** Force a lease away from a host that you declare dead */
+  /** Move a lease by force from a host that you declare dead */
   'lease/force-active': {
     readonly params: {
       /** Environment to use (default: this host's environment) */
@@ -3924,13 +3924,13 @@ export interface Operations {
     readonly answer: readonly LeaseRow[];
     readonly message: never;
   };
-  /** Park a host's leases so that it keeps them through a complete shutdown */
+  /** Reserve a host's leases so that it keeps them through a complete shutdown */
   'lease/park': {
     readonly params: {
       /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name?: string | readonly string[] | undefined;
-      /** Apply to all leases of this host (default: the local host) */
+      /** Host whose leases to change (default: the holder of the named lease, or else this host) */
       readonly host?: string | undefined;
       readonly here?: boolean | undefined;
     };
@@ -3993,13 +3993,13 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** Resume normal operation of a host's parked leases */
+  /** Resume normal renewal of the leases that a host reserved with `lease park` */
   'lease/unpark': {
     readonly params: {
       /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name?: string | readonly string[] | undefined;
-      /** Apply to all leases of this host (default: the local host) */
+      /** Host whose leases to change (default: the holder of the named lease, or else this host) */
       readonly host?: string | undefined;
       readonly here?: boolean | undefined;
     };
@@ -4011,7 +4011,7 @@ export interface Operations {
     readonly params: {
       /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** Keep parked leases on this host */
+      /** Keep the leases that `trellis lease park` pinned to this host */
       readonly keepParked?: boolean | undefined;
     };
     readonly answer: YieldAnswer;
@@ -4238,12 +4238,12 @@ export interface Operations {
         | undefined;
       /** Delete objects that this file created earlier but no longer contains */
       readonly prune?: boolean | undefined;
-      /** Overwrite fields that were changed by other means since the last apply */
+      /** Overwrite fields that were changed outside this file since it was last applied */
       readonly overwrite?: boolean | undefined;
       readonly firstRole?: string | undefined;
       /** Initialize new storage from the existing files on this host */
       readonly beginOn?: string | undefined;
-      /** Plan as if this host were removed (this moves more than a drain would) */
+      /** Plan as if this host were removed, moving even the services that a drain would leave on it */
       readonly without?: string | undefined;
     };
     readonly answer: PlanAnswer;
