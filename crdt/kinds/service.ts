@@ -190,10 +190,7 @@ const dependencyInFile = group<Dependency, DependencySpec>({
   ...dependency,
 });
 
-/**
- * The `dependsOn` field. Each dependency is stored as `true` under the other service's name, and is ignored without
- * that value.
- */
+/** The `dependsOn` field. A dependency counts only if `true` is stored under the other service's name. */
 const dependsOn: Form<Service['dependsOn'], readonly DependencySpec[]> = {
   type: `a list of at most ${dependenciesMax} names or maps`,
   schema: {

@@ -71,7 +71,7 @@ test('lists ports with their counters on a phone screen, closes a port and chang
   expect(
     await page.getByRole('region', { name: 'Ports of h1' }).locator('tbody tr').allInnerTexts(),
   ).toEqual([
-    expect.stringMatching(/^443\/tcp\s+everybody\s+site shop.example.com\s+12,031 allowed$/),
+    expect.stringMatching(/^443\/tcp\s+everybody\s+Site shop.example.com\s+12,031 allowed$/),
     expect.stringContaining(hostile),
     expect.stringMatching(
       /^20003\/tcp\s+10.0.0.1\s+h1, h2\s+db\/sql\s+17 refused, last from 2001:/,
