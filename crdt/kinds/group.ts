@@ -8,7 +8,7 @@ import { segmentsOf } from '../document/pointer.ts';
 import type { Described, Form, Part, Parts, PartsOf, Schema } from './field.ts';
 
 interface Rules<Value, Spec> {
-  /** Fields that are stored after the others; see `Kind.storedLast`. */
+  /** Fields that come last in the stored encoding; see `Kind.storedLast`. */
   readonly storedLast?: readonly string[];
   /** Fields that are part of the format but not supported by this release, with a description for the error. */
   readonly later?: Readonly<Record<string, string>>;

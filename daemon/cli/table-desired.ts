@@ -88,7 +88,7 @@ const initOnFlag: Flag = {
   param: 'beginOn',
   kind: 'string',
   value: 'HOST',
-  summary: 'Initialize new storage from the existing files on this host',
+  summary: 'Initialize new storage from the existing files on the given host',
   complete: 'host',
 };
 const timeoutFlag: Flag = {
@@ -124,7 +124,7 @@ export const desiredCommands: readonly Command[] = [
       {
         name: 'no-plan',
         kind: 'boolean',
-        summary: 'Save the change without deploying it; deploy it later with `trellis plan`',
+        summary: 'Save the change without deploying it; `trellis plan` then shows how to deploy it',
       },
       {
         name: 'no-push',
@@ -259,7 +259,7 @@ export const desiredCommands: readonly Command[] = [
         kind: 'string',
         value: 'HOST',
         summary:
-          'Plan as if this host were removed, moving even the services that a drain would leave on it',
+          'Plan as if the given host were removed, moving even the services that a drain would leave on it',
         complete: 'host',
       },
     ],

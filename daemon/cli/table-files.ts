@@ -91,7 +91,7 @@ export const filesCommands: readonly Command[] = [
         name: 'host',
         kind: 'string',
         value: 'HOST',
-        summary: 'Print only the content, as rendered for this host',
+        summary: 'Print only the content, as rendered for the given host',
         complete: 'host',
       },
     ],

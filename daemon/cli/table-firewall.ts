@@ -9,7 +9,7 @@ function hostFlag(summary: string): Flag {
 }
 
 const whereFlags: readonly Flag[] = [
-  hostFlag('Apply only to this host (default: all hosts)'),
+  hostFlag('Apply only to the given host (default: all hosts)'),
   {
     name: 'role',
     kind: 'string',

@@ -79,7 +79,7 @@ export const monitoringCommands: readonly Command[] = [
         name: 'select',
         kind: 'string',
         value: 'NAME',
-        summary: 'Highlight the connections of this host, service or storage',
+        summary: 'Highlight the connections of the given host, service or storage',
       },
       {
         name: 'theme',
@@ -208,7 +208,7 @@ export const monitoringCommands: readonly Command[] = [
         name: 'host',
         kind: 'string',
         value: 'H',
-        summary: 'Also stream the instances on this host',
+        summary: 'Also stream status changes of the instances on the given host',
         complete: 'host',
       },
     ],

@@ -140,7 +140,8 @@ export const operatorCommands: readonly Command[] = [
         name: 'host',
         kind: 'string',
         value: 'HOST',
-        summary: 'Revert only changes from logins used on this host, even if it has been removed',
+        summary:
+          'Revert only changes from logins used on the given host, even if it has been removed',
         complete: 'host',
       },
       {

@@ -9,7 +9,7 @@ const hostFlag: Flag = {
   name: 'host',
   kind: 'string',
   value: 'H',
-  summary: 'Limit to this host',
+  summary: 'Limit to the given host',
   complete: 'host',
 };
 const projectFlag: Flag = {

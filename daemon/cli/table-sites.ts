@@ -198,7 +198,7 @@ export const siteCommands: readonly Command[] = [
     words: ['lb', 'show'],
     section: 'sites',
     summary: 'Show load balancers with their sites and any problems',
-    flags: [{ ...hostFlag, summary: 'Show only the load balancer on this host' }],
+    flags: [{ ...hostFlag, summary: 'Show only the load balancer on the given host' }],
     examples: ['trellis lb show'],
     call: 'lb/show',
     view: 'lbShow',

@@ -138,8 +138,7 @@ export function mayHold(
 
 /**
  * Whether a host could hold a lease if it were not drained, in which case it keeps its replica of the storage up to
- * date. Port conflicts are ignored too, because they may go away, and the service can only start on the host after it
- * has reported whether it has any files.
+ * date. If the plan chooses the storage's initial host, port conflicts are also ignored, since they may be temporary.
  */
 export function mightHold(subject: LeaseSubject, inputs: PlanInputs, host: HostId): boolean {
   const view = new LeaseView(subject, inputs, emptyDynamics);

@@ -1,6 +1,6 @@
 /**
  * Turns a configuration change into a committed plan. Every command that affects what runs where also computes and
- * commits the plan, so that the user needs one command instead of three. With `noPlan`, that is left to `trellis plan`.
+ * commits the plan, so that the user needs one command instead of three. With `noPlan`, the user applies the plan later.
  */
 import { newPrivileges } from '../../../crdt/privileges/objects.ts';
 import type { HostId } from '../../../crdt/ids.ts';
