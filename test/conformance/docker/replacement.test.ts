@@ -337,7 +337,7 @@ describe('container replacement', { timeout: 600_000 }, () => {
 
   test("removes the old container's closed connections from conntrack before stopping it", async () => {
     // The shell ignores the stop signal, which leaves time for the check.
-    const command = ['/bin/sh', '-c', '/node/node /web/web-server.mjs; true'];
+    const command = ['/bin/sh', '-c', 'trap "" TERM; /node/node /web/web-server.mjs; true'];
     await keep(site('deaf', { command, stopGraceMs: 15_000 }));
     await serves('deaf');
     const { address, containerId } = await plugin.fact('web-0');
