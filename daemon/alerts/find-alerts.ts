@@ -61,7 +61,7 @@ function quorumAlerts({ status, env }: AlertSnapshot): Alert[] {
   return [
     alert('no-quorum', env, {
       text: `no quorum in ${env}: ${silent} of ${status.voters.length} voters are unreachable, so exclusive services cannot fail over`,
-      todo: 'bring the hosts back online; if most voters are permanently lost, see `trellis help env force-voters`',
+      todo: 'bring the hosts back online; if a majority of the voters is permanently lost, see `trellis help env force-voters`',
     }),
   ];
 }

@@ -42,14 +42,12 @@ function interruptionOf(
   judged: readonly InstanceAction<RunningInstance>[],
   after: Planned,
 ): Interruption | null {
-  const recreated = judged.filter(({ action: plannedAction }) => plannedAction === 'anew');
+  const recreated = judged.filter(({ action }) => action === 'anew');
   const stopping = [
-    ...judged.filter(
-      ({ action: plannedAction }) => !['stays', 'moves', 'anew'].includes(plannedAction),
-    ),
+    ...judged.filter(({ action }) => !['stays', 'moves', 'anew'].includes(action)),
     ...recreated.slice(0, missingAtOnce(service, recreated.length, after)),
   ];
-  const back = stopping.filter(({ action: plannedAction }) => plannedAction !== 'ends');
+  const back = stopping.filter(({ action }) => action !== 'ends');
   const [first] = back.length > 0 ? back : stopping;
   if (first === undefined) return null;
   const standsStill = stopping.length === judged.length;

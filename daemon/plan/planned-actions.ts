@@ -326,11 +326,7 @@ function withFollowers<T extends PlacedInstance>(
     const late = followed.filter(({ name, others }) => {
       const other = others.find(({ service }) => isAddressNew(out.get(service)));
       const own = out.get(name) ?? [];
-      if (
-        other === undefined ||
-        !own.some(({ action: plannedAction }) => plannedAction === 'stays')
-      )
-        return false;
+      if (other === undefined || !own.some(({ action }) => action === 'stays')) return false;
       const why = `it is recreated with the new address of ${other.service}`;
       out.set(
         name,

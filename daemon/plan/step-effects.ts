@@ -82,26 +82,23 @@ function placedBefore({ before, holderOf, judge }: StepContext): readonly Placed
     });
 }
 
-function withEffect(
-  step: PlanStep,
-  { action: plannedAction, instance }: InstanceAction<Placed>,
-): PlanStep {
-  if (plannedAction === 'stays') return step;
-  if (plannedAction !== 'handed-over' || instance.isNowhere) return { ...step, effect: 'anew' };
+function withEffect(step: PlanStep, { action, instance }: InstanceAction<Placed>): PlanStep {
+  if (action === 'stays') return step;
+  if (action !== 'handed-over' || instance.isNowhere) return { ...step, effect: 'anew' };
   return { ...step, kind: 'move', effect: 'move', from: step.host, host: '' };
 }
 
 /** Returns the step to display for an instance, or null if it keeps running unchanged. */
 function stepOf(
-  { action: plannedAction, why: reason, instance }: InstanceAction<Placed>,
+  { action, why: reason, instance }: InstanceAction<Placed>,
   names: ReadonlyMap<HostId, string>,
 ): PlanStep | null {
   const { service, slot, lease, isNowhere } = instance;
   const host = names.get(instance.host);
   if (host === undefined || isNowhere) return null;
   const base = { service, slot, ...(lease === null ? {} : { lease }), reason };
-  if (plannedAction === 'anew') return { ...base, kind: 'update', effect: 'anew', host };
-  return plannedAction === 'handed-over'
+  if (action === 'anew') return { ...base, kind: 'update', effect: 'anew', host };
+  return action === 'handed-over'
     ? { ...base, kind: 'move', effect: 'move', from: host, host: '' }
     : null;
 }

@@ -49,7 +49,7 @@ test('shows a rollout instance by instance, and rolls it back after it completes
   const change = page.getByRole('region', { name: 'Rollout from :1 to :2 is in progress' });
   await rowOf(change, 'site-1').getByText('Updating').waitFor();
   await rowOf(change, 'site-2').getByText('Pending').waitFor();
-  world.fates.delete('site-1');
+  world.behaviors.delete('site-1');
   await page.getByText('All 3 instances are running :2.').waitFor({ timeout: 30_000 });
   expect(await change.count()).toBe(0);
   // A version becomes a rollback target only after its monitoring period has ended.

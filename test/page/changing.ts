@@ -54,10 +54,10 @@ export async function changingWorld(): Promise<PageWorld> {
     { number: runNumber(yesterdayS, false), state: 'failed', exitCode: 3 },
     { number: runNumber(yesterdayS - 86_400, true), state: 'done', exitCode: 0 },
   ]);
-  world.fates.set('site-1', { successor: 'slow' });
+  world.behaviors.set('site-1', { successor: 'slow' });
   const refuses = 'answers 500 for / for 2 min';
-  world.fates.set('api', { successor: { refuses } });
-  world.fates.set('shop', {
+  world.behaviors.set('api', { successor: { refuses } });
+  world.behaviors.set('shop', {
     successor: { refuses: 'its program ended 3 times, last with exit code 1' },
   });
   world.setWall(nowMs - 4 * minuteMs);

@@ -52,9 +52,9 @@ export class PageEngine implements Engine {
   #reported = '';
   #reportedAtMs = 0;
 
-  constructor(options: EngineOptions, world: { readonly fates: Behaviors; wallMs(): number }) {
+  constructor(options: EngineOptions, world: { readonly behaviors: Behaviors; wallMs(): number }) {
     this.#options = options;
-    this.#behaviors = world.fates;
+    this.#behaviors = world.behaviors;
     this.#wallMs = () => world.wallMs();
   }
 

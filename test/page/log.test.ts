@@ -15,7 +15,7 @@ let browser: Browser;
 async function talkingWorld(): Promise<PageWorld> {
   const startWallMs = Date.now() - lines * 1_000;
   const made = await PageWorld.make('shop', { hostCount: 1, roles: ['web'], startWallMs });
-  made.fates.set('site', {
+  made.behaviors.set('site', {
     log: Array.from({ length: 2 * lines }, (_, i) => (i === 0 ? word : `GET / 200 ${i} ms`)),
   });
   const services = { site: { role: 'web', image: 'demo/site:1' } };

@@ -132,8 +132,8 @@ function greeting(text: string): string {
   return JSON.stringify({ apiVersion: 'trellis/v1', services: { site } });
 }
 
-function setBehaviors({ fates: plannedActions, guards }: PageWorld): void {
-  plannedActions.set('mail-1', {
+function setBehaviors({ behaviors, guards }: PageWorld): void {
+  behaviors.set('mail-1', {
     say: ({ sinceMs, forMs }) => ({
       state: 'exited',
       restarts: 5 + Math.floor(forMs / minuteMs),
@@ -142,11 +142,11 @@ function setBehaviors({ fates: plannedActions, guards }: PageWorld): void {
     log: ['starting 3.2', 'smtp: cannot bind 0.0.0.0:25: permission denied'],
     again: { everyMs: minuteMs, exitCode: 1 },
   });
-  plannedActions.set('api-1', {
+  behaviors.set('api-1', {
     say: () => ({ health: 'unhealthy', healthAnswer: `503: ${hostile}` }),
     log: [`GET /healthz 503 1 ms: ${hostile}`],
   });
-  plannedActions.set('report', {
+  behaviors.set('report', {
     say: ({ sinceMs }) => ({
       state: 'exited',
       isDone: true,
@@ -154,16 +154,16 @@ function setBehaviors({ fates: plannedActions, guards }: PageWorld): void {
     }),
     log: ['412 rows written', 'done'],
   });
-  plannedActions.set('import', {
+  behaviors.set('import', {
     say: () => ({ health: 'starting', healthAnswer: 'refused at 172.20.0.9:80' }),
     log: ['reading the catalogue: 31 %'],
   });
-  plannedActions.set(longName, { log: ['waiting for the end of the month'] });
-  plannedActions.set('agent', { isStubborn: true });
-  plannedActions.set('wal', {
+  behaviors.set(longName, { log: ['waiting for the end of the month'] });
+  behaviors.set('agent', { isStubborn: true });
+  behaviors.set('wal', {
     exitCode: 3,
     log: ['wal: the directory /data belongs to another cluster'],
   });
-  plannedActions.set('cache', { log: ['ready to accept connections'] });
+  behaviors.set('cache', { log: ['ready to accept connections'] });
   guards.refusals.set('wal', 'its container did not start: exit code 3');
 }

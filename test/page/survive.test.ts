@@ -25,10 +25,10 @@ const propagationMs = 600;
 
 /** Triggers live updates, and waits for each one to appear on the page before triggering the next. */
 async function refresh(page: Page, times: number): Promise<void> {
-  const plannedAction = world.fates.get('mail-1');
+  const plannedAction = world.behaviors.get('mail-1');
   for (let restarts = 1_000; restarts < 1_000 + times; restarts++) {
     const lastEnd = { atMs: 0, exitCode: 1, text: 'exit code 1' };
-    world.fates.set('mail-1', {
+    world.behaviors.set('mail-1', {
       ...plannedAction,
       say: () => ({ state: 'exited', restarts, lastEnd }),
     });

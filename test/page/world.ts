@@ -71,7 +71,7 @@ export class PageWorld {
   readonly sim: TrellisWorld;
   readonly guards: PageGuards;
   /** Overrides for how services behave, keyed by instance name or by service name. */
-  readonly fates = new Map<string, Behavior>();
+  readonly behaviors = new Map<string, Behavior>();
   /** The clock that users of the web UI see. */
   readonly clock: Clock;
   readonly distant: LightweightHost[] = [];
@@ -109,7 +109,7 @@ export class PageWorld {
       kit: founded.kit,
       isStarted: false,
       makeEngine: (of) => {
-        const engine = new PageEngine(of, { fates: this.fates, wallMs });
+        const engine = new PageEngine(of, { behaviors: this.behaviors, wallMs });
         engines.push(engine);
         return engine;
       },

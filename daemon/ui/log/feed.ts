@@ -97,7 +97,7 @@ export class LogFeed {
   readonly blocks = signal<readonly Block[]>([]);
   readonly state = signal<FeedState>('opening');
   /** The error that interrupted the stream while it is being retried, or null. */
-  readonly trouble = signal<string | null>(null);
+  readonly problem = signal<string | null>(null);
   /** The error from loading an older or newer page, or null. */
   readonly pageError = signal<string | null>(null);
   readonly missing = signal<readonly MissingOutput[]>([]);
@@ -143,9 +143,9 @@ export class LogFeed {
     for (let attempts = 0; !this.#isOpen && !signal.aborted; attempts++) {
       try {
         await (this.#at === null ? this.#openEnd(signal) : this.#openAt(this.#at, signal));
-        this.trouble.value = null;
+        this.problem.value = null;
       } catch (error) {
-        this.trouble.value = this.#errorMessage(error, signal);
+        this.problem.value = this.#errorMessage(error, signal);
         await this.#pause(attempts, signal);
       }
     }
@@ -329,7 +329,7 @@ export class LogFeed {
       const ended = new AbortController();
       const markHealthy = (): void => {
         attempts = 0;
-        this.trouble.value = null;
+        this.problem.value = null;
       };
       const hooks: FollowHooks = {
         onBegin: () => void this.#begin(AbortSignal.any([signal, ended.signal]), markHealthy),
@@ -346,7 +346,7 @@ export class LogFeed {
         markHealthy();
         await wait(quietMs, signal);
       } catch (error) {
-        this.trouble.value = this.#errorMessage(error, signal);
+        this.problem.value = this.#errorMessage(error, signal);
         await this.#pause(attempts, signal);
       }
     }
@@ -357,7 +357,7 @@ export class LogFeed {
    * because it ends immediately if nothing is running or the host rejects it.
    */
   async #begin(stream: AbortSignal, markHealthy: () => void): Promise<void> {
-    if (this.state.peek() === 'quiet' || this.trouble.peek() !== null)
+    if (this.state.peek() === 'quiet' || this.problem.peek() !== null)
       await this.#options.wait(beginMs, stream);
     if (stream.aborted) return;
     this.state.value = 'live';

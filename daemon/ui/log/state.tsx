@@ -11,7 +11,7 @@ const words: Readonly<Record<FeedState, string>> = {
 };
 
 export function LogState({ feed }: { readonly feed: LogFeed }) {
-  const problem = feed.trouble.value ?? feed.pageError.value;
+  const problem = feed.problem.value ?? feed.pageError.value;
   const missing = feed.missing.value;
   const isBehind = feed.state.value === 'past' && feed.isFollowing.value;
   const state = isBehind ? 'Loading the latest lines…' : words[feed.state.value];
@@ -21,7 +21,7 @@ export function LogState({ feed }: { readonly feed: LogFeed }) {
         <p class="warning">
           <StatusIcon tone="warn" word="Warning" />
           <span>
-            {feed.trouble.value === null
+            {feed.problem.value === null
               ? `Could not load more lines: ${problem}`
               : `The log stream was interrupted: ${problem}. Retrying…`}
           </span>

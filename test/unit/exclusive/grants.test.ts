@@ -116,7 +116,7 @@ describe('the holder of a lease', () => {
     }
   });
 
-  test('is the host that claims it if most voters report nothing because they are older or offline', () => {
+  test('is the host that claims it if a majority of the voters report nothing because they are older or offline', () => {
     const all = [reported(h1, { ...held(7), ...granted(7, h1) }), reported(h2), reported(h3)];
     expect(holderBy([...all, reported(h4, held(9))])).toBe(h4);
     expect(holderBy([...world, reported(h4, held(9))], [h1])).toBe(h4);

@@ -140,11 +140,11 @@ test('neither loses nor duplicates lines across repeated disconnects', async () 
   const { feed } = feedOf(logs);
   await feed.start();
   for (let round = 0; round < 10; round++) {
-    await eventually(() => feed.state.peek() === 'live' && feed.trouble.peek() === null, soon);
+    await eventually(() => feed.state.peek() === 'live' && feed.problem.peek() === null, soon);
     logs.say(7);
     logs.say(3, { instance: 'mail-1' });
     logs.break();
-    await eventually(() => feed.trouble.peek() === 'gone', soon);
+    await eventually(() => feed.problem.peek() === 'gone', soon);
     logs.say(5, { instance: round % 2 === 0 ? 'mail-0' : 'mail-1' });
     logs.isBroken = false;
   }
@@ -159,9 +159,9 @@ test('leaves no hidden gap when more than a page of lines was written during a d
   const { feed } = feedOf(logs);
   await feed.start();
   const disconnectFor = async (count: number): Promise<void> => {
-    await eventually(() => feed.state.peek() === 'live' && feed.trouble.peek() === null, soon);
+    await eventually(() => feed.state.peek() === 'live' && feed.problem.peek() === null, soon);
     logs.break();
-    await eventually(() => feed.trouble.peek() === 'gone', soon);
+    await eventually(() => feed.problem.peek() === 'gone', soon);
     logs.say(count);
     logs.isBroken = false;
   };
@@ -333,10 +333,10 @@ test('reports why the log is unavailable, and opens it after recovery', async ()
   logs.isBroken = true;
   const { feed } = feedOf(logs);
   void feed.start();
-  await eventually(() => feed.trouble.peek() === 'gone', soon);
+  await eventually(() => feed.problem.peek() === 'gone', soon);
   expect(feed.state.peek()).toBe('opening');
   logs.isBroken = false;
-  await eventually(() => shown(feed).length === 3 && feed.trouble.peek() === null, soon);
+  await eventually(() => shown(feed).length === 3 && feed.problem.peek() === null, soon);
   feed.stop();
 });
 
@@ -349,9 +349,9 @@ test('backs off when every stream fails right after opening', async () => {
   const pauses = (): readonly number[] => waits.filter((ms) => ms !== beginWaitMs);
   await eventually(() => pauses().length >= 5, soon);
   expect(pauses().slice(0, 5)).toEqual([250, 1_000, 2_000, 5_000, 5_000]);
-  expect(feed.trouble.peek()).toBe('refused');
+  expect(feed.problem.peek()).toBe('refused');
   logs.isRefusing = false;
-  await eventually(() => feed.trouble.peek() === null, soon);
+  await eventually(() => feed.problem.peek() === null, soon);
   feed.stop();
 });
 
