@@ -105,9 +105,12 @@ test('after a local address change, unresponsive sessions are closed immediately
     verifyMs: 200,
   });
   const events = a.peerEvents.length;
+  const { bytesReceived } = a.network.counters();
   a.network.localAddressesChanged();
   a.network.send(b.id, bytes('answered'));
   await eventually(() => b.frames.length === 1, { withinMs: 5_000 });
+  // A late response to the first ping would count as a response to the second.
+  await eventually(() => a.network.counters().bytesReceived > bytesReceived, { withinMs: 5_000 });
   all.cut();
   a.network.localAddressesChanged();
   await eventually(() => a.network.connected().length === 0, { withinMs: 5_000 });
