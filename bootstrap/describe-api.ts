@@ -13,9 +13,7 @@ import { describeApi } from './api-description/document.ts';
 import type { ApiDocument } from './api-description/document.ts';
 import { schemasOfTypes } from './api-description/type-schemas.ts';
 
-/**
- * The API operations are loaded only to generate their documentation and never run, so their dependencies can be stubs.
- */
+/** The API operations are loaded only to generate their documentation and never run, so their dependencies can be stubs. */
 const operations = allOperations({ clock: { monotonicMs: () => 0 } } as unknown as OperationsDeps);
 
 function render(): ReadonlyMap<string, string> {

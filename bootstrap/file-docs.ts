@@ -52,9 +52,7 @@ export function renderFileDocs(): string {
   return [head, ...fileReference().map(sectionOf)].join('\n');
 }
 
-/**
- * Renders the section for one kind of object. Nested fields that services and storage share are documented only once.
- */
+/** Renders the section for one kind of object. Nested fields that services and storage share are documented only once. */
 function sectionOf(
   { name, about, fields }: KindReference,
   place: number,

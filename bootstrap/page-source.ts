@@ -13,9 +13,7 @@ export interface PageSourceOptions {
   /** Directory for the copies of this and the previous release's files. No other daemon may use it. */
   readonly keptDir: string;
   readonly log: Pick<Log, 'warn'>;
-  /**
-   * Directory of the bundled web UI. Defaults to `ui` next to this program, which does not exist in a source checkout.
-   */
+  /** Directory of the bundled web UI. Defaults to `ui` next to this program, which does not exist in a source checkout. */
   readonly bundled?: string;
 }
 

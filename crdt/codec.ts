@@ -56,9 +56,7 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
-/**
- * Compares strings by UTF-16 code unit. Core code always uses this order so that results never depend on the locale.
- */
+/** Compares strings by UTF-16 code unit. Core code always uses this order so that results never depend on the locale. */
 export function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -158,9 +158,7 @@ function samePlacement(a: Placement, b: Placement): boolean {
   );
 }
 
-/**
- * Reports storage directories of the same role that are equal or nested, which would be replicated and mounted twice.
- */
+/** Reports storage directories of the same role that are equal or nested, which would be replicated and mounted twice. */
 function overlaps(all: readonly Storage[]): ExclusiveError[] {
   const byRole = new Map<string, Storage[]>();
   for (const storage of all)

@@ -1,6 +1,4 @@
-/**
- * Defines an environment's firewall settings, and validates them when reading them from the replicated configuration.
- */
+/** Defines an environment's firewall settings, and validates them when reading them from the replicated configuration. */
 import { isNetwork } from './addresses/networks.ts';
 import { compareText } from './codec.ts';
 import type { LeafValue } from './document/leaves.ts';

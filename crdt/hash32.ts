@@ -15,9 +15,7 @@ export function hash32(text: string): number {
   return mix32(h);
 }
 
-/**
- * Returns the weight of a pair for rendezvous hashing (Thaler and Ravishankar 1998), in which the highest weight wins.
- */
+/** Returns the weight of a pair for rendezvous hashing (Thaler and Ravishankar 1998), in which the highest weight wins. */
 export function pairWeight(a: number, b: number): number {
   return mix32(Math.imul(a, 0x9e3779b1) ^ b);
 }

@@ -32,9 +32,7 @@ export const serviceAddressLevel = 4;
  */
 export const narrowPortsLevel = 4;
 
-/**
- * The first feature level at which the planner places a service on the host that was chosen to initialize its storage.
- */
+/** The first feature level at which the planner places a service on the host that was chosen to initialize its storage. */
 export const plannedInitLevel = 4;
 
 /**
@@ -55,9 +53,7 @@ export const snapshotsLevel = 7;
  */
 export const privilegesLevel = 7;
 
-/**
- * The first feature level that allows more ports per service, longer health checks and a wider range of variable names.
- */
+/** The first feature level that allows more ports per service, longer health checks and a wider range of variable names. */
 export const raisedLimitsLevel = 7;
 
 /** The maximum number of ports per service in environments whose feature level is below `raisedLimitsLevel`. */

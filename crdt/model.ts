@@ -36,9 +36,7 @@ export interface EnvView extends ObjectMaps {
   readonly isFrozen: boolean;
   /** The feature level that a host needs to change this environment; see `levels.ts`. Defaults to the first level. */
   readonly needs?: number;
-  /**
-   * The maintenance window for steps that cause downtime; see `window-text.ts`. If omitted, they can run at any time.
-   */
+  /** The maintenance window for steps that cause downtime; see `window-text.ts`. If omitted, they can run at any time. */
   readonly window?: string;
   /** The environment's site settings. Omitted if none are set. */
   readonly siteSettings?: SiteSettings;

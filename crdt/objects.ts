@@ -58,17 +58,13 @@ export interface Service extends ContainerSettings {
   };
   /** Set if a lease ensures that at most one instance runs in the environment. */
   readonly isExclusive?: true;
-  /**
-   * The name of the storage that the service follows. The service runs where the storage is active, under its lease.
-   */
+  /** The name of the storage that the service follows. The service runs where the storage is active, under its lease. */
   readonly follows?: string;
   /** The lease settings. Defaults to `leaseDefaults`. */
   readonly lease?: LeaseSettings;
   /** How a rollout replaces instances. Omitted fields default to `updateDefaults`. */
   readonly update?: UpdateSettings;
-  /**
-   * The maintenance window for steps that cause downtime; see `window-text.ts`. Defaults to the environment's window.
-   */
+  /** The maintenance window for steps that cause downtime; see `window-text.ts`. Defaults to the environment's window. */
   readonly window?: string;
   /**
    * Makes the service a job: `once` after each change, or a crontab(5) schedule. If omitted, the service runs
@@ -84,9 +80,7 @@ export interface Service extends ContainerSettings {
   readonly runSince?: number;
   /** When an operator last requested a manual run, as a Unix time in seconds. */
   readonly runAsked?: number;
-  /**
-   * The networks that may connect to the service's published ports. By default, each port's `expose` setting decides.
-   */
+  /** The networks that may connect to the service's published ports. By default, each port's `expose` setting decides. */
   readonly allow?: readonly string[];
   readonly onIsolation: 'keep' | 'stop';
   readonly stopGraceMs: number;
@@ -113,9 +107,7 @@ export interface ServicePort {
   /** The host port to publish. If omitted, the port is only reachable from inside the cluster. */
   readonly host?: number;
   readonly protocol: 'tcp' | 'udp';
-  /**
-   * Whether the port is published on the host's advertised address (`members`) or on all of its addresses (`public`).
-   */
+  /** Whether the port is published on the host's advertised address (`members`) or on all of its addresses (`public`). */
   readonly expose: 'members' | 'public';
 }
 

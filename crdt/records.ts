@@ -191,9 +191,7 @@ export const removalSchema = z.looseObject({
   reason: z.string().max(200),
   /** For the subject `session`, the login key whose sessions are all revoked. */
   login: key.optional(),
-  /**
-   * The records that stay valid. Omitted by the first release, in which case everything that was signed stays valid.
-   */
+  /** The records that stay valid. Omitted by the first release, in which case everything that was signed stays valid. */
   knew: knownSchema.optional(),
 });
 
@@ -210,9 +208,7 @@ export const envelopeSchema = z.looseObject({
   seq: z.number().int().min(1),
   /** The hash of the previous change that this session signed for this document, or '' for the first. */
   prev: z.union([hash, z.literal('')]),
-  /**
-   * The version of the cluster-wide document (as Automerge heads) against which the author's permissions are checked.
-   */
+  /** The version of the cluster-wide document (as Automerge heads) against which the author's permissions are checked. */
   clusterHeads: z.array(hash).max(256),
   change: anyBytes,
   message: z.string().max(500),
@@ -332,9 +328,7 @@ export interface Opened<K extends RecordKind = RecordKind> {
 
 const domain = new TextEncoder().encode('trellis/1\n');
 
-/**
- * Returns the bytes that a signature covers. A fixed prefix separates them from anything else that the key might sign.
- */
+/** Returns the bytes that a signature covers. A fixed prefix separates them from anything else that the key might sign. */
 export function signedBytes(payload: Uint8Array): Uint8Array {
   const out = new Uint8Array(domain.length + payload.length);
   out.set(domain);

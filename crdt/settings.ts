@@ -1,6 +1,4 @@
-/**
- * Reads an environment's settings from the replicated configuration: hosts, images, cluster port numbers and policies.
- */
+/** Reads an environment's settings from the replicated configuration: hosts, images, cluster port numbers and policies. */
 import { compareText } from './codec.ts';
 import { readFirewallSettings } from './firewall-settings.ts';
 import type { FirewallSettings } from './firewall-settings.ts';

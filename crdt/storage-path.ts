@@ -1,6 +1,4 @@
-/**
- * Validates storage paths. Their contents are replicated, mounted and deleted, so a wrong path can do serious damage.
- */
+/** Validates storage paths. Their contents are replicated, mounted and deleted, so a wrong path can do serious damage. */
 
 const charsMax = 512;
 /** System and daemon directories. Storage cannot be at or below any of them. */

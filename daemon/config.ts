@@ -19,9 +19,7 @@ export interface Config {
    */
   readonly parkedMax: number;
 
-  /**
-   * How often a host compares its state with one random connected peer to catch up on missed updates (anti-entropy).
-   */
+  /** How often a host compares its state with one random connected peer to catch up on missed updates (anti-entropy). */
   readonly syncIntervalMs: number;
   /** Number of peers that a new record is pushed to when there are more than `floodPeersMax` peers. */
   readonly rumorFanout: number;

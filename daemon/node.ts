@@ -52,9 +52,7 @@ export interface NodeOptions {
   readonly leases?: PlanningLeases;
   /** The file that records which hosts have data for which instances. If omitted, this is not persisted. */
   readonly dataFile?: DataFile;
-  /**
-   * Called when a member is declared dead, so that its connections can be closed even if the sockets still look open.
-   */
+  /** Called when a member is declared dead, so that its connections can be closed even if the sockets still look open. */
   onDead?(node: NodeId): void;
 }
 

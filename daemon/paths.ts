@@ -1,6 +1,4 @@
-/**
- * Resolves the daemon's state, runtime and socket paths. The CLI finds the socket by the same rules (`cli/socket.ts`).
- */
+/** Resolves the daemon's state, runtime and socket paths. The CLI finds the socket by the same rules (`cli/socket.ts`). */
 import { dirname, join } from 'node:path';
 
 export interface Paths {

@@ -39,9 +39,7 @@ export interface Plugin<Config = unknown> {
   readonly requires: readonly Capability[];
   /** Validates the plugin's configuration without side effects. Throws an Error that names the invalid field. */
   parseConfig(raw: unknown): Config;
-  /**
-   * Starts the plugin, and must finish within 10 s. If it throws, the plugin is disabled and the daemon keeps running.
-   */
+  /** Starts the plugin, and must finish within 10 s. If it throws, the plugin is disabled and the daemon keeps running. */
   start(context: PluginContext, config: Config): Promise<RunningPlugin>;
 }
 
@@ -471,9 +469,7 @@ export interface RoutePort {
   /** The cluster-wide port number, from 20000 to 29999. */
   readonly number: number;
   readonly container: number;
-  /**
-   * Container port overrides by container address, for containers that were created before the service's port changed.
-   */
+  /** Container port overrides by container address, for containers that were created before the service's port changed. */
   readonly inside?: Readonly<Record<string, number>>;
   /** The sorted container addresses of local instances that may currently receive traffic. */
   readonly local: readonly string[];

@@ -14,9 +14,7 @@ export interface DesiredBalancer {
   readonly trust: readonly string[];
   /** The path of the administrator's existing haproxy configuration to serve as well, or null if there is none. */
   readonly adopted: string | null;
-  /**
-   * Identifies the plan (the assignment of instances to hosts) that this load balancer configuration was derived from.
-   */
+  /** Identifies the plan (the assignment of instances to hosts) that this load balancer configuration was derived from. */
   readonly plan: string;
 }
 

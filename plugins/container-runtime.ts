@@ -200,9 +200,7 @@ export interface UnmanagedVolume {
   readonly name: string;
   /** The directory that contains the volume's files, as a path in the engine's view of the host. */
   readonly directory: string;
-  /**
-   * The Docker Compose project and the volume's name in its Compose file. Null if Compose did not create the volume.
-   */
+  /** The Docker Compose project and the volume's name in its Compose file. Null if Compose did not create the volume. */
   readonly project: string | null;
   readonly volume: string | null;
 }

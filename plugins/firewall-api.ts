@@ -1,6 +1,4 @@
-/**
- * The part of a host's desired state that defines who may connect to it. Like `api.ts`, this file imports only types.
- */
+/** The part of a host's desired state that defines who may connect to it. Like `api.ts`, this file imports only types. */
 import type { FirewallPolicy, PortRange } from '../crdt/firewall-settings.ts';
 import type { HostId } from '../crdt/ids.ts';
 
@@ -40,9 +38,7 @@ export interface DesiredRule {
   readonly at?: string;
   /** The hosts and networks that may connect. If omitted, anyone may. */
   readonly from?: { readonly group: number; readonly networks: readonly string[] };
-  /**
-   * Why the rule exists, for display, such as 'shop/http, for balancers h1, h2'. It is never part of the nftables text.
-   */
+  /** Why the rule exists, for display, such as 'shop/http, for balancers h1, h2'. It is never part of the nftables text. */
   readonly askedBy: string;
 }
 

@@ -74,9 +74,7 @@ export class LanSwitch {
     );
   }
 
-  /**
-   * Removes all simulated network faults from a host: disconnection, one-way blocks, packet loss and bandwidth limits.
-   */
+  /** Removes all simulated network faults from a host: disconnection, one-way blocks, packet loss and bandwidth limits. */
   async heal(host: number): Promise<void> {
     this.#cut.delete(host);
     this.#lossPercent.delete(host);

@@ -131,9 +131,7 @@ export class LocalHost {
     this.#init = processId(initPid);
   }
 
-  /**
-   * Boots the host with its existing disk and a new boot ID. Firewall rules, addresses and processes are not preserved.
-   */
+  /** Boots the host with its existing disk and a new boot ID. Firewall rules, addresses and processes are not preserved. */
   async boot(): Promise<void> {
     if (this.isOn)
       throw new ClusterError('CONFLICT', {

@@ -24,9 +24,7 @@ const reservedBlocks: readonly number[] = [20, 42, 169, 170];
 const blocks = Array.from({ length: blockMax - blockMin + 1 }, (_, i) => blockMin + i).filter(
   (block) => !reservedBlocks.includes(block),
 );
-/**
- * Addresses per block, excluding the first and last, which some software treats as the network and broadcast address.
- */
+/** Addresses per block, excluding the first and last, which some software treats as the network and broadcast address. */
 const perBlock = 254;
 
 export const addressIndexRange: NumberRange = { min: 0, count: blocks.length * perBlock };

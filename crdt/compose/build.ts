@@ -15,9 +15,7 @@ import { parseDockerSize } from './docker-size.ts';
 
 const dayMs = 86_400_000;
 
-/**
- * Reads a service's `image`, `build` and `pull_policy`, and records any required build or tag lookup in the project.
- */
+/** Reads a service's `image`, `build` and `pull_policy`, and records any required build or tag lookup in the project. */
 export function imageOf(service: ServiceReading): DesiredFields {
   const { project } = service;
   const declared = service.text('image');

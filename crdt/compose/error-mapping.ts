@@ -1,6 +1,4 @@
-/**
- * Maps validation errors in a generated desired-state file back to the fields and lines of the original Compose file.
- */
+/** Maps validation errors in a generated desired-state file back to the fields and lines of the original Compose file. */
 import type { FileError, MapEntry } from '../file/file-tree.ts';
 import { entryOf } from './nodes.ts';
 import { extensionKey } from './parse-file.ts';
@@ -78,9 +76,7 @@ const alternatives: Readonly<Record<string, string>> = {
 };
 const exceeded = / (more|longer) than \d| must be between \d| (number|integer) from \d+ to /;
 
-/**
- * Rewrites errors to use Compose field names and positions. An error that does not belong to any service gets line 0.
- */
+/** Rewrites errors to use Compose field names and positions. An error that does not belong to any service gets line 0. */
 export function mapErrorsToCompose(
   errors: readonly FileError[],
   project: Project,

@@ -104,9 +104,7 @@ class ExtendsResolver {
   }
 }
 
-/**
- * Drops `depends_on` and `links` entries inherited from another file if they refer to services outside this project.
- */
+/** Drops `depends_on` and `links` entries inherited from another file if they refer to services outside this project. */
 function withoutExternalDependencies(service: FileNode, here: readonly string[]): FileNode {
   if (service.kind !== 'map') return service;
   const isHere = (name: string): boolean => here.includes(name);

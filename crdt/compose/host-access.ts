@@ -108,9 +108,7 @@ function securityOf(service: ServiceReading): DesiredFields {
   };
 }
 
-/**
- * Compacts a seccomp profile to the single line of JSON that Docker expects. Returns null if it is missing or invalid.
- */
+/** Compacts a seccomp profile to the single line of JSON that Docker expects. Returns null if it is missing or invalid. */
 function profileIn(text: string | null): string | null {
   try {
     return text === null ? null : JSON.stringify(JSON.parse(text));

@@ -1,6 +1,4 @@
-/**
- * Detects indentation mistakes, so that the error can point out a field that would be valid one level deeper or higher.
- */
+/** Detects indentation mistakes, so that the error can point out a field that would be valid one level deeper or higher. */
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import { buildFields } from './build.ts';
 import { deployFields } from './replicas.ts';

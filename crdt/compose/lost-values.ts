@@ -13,9 +13,7 @@ interface Parts {
   readonly unset: readonly string[];
   /** The currently applied services, in desired-state file format. */
   readonly services: object;
-  /**
-   * Converts the Compose file using these variables. Returns the desired-state file, or null if the result is invalid.
-   */
+  /** Converts the Compose file using these variables. Returns the desired-state file, or null if the result is invalid. */
   readonly readWith: (values: Variables) => string | null;
 }
 

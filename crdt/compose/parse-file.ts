@@ -24,9 +24,7 @@ export interface Loading {
   readonly expansion: { chars: number; readonly warned: Set<string> };
   /** The variables for these files. An included project can define additional ones. */
   readonly variables: Variables;
-  /**
-   * The base directory for paths in these files, relative to the project directory; '' is the project directory itself.
-   */
+  /** The base directory for paths in these files, relative to the project directory; '' is the project directory itself. */
   readonly base: string;
   /** The chain of files that included this one. */
   readonly trail: readonly string[];

@@ -108,9 +108,7 @@ export interface ComposeProject {
   inFile(errors: readonly FileError[]): readonly FileError[];
 }
 
-/**
- * The converted project, or its errors. `unset` lists warnings about unset variables, which may have caused the errors.
- */
+/** The converted project, or its errors. `unset` lists warnings about unset variables, which may have caused the errors. */
 type ComposeResult =
   | { readonly ok: ComposeProject }
   | { readonly errors: readonly FileError[]; readonly unset: readonly ComposeWarning[] };

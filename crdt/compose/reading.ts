@@ -142,9 +142,7 @@ export class ServiceReading {
     return this.project.variablesAt(`services.${this.name}`);
   }
 
-  /**
-   * Reads a string field. Returns undefined if it is missing, invalid, or empty, as after expanding an unset variable.
-   */
+  /** Reads a string field. Returns undefined if it is missing, invalid, or empty, as after expanding an unset variable. */
   text(field: string): string | undefined {
     const node = this.node(field);
     if (node === undefined) return undefined;

@@ -38,9 +38,7 @@ const readers: Readonly<Record<string, Reader>> = {
   },
 };
 
-/**
- * The warning for each ignored field of `deploy.update_config`. The caller puts the field's path in front of the text.
- */
+/** The warning for each ignored field of `deploy.update_config`. The caller puts the field's path in front of the text. */
 const ignoredFieldWarnings: Readonly<Record<string, string>> = {
   delay:
     'is ignored: each instance is replaced as soon as the previous one is ready; use `monitor` to set how long the first one is observed',

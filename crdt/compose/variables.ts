@@ -26,9 +26,7 @@ export type Variables = Readonly<Record<string, string>>;
 
 const name = /^[A-Za-z_][A-Za-z0-9_]*/;
 const depthMax = 16;
-/**
- * Limits how much interpolation can grow a string. Variables that refer to each other can double a value on every line.
- */
+/** Limits how much interpolation can grow a string. Variables that refer to each other can double a value on every line. */
 const growthMax = 1 << 20;
 
 export function replaceVariables(text: string, values: Variables, report: VariableReport): string {

@@ -274,9 +274,7 @@ export function volumePart(name: string): string {
   return `volumes/${partName(name)}`;
 }
 
-/**
- * Resolves a mount of a host path, which may be inside the project directory. Returns null after reporting an error.
- */
+/** Resolves a mount of a host path, which may be inside the project directory. Returns null after reporting an error. */
 function resolveHostPath(service: ServiceReading, mount: Mount): MountBacking | null {
   const { files } = service.project;
   const { at, target, isMade } = mount;

@@ -14,9 +14,7 @@ const wholeName = new RegExp(
     '(?:@[A-Za-z][A-Za-z0-9]*(?:[-_+.][A-Za-z][A-Za-z0-9]*)*:[0-9a-fA-F]{32,})?$',
 );
 
-/**
- * Returns the error for an invalid image name, with a suggested correction if possible, or null if the name is valid.
- */
+/** Returns the error for an invalid image name, with a suggested correction if possible, or null if the name is valid. */
 export function imageNameError(name: string): string | null {
   if (isImageName(name)) return null;
   const meant = suggestImageName(name);

@@ -16,9 +16,7 @@ import type { Container, DecodedChange, DecodedOp, LeafRef } from './document.ts
 import type { Hash } from '../ids.ts';
 
 const picksPrefix = '/picks/';
-/**
- * Limits how many overwritten conflicts are remembered per configuration field, and how many user choices per conflict.
- */
+/** Limits how many overwritten conflicts are remembered per configuration field, and how many user choices per conflict. */
 const resolvedPerLeafMax = 16;
 const picksPerConflictMax = 16;
 /**

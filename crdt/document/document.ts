@@ -26,9 +26,7 @@ interface Shape {
   objects: Record<string, Leaves>;
 }
 
-/**
- * A decoded Automerge change, used to check the change against the signed record that carried it and to find conflicts.
- */
+/** A decoded Automerge change, used to check the change against the signed record that carried it and to find conflicts. */
 export interface DecodedChange {
   readonly hash: Hash;
   readonly actor: SessionId;
@@ -123,9 +121,7 @@ export class TrellisDocument {
    */
   readonly #objectOfOp = new Map<string, ObjectId>();
 
-  /**
-   * Loads the output of `save()`, or creates an empty document for null. Throws if the saved bytes fail their checksum.
-   */
+  /** Loads the output of `save()`, or creates an empty document for null. Throws if the saved bytes fail their checksum. */
   constructor(saved: Uint8Array | null) {
     this.#doc = saved === null ? empty() : A.load<Shape>(saved);
   }

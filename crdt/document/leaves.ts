@@ -5,9 +5,7 @@
  */
 import type { ObjectId } from '../ids.ts';
 
-/**
- * The value of one configuration field. Lists are atomic: two concurrently written lists conflict and are never merged.
- */
+/** The value of one configuration field. Lists are atomic: two concurrently written lists conflict and are never merged. */
 export type LeafValue = null | boolean | number | string | readonly unknown[];
 
 /**

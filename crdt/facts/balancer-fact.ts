@@ -13,9 +13,7 @@ export interface BalancerFact {
   readonly reason: string;
   /** The suggested next step for the problem in `reason`. */
   readonly todo: string;
-  /**
-   * The path of a preexisting, hand-written haproxy configuration that Trellis has taken over, or '' if there is none.
-   */
+  /** The path of a preexisting, hand-written haproxy configuration that Trellis has taken over, or '' if there is none. */
   readonly adopted: string;
   /** The haproxy version. */
   readonly version: string;

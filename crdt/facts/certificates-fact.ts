@@ -13,9 +13,7 @@ const namesMax = 100;
 
 export interface CertificatesFact {
   readonly v: 1;
-  /**
-   * An identifier for the host's set of certificates. Its load balancer reports the same value once it has loaded them.
-   */
+  /** An identifier for the host's set of certificates. Its load balancer reports the same value once it has loaded them. */
   readonly stamp: string;
   /** The host's ACME account, or null if it has no account key. */
   readonly account: AccountClaim | null;

@@ -1,6 +1,4 @@
-/**
- * Parses the status in which a host reports whether it could write the managed configuration files to its file system.
- */
+/** Parses the status in which a host reports whether it could write the managed configuration files to its file system. */
 import { fieldsOf, textOr } from './fact-fields.ts';
 
 export const filesTopic = 'files';

@@ -1,6 +1,4 @@
-/**
- * The minimum host requirements. The installer script and `trellis doctor` both use these values, so they always agree.
- */
+/** The minimum host requirements. The installer script and `trellis doctor` both use these values, so they always agree. */
 import { inMiB } from '../mebibytes.ts';
 import type { InventoryFact } from './inventory-fact.ts';
 

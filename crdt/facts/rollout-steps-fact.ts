@@ -24,9 +24,7 @@ export interface TurnsFact {
    * omitted, every version that is not in `busy` counts as passed.
    */
   readonly passed?: readonly string[];
-  /**
-   * The permissions to replace instances that this host has granted. Set only on the host that coordinates rollouts.
-   */
+  /** The permissions to replace instances that this host has granted. Set only on the host that coordinates rollouts. */
   readonly gives?: GivenTurns;
 }
 

@@ -185,9 +185,7 @@ export interface StorageFact {
      * of. 0 if this host never used the storage; omitted if not reported.
      */
     readonly use?: number;
-    /**
-     * Whether the storage path contains any files, or a complete replica exists next to it. Omitted if not reported.
-     */
+    /** Whether the storage path contains any files, or a complete replica exists next to it. Omitted if not reported. */
     readonly hasFiles?: boolean;
     /** How this host stores and replicates the storage. Omitted for rsync and for storage that is not replicated. */
     readonly method?: ReplicationMethod;

@@ -46,9 +46,7 @@ export interface ApplyInputs {
   readonly file: DesiredFile;
   /** The name that marks objects as belonging to this file, by convention the file's path. */
   readonly source: string;
-  /**
-   * The name under which older releases recorded this file as the owner of its objects. They did not include the path.
-   */
+  /** The name under which older releases recorded this file as the owner of its objects. They did not include the path. */
   readonly former?: LegacySource;
   readonly current: { readonly view: EnvView; readonly reader: LeafSource };
   /** The configuration right after this file was last applied, or null if it was never applied. */

@@ -34,9 +34,7 @@ interface Checking {
   readonly report: (where: Where, words: string) => void;
 }
 
-/**
- * Validates references to values and configuration files. `ports` covers both the file's services and existing ones.
- */
+/** Validates references to values and configuration files. `ports` covers both the file's services and existing ones. */
 export function checkFiles(
   file: SpecLists,
   { tree, errors }: Pick<Checking, 'tree' | 'errors'>,

@@ -355,9 +355,7 @@ function checkContainers(
   }
 }
 
-/**
- * Rejects host ports that are already in use, which would keep the container from starting or block access to its host.
- */
+/** Rejects host ports that are already in use, which would keep the container from starting or block access to its host. */
 function checkHostPorts(
   file: DesiredFile,
   tree: FileNode,

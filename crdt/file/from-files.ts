@@ -5,9 +5,7 @@
 import { flagOf, valueOf } from './field-reader.ts';
 import type { FileErrors, FileNode, MapEntry } from './file-tree.ts';
 
-/**
- * A file that is sent along with a desired-state file, either as text or as the hash of separately uploaded contents.
- */
+/** A file that is sent along with a desired-state file, either as text or as the hash of separately uploaded contents. */
 export interface SentFile {
   /** The path as written in the desired-state file. */
   readonly from: string;

@@ -72,9 +72,7 @@ function freedNumbers(
   });
 }
 
-/**
- * Allocates addresses for a file's services. An address stays with the service name, even while no such service exists.
- */
+/** Allocates addresses for a file's services. An address stays with the service name, even while no such service exists. */
 export function addressPuts({ file, current }: Given): readonly LeafPut[] {
   const { addresses } = current.view;
   if (addresses === undefined) return [];

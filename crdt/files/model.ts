@@ -83,9 +83,7 @@ export const filesLevel = 6;
 /** The maximum size of a template, or of file contents that are stored directly in the replicated configuration. */
 export const inlineBytesMax = 64 << 10;
 
-/**
- * Returns the effective text of a value: null if it is optional and unset, or undefined if it is required and unset.
- */
+/** Returns the effective text of a value: null if it is optional and unset, or undefined if it is required and unset. */
 export function effectiveValue(
   value: Pick<ConfigValue, 'own' | 'default' | 'isRequired'>,
 ): string | null | undefined {

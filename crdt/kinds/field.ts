@@ -28,9 +28,7 @@ export type Schema = Readonly<Record<string, unknown>>;
  * has defaults filled in.
  */
 export interface Form<Value = unknown, Spec = Value> extends Shape {
-  /**
-   * Reads the value from a file, or reports an error and returns undefined. `beside` gives access to sibling fields.
-   */
+  /** Reads the value from a file, or reports an error and returns undefined. `beside` gives access to sibling fields. */
   read(node: FileNode, path: string, errors: FileErrors, beside: FieldReader): Spec | undefined;
   /** Stores the value in the replicated configuration, at the path `at` or in several fields below it. */
   store(leaves: LeafSet, at: string, spec: Spec): void;
@@ -151,8 +149,6 @@ export interface Kind<
   readName?(text: string): { readonly name: string } | { readonly fault: string };
   /** Reports fields in a file that contradict each other. */
   check?(spec: Partial<Spec>, file: FieldReader): void;
-  /**
-   * Checks an object for contradictions after concurrent edits were merged. Call `leaves.refuse` to mark it unusable.
-   */
+  /** Checks an object for contradictions after concurrent edits were merged. Call `leaves.refuse` to mark it unusable. */
   judge?(object: Value, leaves: Reading): void;
 }

@@ -184,9 +184,7 @@ export function isFileLeaf(of: ObjectKind, pointer: string): boolean {
   return fileLeaves.get(of)?.test(pointer) === true;
 }
 
-/**
- * Whether two sets of stored fields describe the same object, ignoring which file owns it. False if either is invalid.
- */
+/** Whether two sets of stored fields describe the same object, ignoring which file owns it. False if either is invalid. */
 export function areEquivalent(
   of: ObjectKind,
   now: ReadonlyMap<string, LeafValue>,

@@ -66,9 +66,7 @@ export const runForm: Form<string> = {
 
 const zone = /^[A-Za-z][A-Za-z0-9_+-]*(\/[A-Za-z0-9_+-]+){0,2}$/;
 
-/**
- * The `timeZone` field. Only the syntax is checked here; callers with a time zone database check that the zone exists.
- */
+/** The `timeZone` field. Only the syntax is checked here; callers with a time zone database check that the zone exists. */
 export const timeZoneForm: Form<string> = oneLeaf({
   type: 'a time zone such as Europe/Berlin',
   schema: { type: 'string', pattern: zone.source },

@@ -17,9 +17,7 @@ export interface SiteError {
 type CheckedSite = Omit<Site, 'id' | 'source' | 'isSticky' | 'isPrefixStripped'>;
 
 export interface SiteContext {
-  /**
-   * Looks up a service. Returns undefined if it does not exist, or null if it is invalid, which is reported elsewhere.
-   */
+  /** Looks up a service. Returns undefined if it does not exist, or null if it is invalid, which is reported elsewhere. */
   service(
     name: string,
   ): Pick<Service, 'name' | 'image' | 'ports' | 'networkMode' | 'internal'> | null | undefined;

@@ -17,16 +17,12 @@ export interface AlertHost {
   readonly name: string;
   readonly isSelf: boolean;
   readonly liveness: 'alive' | 'suspect' | 'dead' | 'left';
-  /**
-   * Milliseconds since the last message from the host's daemon, or null if none has arrived since this daemon started.
-   */
+  /** Milliseconds since the last message from the host's daemon, or null if none has arrived since this daemon started. */
   readonly lastSeenMs: number | null;
   readonly isConnected: boolean;
   /** Whether the host's daemon is connected to its guard process. */
   readonly hasGuard: boolean;
-  /**
-   * Why the host cannot freeze the containers of a service that loses its lease, or null if no problem was reported.
-   */
+  /** Why the host cannot freeze the containers of a service that loses its lease, or null if no problem was reported. */
   readonly gateFault: string | null;
   readonly held: readonly {
     readonly name: string;

@@ -69,9 +69,7 @@ const publicRoutes = new Set([
   `POST ${introducePath}`,
 ]);
 
-/**
- * Matches `accept: application/x-ndjson; beat=yes`, with which a client declares that it ignores empty heartbeat lines.
- */
+/** Matches `accept: application/x-ndjson; beat=yes`, with which a client declares that it ignores empty heartbeat lines. */
 const heartbeatOptIn = /;\s*beat=yes\b/;
 
 /** The only route that the token of a wall display (a read-only status screen) can access. */

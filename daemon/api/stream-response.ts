@@ -28,9 +28,7 @@ interface LinesOptions {
   readonly taking?: LinesInput;
 }
 
-/**
- * Heartbeat interval. Heartbeats stop proxies from closing an idle stream and reveal clients that have disconnected.
- */
+/** Heartbeat interval. Heartbeats stop proxies from closing an idle stream and reveal clients that have disconnected. */
 const heartbeatMs = 15_000;
 
 /** Runs a call and streams its response as JSON lines. Rejects if the call fails before the first line is sent. */

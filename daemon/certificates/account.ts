@@ -15,9 +15,7 @@ export function newAccount(nowMs: number): Account {
   return parseAccount(privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(), nowMs)!;
 }
 
-/**
- * Parses an ACME account key and computes its thumbprint (RFC 7638). Returns null if the text contains no P-256 key.
- */
+/** Parses an ACME account key and computes its thumbprint (RFC 7638). Returns null if the text contains no P-256 key. */
 export function parseAccount(text: string, sinceMs: number): Account | null {
   try {
     const key = createPrivateKey(text);

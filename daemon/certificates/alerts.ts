@@ -1,6 +1,4 @@
-/**
- * Pure functions that build the alerts for certificates that need attention. Only one host reports each certificate.
- */
+/** Pure functions that build the alerts for certificates that need attention. Only one host reports each certificate. */
 import type { HostId } from '../../crdt/ids.ts';
 import { listed } from '../../crdt/listed.ts';
 import { certificateName, isOrdered } from '../../crdt/sites/certificate-id.ts';

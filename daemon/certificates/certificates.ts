@@ -33,9 +33,7 @@ export interface CertificatesOptions {
   onHeld(): void;
 }
 
-/**
- * The delay before checking certificates after any cluster change. Without changes, they are checked every `idleMs`.
- */
+/** The delay before checking certificates after any cluster change. Without changes, they are checked every `idleMs`. */
 const soonMs = 200;
 const idleMs = 2_000;
 const repairIntervalMs = 30_000;
@@ -101,9 +99,7 @@ export class Certificates {
     this.#publish();
   }
 
-  /**
-   * Orders a certificate now, after any order in progress has finished. Throws CONFLICT with the reason if that fails.
-   */
+  /** Orders a certificate now, after any order in progress has finished. Throws CONFLICT with the reason if that fails. */
   async renew(id: string): Promise<void> {
     const work = (this.#ordering ?? Promise.resolve()).then(() =>
       this.#orders.renew(id, this.#ending.signal),

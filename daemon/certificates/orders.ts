@@ -208,9 +208,7 @@ export class Orders {
     return readBalancerFact(this.#parts.node.fact(balancerTopic, host.node)?.value);
   }
 
-  /**
-   * Whether a load balancer has loaded the current sites and the ACME account, so that it can answer HTTP challenges.
-   */
+  /** Whether a load balancer has loaded the current sites and the ACME account, so that it can answer HTTP challenges. */
   #isReady(host: HostView): boolean {
     const { node, store } = this.#parts;
     const balancer = this.#balancerFact(host);

@@ -66,9 +66,7 @@ export function needsOf(inputs: PlanInputs | undefined): ReadonlyMap<string, Nee
   return needs;
 }
 
-/**
- * Returns the certificate status that each host in this environment last published, including hosts that are offline.
- */
+/** Returns the certificate status that each host in this environment last published, including hosts that are offline. */
 export function reportsOf(node: NodeOfSites): readonly Report[] {
   const hosts = new Map(node.hosts().map((host) => [host.node, host]));
   return node.facts(certificatesTopic).flatMap(({ owner, value }) => {

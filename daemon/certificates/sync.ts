@@ -139,9 +139,7 @@ export class CertificateSync {
     return nowMs - this.#unnamedSinceMs.get(id)!;
   }
 
-  /**
-   * Records an upload, so that the new certificate is kept while the configuration still refers to the previous one.
-   */
+  /** Records an upload, so that the new certificate is kept while the configuration still refers to the previous one. */
   noteUpload(id: string, nowMs: number): void {
     this.#uploadedMs.set(id, nowMs);
   }

@@ -38,9 +38,7 @@ export interface DuplexCall {
   /** Sends a line. Returns false if the buffer is full, in which case the caller should wait for `drained`. */
   send(line: ClientLine): boolean;
   drained(): Promise<void>;
-  /**
-   * The response lines, ending with the `result` line. Throws ClusterError on an `error` line or a broken connection.
-   */
+  /** The response lines, ending with the `result` line. Throws ClusterError on an `error` line or a broken connection. */
   readonly lines: AsyncIterable<ServerLine>;
   close(): void;
 }

@@ -34,9 +34,7 @@ export function overview(table: readonly Command[], style: Style): string {
   return `${lines.join('\n')}\n`;
 }
 
-/**
- * Formats the help for a command group, as in `trellis host --help`. Returns null if the arguments do not name a group.
- */
+/** Formats the help for a command group, as in `trellis host --help`. Returns null if the arguments do not name a group. */
 export function groupHelp(
   table: readonly Command[],
   argv: readonly string[],

@@ -1,6 +1,4 @@
-/**
- * Table layout and value formatting for terminal output. Widths are measured in code points and exclude color codes.
- */
+/** Table layout and value formatting for terminal output. Widths are measured in code points and exclude color codes. */
 import { stripVTControlCharacters } from 'node:util';
 import type { PlanRows } from '../operations/wire.ts';
 import type { Style } from './terminal.ts';

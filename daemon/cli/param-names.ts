@@ -1,6 +1,4 @@
-/**
- * Rewrites validation errors so that they name the flag or argument that the user typed instead of the API parameter.
- */
+/** Rewrites validation errors so that they name the flag or argument that the user typed instead of the API parameter. */
 import { ClusterError } from '../errors.ts';
 import { camelCase } from './args.ts';
 import type { Command } from './spec.ts';

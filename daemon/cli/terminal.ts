@@ -1,6 +1,4 @@
-/**
- * The CLI's interface to the user's terminal: output, prompts and interrupts. Tests provide their own implementation.
- */
+/** The CLI's interface to the user's terminal: output, prompts and interrupts. Tests provide their own implementation. */
 import { ClusterError } from '../errors.ts';
 import { interruptedExit } from './interrupted.ts';
 

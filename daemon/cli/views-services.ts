@@ -119,9 +119,7 @@ export function serviceTable(rows: readonly ServiceRow[], style: Style): string 
   );
 }
 
-/**
- * Summarizes a rollout, such as 'image demo/site:1 → :2, 5 min ago; roll back with `trellis service rollback site`'.
- */
+/** Summarizes a rollout, such as 'image demo/site:1 → :2, 5 min ago; roll back with `trellis service rollback site`'. */
 function changedText({ what, since, back }: ChangeAnswer): string {
   const when = since === null ? '' : `, ${ago(Math.max(0, Date.now() - Date.parse(since)))} ago`;
   return `${what === '' ? 'same configuration as before' : what}${when}${back === null ? '' : `; roll back with \`${back}\``}`;

@@ -15,9 +15,7 @@ export interface BuildPlace {
 /** How many of the last output lines are kept for a failed build. */
 const lastLinesMax = 12;
 const lineCharsMax = 500;
-/**
- * The first Docker version that uses BuildKit automatically if it is installed. Older versions need DOCKER_BUILDKIT=1.
- */
+/** The first Docker version that uses BuildKit automatically if it is installed. Older versions need DOCKER_BUILDKIT=1. */
 const buildKitDefaultSince = 23;
 
 /** Returns the `docker` arguments for a build. */

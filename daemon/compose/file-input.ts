@@ -9,9 +9,7 @@ export interface DesiredInput {
   readonly notes: readonly string[];
   /** Details of the Compose project. Omitted for other files. */
   readonly project?: ProjectInput;
-  /**
-   * Uploads the local files that the project's containers mount. Call it before applying anything that refers to them.
-   */
+  /** Uploads the local files that the project's containers mount. Call it before applying anything that refers to them. */
   readonly send: () => Promise<void>;
   /** For a Compose file, the images to build or resolve before applying it. */
   readonly images?: ProjectImages;

@@ -231,9 +231,7 @@ class Reader {
     this.#file = file;
   }
 
-  /**
-   * Converts the Compose files to desired state. `tried` can override variables and local files for a trial conversion.
-   */
+  /** Converts the Compose files to desired state. `tried` can override variables and local files for a trial conversion. */
   made(as: ReadingAs, tried: Partial<Tried> = {}): ReturnType<typeof readCompose> {
     const { first, more: others, base, variables } = this.#texts;
     const path = base === '' ? this.#file.directory : base;

@@ -36,9 +36,7 @@ export function tarOf(entries: readonly TarEntry[]): Uint8Array {
   return archive;
 }
 
-/**
- * Builds a tar entry for metadata, such as the hash salt, to put before the `content` entry. Containers never see it.
- */
+/** Builds a tar entry for metadata, such as the hash salt, to put before the `content` entry. Containers never see it. */
 export function extraEntry(name: string, text: string): Uint8Array {
   const bytes = new TextEncoder().encode(text);
   const pieces = [

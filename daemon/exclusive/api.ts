@@ -11,9 +11,7 @@ export interface LeaseApi {
   status(): GuardStatus | null;
   /** Requests a fresh status from the guard. Rejects with GUARD_UNREACHABLE. */
   look(signal: AbortSignal): Promise<GuardStatus>;
-  /**
-   * Sends a command to the guard. Rejects only with GUARD_UNREACHABLE; a refused command resolves with an error reply.
-   */
+  /** Sends a command to the guard. Rejects only with GUARD_UNREACHABLE; a refused command resolves with an error reply. */
   command(command: GuardCommand, signal: AbortSignal): Promise<GuardReply>;
   /**
    * Stops this host from acquiring leases for the given time because it is about to go down. With `isShutdown`, the

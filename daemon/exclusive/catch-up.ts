@@ -10,9 +10,7 @@ import type { LeaseName } from '../lease/model.ts';
 export const catchUpMs = 2_500;
 
 export class CatchUp {
-  /**
-   * The time at which this host last gained contact with a majority of voters, or null if it has no such contact now.
-   */
+  /** The time at which this host last gained contact with a majority of voters, or null if it has no such contact now. */
   #sinceMs: number | null = null;
   #hasHeard = false;
 

@@ -63,9 +63,7 @@ export interface LeaseDesiredInput extends FilesInput {
   readonly gateFault: string | null;
   /** The leases whose workload failed to start on this host, with the reason. */
   readonly startFailures: ReadonlyMap<LeaseName, string>;
-  /**
-   * The leases whose containers could not start immediately, with the reason, such as an image pull or an engine error.
-   */
+  /** The leases whose containers could not start immediately, with the reason, such as an image pull or an engine error. */
   readonly unready: ReadonlyMap<LeaseName, string>;
   /**
    * Whether this host could run the lease's workload if the containers that cannot be created were left out. `others`

@@ -47,9 +47,7 @@ export interface LeaseLinkOptions {
   onNotice(notice: GuardNotice): void;
 }
 
-/**
- * A lease whose processes are currently allowed to run on this host, according to the guard process's latest report.
- */
+/** A lease whose processes are currently allowed to run on this host, according to the guard process's latest report. */
 export interface HeldGate {
   readonly epoch: Epoch;
   /** False during a handover, when running containers are left alone and no new ones are started. */

@@ -52,9 +52,7 @@ const hourMs = 3_600_000;
 const handoverMsMax = 20_000;
 
 export class LeaseMoves {
-  /**
-   * For each lease, a host that is preferred over the current holder, and the time since which it has been preferred.
-   */
+  /** For each lease, a host that is preferred over the current holder, and the time since which it has been preferred. */
   readonly #better = new Map<LeaseName, { to: HostId; sinceMs: number }>();
   /** The last requested move of each lease, with its reason and time. */
   readonly #asked = new Map<LeaseName, { readonly what: string; readonly atMs: number }>();

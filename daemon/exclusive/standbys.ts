@@ -49,9 +49,7 @@ export class Standbys {
   readonly #sinceMs = new Map<LeaseName, number>();
   #waiting: ReadonlySet<LeaseName> = new Set();
 
-  /**
-   * Whether any standby preparation is being postponed. The delay can time out, so the caller must check again later.
-   */
+  /** Whether any standby preparation is being postponed. The delay can time out, so the caller must check again later. */
   get isWaiting(): boolean {
     return this.#waiting.size > 0;
   }

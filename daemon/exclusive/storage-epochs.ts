@@ -98,9 +98,7 @@ export class StorageEpochs {
   }
 }
 
-/**
- * Tracks the highest value of a counter for each storage. Entries are kept in the order in which they last increased.
- */
+/** Tracks the highest value of a counter for each storage. Entries are kept in the order in which they last increased. */
 class Highest {
   readonly byId = new Map<string, number>();
 

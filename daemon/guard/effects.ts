@@ -29,9 +29,7 @@ type LeaseFile = Extract<CoreEffect, { kind: 'lease-file' }>;
 export interface EffectParts {
   readonly log: Log;
   readonly table: LeaseTable;
-  /**
-   * Controls the cgroups of leases. Null if this host cannot freeze cgroups, in which case every freeze or thaw fails.
-   */
+  /** Controls the cgroups of leases. Null if this host cannot freeze cgroups, in which case every freeze or thaw fails. */
   readonly gates: Gates | null;
   readonly dirs: LeaseDirs;
   readonly durable: DurableLog;
@@ -104,9 +102,7 @@ export class Effects {
   readonly #authority = new Map<string, Authority>();
   /** The number of operations in progress on each lease's cgroup. Periodic checks skip a cgroup while it has any. */
   readonly #acting = new Map<string, number>();
-  /**
-   * The id of the most recent freeze, thaw or kill operation for each lease. Results of older operations are discarded.
-   */
+  /** The id of the most recent freeze, thaw or kill operation for each lease. Results of older operations are discarded. */
   readonly #tokens = new Map<string, number>();
   readonly #closedChecks = new Rotation(closedChecksMax);
   readonly #vacantChecks = new Rotation(vacantChecksMax);

@@ -48,9 +48,7 @@ export class LeaseTable {
     return this.#wanted.get(name) ?? this.#acquired.get(name) ?? this.#removed.get(name) ?? null;
   }
 
-  /**
-   * Whether the lease is in the daemon's desired state. Clients cannot take such a lease with the `acquire` command.
-   */
+  /** Whether the lease is in the daemon's desired state. Clients cannot take such a lease with the `acquire` command. */
   isWanted(name: LeaseName): boolean {
     return this.#wanted.has(name);
   }

@@ -12,9 +12,7 @@ import { LineSplitter } from './lines.ts';
 /** Maximum length of a line. A desired state with 4096 leases takes 3 MB. */
 const lineBytesMax = 8 << 20;
 const connectionsMax = 64;
-/**
- * Maximum time spent on client requests per event loop iteration. The rest wait, so that a flood cannot delay renewals.
- */
+/** Maximum time spent on client requests per event loop iteration. The rest wait, so that a flood cannot delay renewals. */
 const passMs = 5;
 /**
  * Maximum unread output per client. A client that exceeds it is disconnected, and gets the full state when it
@@ -59,9 +57,7 @@ export class Connection {
     this.#socket.end();
   }
 
-  /**
-   * Whether the client has not yet read earlier output, so that another status update would only wait in the buffer.
-   */
+  /** Whether the client has not yet read earlier output, so that another status update would only wait in the buffer. */
   get isBehind(): boolean {
     return this.#socket.writableLength > 0;
   }

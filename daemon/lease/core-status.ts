@@ -1,6 +1,4 @@
-/**
- * Builds the guard's status report: the voters, which of them were recently reachable, and the state of every lease.
- */
+/** Builds the guard's status report: the voters, which of them were recently reachable, and the state of every lease. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { GuardStatus, LeaseStatus } from './guard-api.ts';
 import { responseKinds, type Message } from './wire/messages.ts';

@@ -1,6 +1,4 @@
-/**
- * The environment's latest desired state from the daemon: its leases and hosts, and which host may acquire which lease.
- */
+/** The environment's latest desired state from the daemon: its leases and hosts, and which host may acquire which lease. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { GuardDesired, LeaseDesired } from './guard-api.ts';
 import { leaseLimits } from './model.ts';

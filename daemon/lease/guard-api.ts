@@ -83,9 +83,7 @@ export interface LeaseDesired {
   readonly mayAcquire: boolean;
   /** The reason why this host may not acquire the lease, for display. Empty if it may. */
   readonly why: string;
-  /**
-   * An optional fingerprint of the workload's configuration. When it changes, a failed workload is retried immediately.
-   */
+  /** An optional fingerprint of the workload's configuration. When it changes, a failed workload is retried immediately. */
   readonly wish?: string;
   /** Blocks new acquisitions and handovers of this lease. */
   readonly isFrozen: boolean;
@@ -259,9 +257,7 @@ export type GuardNotice =
       readonly epoch: Epoch;
       readonly isResumed: boolean;
     }
-  /**
-   * The lease's workload may no longer run. Its processes were killed if `isKilled` is true, and are frozen otherwise.
-   */
+  /** The lease's workload may no longer run. Its processes were killed if `isKilled` is true, and are frozen otherwise. */
   | {
       readonly kind: 'closed';
       readonly name: LeaseName;

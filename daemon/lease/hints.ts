@@ -55,9 +55,7 @@ export class Hints {
     this.#tellMs = 0;
   }
 
-  /**
-   * The time by which the holder must announce itself again, even if there is no renewal to send the announcement with.
-   */
+  /** The time by which the holder must announce itself again, even if there is no renewal to send the announcement with. */
   get tellAtLatestMs(): number {
     return this.#tellMs + hintDelayMsMax;
   }

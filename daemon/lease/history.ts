@@ -5,9 +5,7 @@ import { leaseLimits } from './model.ts';
 import type { Epoch, Instant } from './model.ts';
 
 export interface HistoryEntry extends Omit<LeaseHistory, 'atWallMs'> {
-  /**
-   * The time of the entry on the clock used for lease deadlines. May be negative for entries from an earlier process.
-   */
+  /** The time of the entry on the clock used for lease deadlines. May be negative for entries from an earlier process. */
   readonly atMs: number;
 }
 

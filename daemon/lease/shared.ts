@@ -24,9 +24,7 @@ export interface Shared {
   isDaemonHere: boolean;
   /** The time at which the daemon disconnected without announcing a shutdown, or Infinity if it has not. */
   daemonGoneMs: number;
-  /**
-   * The time at which the daemon disconnected, whether or not it shut down cleanly, or Infinity while it is connected.
-   */
+  /** The time at which the daemon disconnected, whether or not it shut down cleanly, or Infinity while it is connected. */
   daemonAwayMs: number;
   /**
    * The time of the most recent renewal of any lease, and the jittered fraction of the renewal period until the next

@@ -1,6 +1,4 @@
-/**
- * Groups unhealthy services by root cause, so that users see one finding per cause. Each service has exactly one cause.
- */
+/** Groups unhealthy services by root cause, so that users see one finding per cause. Each service has exactly one cause. */
 import { isPausedOnPurpose } from '../operations/services/service-status.ts';
 import type { AlertRow } from '../operations/overview/overview-answers.ts';
 import type { ExclusiveRow } from '../operations/leases/lease-answers.ts';

@@ -114,9 +114,7 @@ export function isPrintableAscii(text: string): boolean {
   return /^[ -~]*$/.test(text);
 }
 
-/**
- * The Windows-1252 characters from 0x80 to 0x9F, with a space for each unassigned code. All other codes match Latin-1.
- */
+/** The Windows-1252 characters from 0x80 to 0x9F, with a space for each unassigned code. All other codes match Latin-1. */
 const upperCodes = '€ ‚ƒ„…†‡ˆ‰Š‹Œ Ž  ‘’“”•–—˜™š›œ žŸ';
 
 /** Returns a character's code in PDF's WinAnsi encoding. Valid only for characters returned by `escapeForPdf`. */

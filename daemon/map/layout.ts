@@ -29,9 +29,7 @@ export const expandedMax = 60;
 export interface MapOptions {
   /** The metadata key by which to group hosts, or 'network'. By default it is chosen from the hosts' metadata. */
   readonly by?: string | undefined;
-  /**
-   * The name of a lane (a group of boxes) to show in full, even if the map is large enough for lanes to be collapsed.
-   */
+  /** The name of a lane (a group of boxes) to show in full, even if the map is large enough for lanes to be collapsed. */
   readonly lane?: string | undefined;
   /** Whether to show every box, instead of collapsing groups into summary boxes on a large map. */
   readonly isWhole?: boolean | undefined;
@@ -109,9 +107,7 @@ function drawingOf(known: MapInput, options: MapOptions, measure: Measure): Draw
   const titleFor = (text: string, width: number): readonly string[] =>
     wrapped(visibleText(text), { width, font: laneFont, measure });
   const boxOf = new Map<string, string>();
-  /**
-   * Expanded groups of boxes come first, followed by one extra group that has a summary box for each collapsed group.
-   */
+  /** Expanded groups of boxes come first, followed by one extra group that has a summary box for each collapsed group. */
   const fold = (lanes: readonly Lane<MapItem>[], title: string): Block[] => {
     const count = lanes.reduce((sum, { members }) => sum + members.length, 0);
     const isFew = options.isWhole === true || count <= expandedMax;

@@ -19,9 +19,7 @@ const pollMs = 50;
 export interface StartupWaitOptions {
   readonly node: Pick<NodeApi, 'self' | 'fact' | 'facts' | 'members'>;
   readonly clock: Clock;
-  /**
-   * Whether the daemon has learned which leases this host holds from the guard, the separate process that manages them.
-   */
+  /** Whether the daemon has learned which leases this host holds from the guard, the separate process that manages them. */
   readonly isGuardKnown: () => boolean;
   /** Called once, when the startup wait is over. */
   readonly onWaitOver: () => void;

@@ -57,18 +57,14 @@ export interface MembershipOptions {
   readonly incarnation?: number;
   /** Sends a message to one member on a best-effort basis. The caller wraps the body in its own frame. */
   readonly send: (to: NodeId, body: SwimBody) => void;
-  /**
-   * Called synchronously when a member's status changes. The callback may read from this object but must not modify it.
-   */
+  /** Called synchronously when a member's status changes. The callback may read from this object but must not modify it. */
   readonly onChange: (change: StatusChange) => void;
 }
 
 export interface MemberStatus {
   readonly node: NodeId;
   readonly status: Liveness;
-  /**
-   * The member's SWIM incarnation number (the version of its status), or -1 if nothing is known about the member yet.
-   */
+  /** The member's SWIM incarnation number (the version of its status), or -1 if nothing is known about the member yet. */
   readonly incarnation: number;
   readonly lastHeardMs: number | null;
   readonly isConnected: boolean;

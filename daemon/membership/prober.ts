@@ -36,9 +36,7 @@ interface Probe {
   dueMs: number;
   asked: number;
   nacks: number;
-  /**
-   * Whether the result affects this node's local health score. It does not if the target was already suspect or dead.
-   */
+  /** Whether the result affects this node's local health score. It does not if the target was already suspect or dead. */
   readonly affectsLocalHealth: boolean;
 }
 

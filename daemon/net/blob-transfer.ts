@@ -22,9 +22,7 @@ const askedTogetherMax = 8;
 const fruitlessRoundsMax = 4;
 const roundDelayMs = 1_000;
 const progressEveryMs = 100;
-/**
- * The maximum number of entries in the list of peers that supplied corrupt data. There is one entry per hash and peer.
- */
+/** The maximum number of entries in the list of peers that supplied corrupt data. There is one entry per hash and peer. */
 const badPairsMax = 1_000;
 
 export interface BlobTransferOptions {
@@ -266,9 +264,7 @@ export class BlobTransfer implements Blobs {
     }
   }
 
-  /**
-   * Remembers which peer supplied a corrupt download. The peer can be identified only if it supplied all of the data.
-   */
+  /** Remembers which peer supplied a corrupt download. The peer can be identified only if it supplied all of the data. */
   #blame(hash: Hash, contributors: ReadonlySet<NodeId | 'earlier run'>): void {
     const [only] = contributors;
     this.#options.log.warn('blobs.corrupt', { hash, sources: [...contributors] });

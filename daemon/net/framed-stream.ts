@@ -57,9 +57,7 @@ export class FramedStream {
     return this.#error instanceof MalformedFrame;
   }
 
-  /**
-   * Delivers all buffered and future messages to `handle`. An exception from `handle` is a bug and crashes the process.
-   */
+  /** Delivers all buffered and future messages to `handle`. An exception from `handle` is a bug and crashes the process. */
   push(handle: (frame: Uint8Array) => void): void {
     this.#handle = handle;
     for (const frame of this.#frames.splice(0)) handle(frame);
@@ -67,9 +65,7 @@ export class FramedStream {
     this.#resume();
   }
 
-  /**
-   * Returns the next message, or null at the end of the stream. Throws if the stream was lost. Calls must not overlap.
-   */
+  /** Returns the next message, or null at the end of the stream. Throws if the stream was lost. Calls must not overlap. */
   async next(signal?: AbortSignal): Promise<Uint8Array | null> {
     const frame = this.#frames.shift();
     if (frame !== undefined) {

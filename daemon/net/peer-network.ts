@@ -13,9 +13,7 @@ export interface NetworkOptions {
   readonly clusterId: ClusterId;
   /** The multiaddrs to listen on. Port 0 picks a free port. The production default is ['/ip4/0.0.0.0/tcp/7440']. */
   readonly listen: readonly string[];
-  /**
-   * Whether a node is allowed to connect. Called for every connection and stream, so it must be fast and synchronous.
-   */
+  /** Whether a node is allowed to connect. Called for every connection and stream, so it must be fast and synchronous. */
   readonly isMember: (node: NodeId) => boolean;
   /** Returns the known addresses of a node, in the order in which to try them. */
   readonly addressesOf: (node: NodeId) => readonly string[];
@@ -207,9 +205,7 @@ export interface NetworkLimits {
   readonly redialMsMax: number;
   /** The peer is considered lost if the socket accepts no data for this long. */
   readonly writeStallMs: number;
-  /**
-   * A session is closed if a sent frame gets no response for this long. The peer is pinged after a third of this time.
-   */
+  /** A session is closed if a sent frame gets no response for this long. The peer is pinged after a third of this time. */
   readonly unansweredMs: number;
   /**
    * A session is pinged after `quietMs` without incoming traffic, and closed after `silentMs`. This is checked every

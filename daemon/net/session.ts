@@ -26,9 +26,7 @@ export interface SessionOptions {
 /** Thrown when a peer is reachable but is from another cluster or runs an incompatible version. */
 export class HandshakeError extends Error {}
 
-/**
- * Performs the handshake as the dialer. Throws if the peer rejects it, and the caller must then abort the connection.
- */
+/** Performs the handshake as the dialer. Throws if the peer rejects it, and the caller must then abort the connection. */
 export async function openSession(
   connection: Connection,
   protocol: string,

@@ -86,9 +86,7 @@ export interface OperationContext {
   readonly io: StreamIo | null;
   readonly runtime: ContainerRuntime | null;
   readonly blobs: Blobs;
-  /**
-   * Access to the state of the leases and to the guard process that manages them. Null until this host is in a cluster.
-   */
+  /** Access to the state of the leases and to the guard process that manages them. Null until this host is in a cluster. */
   readonly leases: LeaseApi | null;
   /**
    * Runs an operation on the given host, which may be the local one, using the caller's session. Throws

@@ -11,9 +11,7 @@ const dayMs = 86_400_000;
 /** Longest accepted relative time. A larger number is probably a Unix timestamp. */
 const agoMsMax = 10 * 366 * dayMs;
 
-/**
- * A parameter in one of the time formats that `parseTime` accepts. Its validity does not depend on the current time.
- */
+/** A parameter in one of the time formats that `parseTime` accepts. Its validity does not depend on the current time. */
 export const timeParam = z
   .string()
   .max(40)

@@ -66,9 +66,7 @@ export interface HostTools {
   stateDir(): string;
   /** Returns the free bytes on the disk that contains the state directory. */
   stateDiskFreeBytes(): number;
-  /**
-   * Returns the free bytes on the disk that contains a directory, or null if the directory does not exist on this host.
-   */
+  /** Returns the free bytes on the disk that contains a directory, or null if the directory does not exist on this host. */
   freeBytes(directory: string): number | null;
   /** Returns the current state of the disks that services write to. */
   dataDisks(): Promise<readonly DataDisk[]>;

@@ -23,9 +23,7 @@ export const wireLineBytesMax = 8 << 20;
 export const changeIsMade = 'the change is made; waiting until it is so';
 export const nothingIsChanged = 'nothing had to change; waiting until it is so';
 
-/**
- * The prefix that marks a progress message as a warning. Clients of all releases look for it, so it must not change.
- */
+/** The prefix that marks a progress message as a warning. Clients of all releases look for it, so it must not change. */
 export const warningMark = 'warning: ';
 
 const progressMessages = {

@@ -28,9 +28,7 @@ export interface CandidateDynamics {
    * needed. The lease's last holder always counts as having them.
    */
   readonly files: FilesNow | null;
-  /**
-   * Each host's measured CPU or memory usage, whichever is higher, from 0 to 1. Hosts without a report count as idle.
-   */
+  /** Each host's measured CPU or memory usage, whichever is higher, from 0 to 1. Hosts without a report count as idle. */
   readonly load: ReadonlyMap<HostId, number>;
   readonly lastHolder: HostId | null;
   /**

@@ -1,6 +1,4 @@
-/**
- * Ranks the candidate hosts for a lease. The ranking is a total order and does not depend on the order of the inputs.
- */
+/** Ranks the candidate hosts for a lease. The ranking is a total order and does not depend on the order of the inputs. */
 import { compareText } from '../../crdt/codec.ts';
 import { pairWeight } from '../../crdt/hash32.ts';
 import type { HostId } from '../../crdt/ids.ts';

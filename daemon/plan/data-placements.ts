@@ -48,9 +48,7 @@ export function placementsByData(
   });
 }
 
-/**
- * Returns a function that checks whether an instance's files, in storage or volumes, exist only on its assigned host.
- */
+/** Returns a function that checks whether an instance's files, in storage or volumes, exist only on its assigned host. */
 export function hostBoundPlacements(
   inputs: PlanInputs,
   kept: VolumeData,

@@ -18,9 +18,7 @@ export class EvictionPolicy {
    */
   readonly #among: EvictionSearch;
   readonly #running: EvictionSearch;
-  /**
-   * The hosts on which instances run according to the previous plan, unaffected by moves made while computing this one.
-   */
+  /** The hosts on which instances run according to the previous plan, unaffected by moves made while computing this one. */
   readonly #homes: PreviousPlacements;
   /** Names of services whose network or PID namespace is shared by other services. */
   readonly #shared: ReadonlySet<string>;

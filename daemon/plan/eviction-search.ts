@@ -163,9 +163,7 @@ export class EvictionSearch {
     }
   }
 
-  /**
-   * Returns the instances that may be evicted from the host, starting with those that free the most missing capacity.
-   */
+  /** Returns the instances that may be evicted from the host, starting with those that free the most missing capacity. */
   #evictionCandidates(
     load: Load,
     need: Need,

@@ -25,9 +25,7 @@ export interface FailoverInput {
    * ignores them.
    */
   readonly exclusive: ReadonlySet<ObjectId>;
-  /**
-   * Whether the instance's files exist only on its host. Such an instance waits for that host instead of failing over.
-   */
+  /** Whether the instance's files exist only on its host. Such an instance waits for that host instead of failing over. */
   isBound(placement: Placement): boolean;
   /** The committed services, by ID. */
   readonly services: ReadonlyMap<string, Service>;

@@ -42,9 +42,7 @@ export class LeaseView {
   readonly #isRelocatable: boolean;
   /** The host that the services must stay on, or null if they may move. */
   readonly #boundTo: PlanHost | null;
-  /**
-   * Whether port conflicts rule out every host that was chosen to start the services. Computed once by `#missingFilesReason`.
-   */
+  /** Whether port conflicts rule out every host that was chosen to start the services. Computed once by `#missingFilesReason`. */
   #isCrowdedOut: boolean | null = null;
 
   constructor(subject: LeaseSubject, inputs: PlanInputs, dynamic: CandidateDynamics) {

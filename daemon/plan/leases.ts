@@ -52,9 +52,7 @@ export interface LeaseSubject extends LeaseOwner {
   readonly placement: Omit<Service['placement'], 'where'>;
   /** The host metadata constraints of the storage and services. A host must satisfy all of them. */
   readonly where: readonly Readonly<Record<string, string>>[];
-  /**
-   * The settings of the lease. It counts as frozen if `lease freeze` was run for the storage or any of the services.
-   */
+  /** The settings of the lease. It counts as frozen if `lease freeze` was run for the storage or any of the services. */
   readonly settings: LeaseSettings;
 }
 

@@ -54,9 +54,7 @@ export function freezeOf(move: Move): Freeze | null {
   return { why: `${title} is frozen`, command: `trellis lease unfreeze ${title}` };
 }
 
-/**
- * Returns the services whose maintenance windows must all be open for the move. Services under one lease move together.
- */
+/** Returns the services whose maintenance windows must all be open for the move. Services under one lease move together. */
 export function servicesNeedingWindow(move: Move): readonly Service[] {
   const { service, view, from } = move;
   if (isImmediateDrain(view, from.id)) return [];

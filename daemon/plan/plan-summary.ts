@@ -47,9 +47,7 @@ export function summaryOf(
 
 type Forms = readonly [one: string, more: string];
 
-/**
- * Counts plan steps by effect, as in ['2 instances are recreated', '1 moves']. Only the first phrase includes the noun.
- */
+/** Counts plan steps by effect, as in ['2 instances are recreated', '1 moves']. Only the first phrase includes the noun. */
 function counted(
   steps: readonly PlanStep[],
   noun: Forms,

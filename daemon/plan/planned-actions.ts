@@ -133,9 +133,7 @@ function affectedServices(before: Planned, { after, steps }: PlanTransition): Re
   return names;
 }
 
-/**
- * Returns a function that predicts the action for one instance, or null if the instance is not in the previous plan.
- */
+/** Returns a function that predicts the action for one instance, or null if the instance is not in the previous plan. */
 function instancePredictor(
   before: Planned,
   transition: PlanTransition,

@@ -17,9 +17,7 @@ export interface PlanningLeases {
    * recent grant (highest epoch) wins. A parked lease (held without renewal across a restart) counts as held.
    */
   holders(): ReadonlyMap<LeaseName, Holder>;
-  /**
-   * Returns the state of each lease according to a majority of the voting hosts, or null if no majority has reported.
-   */
+  /** Returns the state of each lease according to a majority of the voting hosts, or null if no majority has reported. */
   grants(): Grants | null;
   /** Returns the hosts that currently vote on leases. Empty or omitted if they are unknown. */
   voters?(): readonly HostId[];
@@ -40,9 +38,7 @@ export interface PlanningLeases {
   readonly leaseRoot: string;
 }
 
-/**
- * The lease state for a daemon that runs without the guard process (which manages leases), and so never holds a lease.
- */
+/** The lease state for a daemon that runs without the guard process (which manages leases), and so never holds a lease. */
 export const noLeases: PlanningLeases = Object.freeze({
   held: () => new Map<LeaseName, Epoch>(),
   holders: () => new Map<LeaseName, Holder>(),

@@ -220,9 +220,7 @@ export class Planning {
     });
   }
 
-  /**
-   * Builds plan inputs from the current desired state and hosts, with the committed placements as the starting point.
-   */
+  /** Builds plan inputs from the current desired state and hosts, with the committed placements as the starting point. */
   inputs(): PlanInputs {
     return this.#withFiles({ ...this.desired(), ...this.#observedInputs() });
   }

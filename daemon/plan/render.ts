@@ -373,9 +373,7 @@ function addressOf(target: string, consumer: Service, input: RenderInput): strin
   );
 }
 
-/**
- * Sorts instances so that dependencies start first. A dependency cycle is broken at its alphabetically first member.
- */
+/** Sorts instances so that dependencies start first. A dependency cycle is broken at its alphabetically first member. */
 function inStartOrder(instances: readonly DesiredInstance[]): readonly DesiredInstance[] {
   const byService = new Map<string, DesiredInstance[]>();
   for (const instance of instances.toSorted((a, b) => compareText(a.instance, b.instance))) {

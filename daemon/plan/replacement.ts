@@ -101,9 +101,7 @@ function writesToStorage({ mounts, imageVolumes }: Service): boolean {
   return Object.values(mounts).some((text) => parseStoragePart(text)?.isReadOnly !== true);
 }
 
-/**
- * Whether a host path is mounted writable. Sockets are exempt, because any number of processes can use them at once.
- */
+/** Whether a host path is mounted writable. Sockets are exempt, because any number of processes can use them at once. */
 function isWritten(hostPath: string): boolean {
   const [path = '', options = ''] = hostPath.split(':');
   return !options.split(',').includes('ro') && !path.endsWith('.sock');

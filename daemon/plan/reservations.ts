@@ -83,9 +83,7 @@ export class Reservations {
   }
 }
 
-/**
- * Caches the per-host resource reservations computed from a plan's inputs, which are immutable and queried frequently.
- */
+/** Caches the per-host resource reservations computed from a plan's inputs, which are immutable and queried frequently. */
 const reservations = new WeakMap<PlanInputs, Reservations>();
 
 export function reservationsOf(inputs: PlanInputs): Reservations {

@@ -36,9 +36,7 @@ export function revisionOf(
   return revision;
 }
 
-/**
- * Combines the container settings of `previous` with the service's current instance count, placement and update settings.
- */
+/** Combines the container settings of `previous` with the service's current instance count, placement and update settings. */
 export function withContainerSettingsOf(previous: Service, now: Service): Service {
   const rest: Record<string, unknown> = { ...now };
   for (const name of shaping) {

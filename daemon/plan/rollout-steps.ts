@@ -22,9 +22,7 @@ import type { GivenTurns, Term, Turn } from '../../crdt/facts/rollout-steps-fact
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import { slotKey } from './failover-input.ts';
 
-/**
- * The maximum number of instance replacements that the rollout coordinator permits at a time. Further instances wait.
- */
+/** The maximum number of instance replacements that the rollout coordinator permits at a time. Further instances wait. */
 export const grantedStepsMax = 1_000;
 /**
  * How long an instance still counts as being replaced after the rollout's target version changes. Its replacement may

@@ -250,9 +250,7 @@ export class Rollouts {
     };
   }
 
-  /**
-   * Returns the rollouts that should be rolled back or marked complete. Empty unless this host holds the planner lease.
-   */
+  /** Returns the rollouts that should be rolled back or marked complete. Empty unless this host holds the planner lease. */
   turned({ nowMs, committed, places }: RolloutInput): RolloutResults {
     const out = new Map<ObjectId, Pick<ServiceChange, 'isBack' | 'isDone' | 'refusal'>>();
     if (!this.isInTurns() || this.#epoch() === null) return out;

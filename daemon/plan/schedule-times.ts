@@ -40,9 +40,7 @@ function isDay(schedule: Schedule, day: number): boolean {
   return schedule.isEitherDay ? isOfMonth || isOfWeek : isOfMonth && isOfWeek;
 }
 
-/**
- * Converts days since 1970 to a month and day. The calculation starts years in March, so that a leap day comes last.
- */
+/** Converts days since 1970 to a month and day. The calculation starts years in March, so that a leap day comes last. */
 function dateOf(day: number): { readonly month: number; readonly dayOfMonth: number } {
   const days = day + 719_468;
   const inEra = days - Math.floor(days / 146_097) * 146_097;
@@ -90,9 +88,7 @@ function firstOf(
   return first;
 }
 
-/**
- * Finds the offset change in a time range, assuming that clocks change on whole minutes and at most once in three days.
- */
+/** Finds the offset change in a time range, assuming that clocks change on whole minutes and at most once in three days. */
 function changeIn(fromMs: number, toMs: number, offsetAt: Offset): ClockChange {
   const [before, after] = [offsetAt(fromMs), offsetAt(toMs)];
   let [early, late] = [fromMs, toMs];

@@ -1,6 +1,4 @@
-/**
- * Derives an instance's rollout progress from what its host reports about it. All functions in this module are pure.
- */
+/** Derives an instance's rollout progress from what its host reports about it. All functions in this module are pure. */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import { usesRolloutSteps } from './rollout-records.ts';
 import { hasRejectedTarget } from './rollout-goals.ts';

@@ -65,9 +65,7 @@ export class Reconciler {
     loop.request();
   }
 
-  /**
-   * Requests a run of all plugins because the desired state may have changed, or only of `plugin` if it asked for one.
-   */
+  /** Requests a run of all plugins because the desired state may have changed, or only of `plugin` if it asked for one. */
   request(plugin?: string): void {
     for (const loop of this.#loops)
       if (plugin === undefined || loop.name === plugin) loop.request();

@@ -65,9 +65,7 @@ export function admitted(records: AdmissionRecords): Admitted {
   };
 }
 
-/**
- * Sorts the hosts that created the cluster first, then hosts whose join was confirmed by a quorum, then by join time.
- */
+/** Sorts the hosts that created the cluster first, then hosts whose join was confirmed by a quorum, then by join time. */
 export function byRank(a: MemberEntry, b: MemberEntry): number {
   return (
     Number(b.record.invite === undefined) - Number(a.record.invite === undefined) ||

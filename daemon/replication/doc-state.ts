@@ -101,9 +101,7 @@ export class DocState {
     this.conflicts.noteChange(change, (obj) => this.document.containerOfOp(obj));
   }
 
-  /**
-   * Checks these fields for conflicts, and rechecks previously conflicting fields because they may have been resolved.
-   */
+  /** Checks these fields for conflicts, and rechecks previously conflicting fields because they may have been resolved. */
   noteConflicts(refs: readonly LeafRef[]): void {
     for (const ref of [...refs, ...this.conflicts.watched()])
       this.conflicts.noteCurrent(ref, this.document.concurrentOps(ref));

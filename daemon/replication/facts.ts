@@ -230,9 +230,7 @@ export class Facts {
     }
   }
 
-  /**
-   * Returns the status records that a peer is missing or has older versions of, given the versions that it reported.
-   */
+  /** Returns the status records that a peer is missing or has older versions of, given the versions that it reported. */
   missingFrom(theirs: Record<string, Record<string, FactVersion>>): readonly StoredFact[] {
     const out: StoredFact[] = [];
     for (const [owner, topics] of this.#byOwner) {

@@ -31,9 +31,7 @@ export interface PlanValidatorOptions {
   isMemberOf(node: NodeId, env: string): boolean;
   /** Runs the planner locally on the given inputs. */
   compute(inputs: PlanInputs): Plan;
-  /**
-   * Returns the current configuration in the form of planner inputs, or null if this host is not in that environment.
-   */
+  /** Returns the current configuration in the form of planner inputs, or null if this host is not in that environment. */
   desired(env: string): DecidedInputs | null;
   /**
    * Whether a plan's host list, including roles, drain states and metadata, matches what this host knows about the

@@ -12,9 +12,7 @@ import type { SessionEntry } from './session-entry.ts';
 /** The result of verifying a record. `wait` names the record that must arrive before this one can be verified. */
 export type Verdict = 'ok' | { readonly reason: string; readonly wait?: string };
 
-/**
- * Looks up the already accepted operators, sessions, invitations and members that are needed to verify a new record.
- */
+/** Looks up the already accepted operators, sessions, invitations and members that are needed to verify a new record. */
 export interface KnownIssuers {
   authority(): AuthorityRecord | null;
   hasOperator(key: string): boolean;

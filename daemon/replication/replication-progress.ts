@@ -25,9 +25,7 @@ export function spreadOf(
   return { hash, have, missing };
 }
 
-/**
- * Whether the member is alive and has the same documents as this host, so that no edit signed there is missing here.
- */
+/** Whether the member is alive and has the same documents as this host, so that no edit signed there is missing here. */
 export function isInSync(
   { documents, sync }: Pick<Replica, 'documents' | 'sync'>,
   member: MemberInfo,

@@ -50,9 +50,7 @@ export const rosterRecordsMax = 200_000;
  * always be removed.
  */
 const removalsReserve = 10_000;
-/**
- * The maximum size of one record. The largest real records contain a certificate or an encrypted key and are a few kB.
- */
+/** The maximum size of one record. The largest real records contain a certificate or an encrypted key and are a few kB. */
 const recordBytesMax = 64 << 10;
 export class Roster {
   readonly clusterId: ClusterId;
@@ -242,9 +240,7 @@ export class Roster {
     return this.#sessions.get(id) ?? null;
   }
 
-  /**
-   * Returns the invitations that were created by an authorized operator, including those that are used up or revoked.
-   */
+  /** Returns the invitations that were created by an authorized operator, including those that are used up or revoked. */
   invites(): readonly InviteRecord[] {
     return [...this.#invites.values()].flatMap(({ record, hash }) => {
       const signer = this.signer(record.session as SessionId);
@@ -281,9 +277,7 @@ export class Roster {
     return [...new Set(this.membersEver().map(({ record }) => record.env))];
   }
 
-  /**
-   * Returns the valid record that removes the given member, operator, session or invitation, or null if there is none.
-   */
+  /** Returns the valid record that removes the given member, operator, session or invitation, or null if there is none. */
   isRemoved(subject: RemovalRecord['subject'], id: string): RemovalRecord | null {
     return this.authorization().removalOf(subject, id);
   }
@@ -340,9 +334,7 @@ export class Roster {
     return this.#digest;
   }
 
-  /**
-   * Whether this operator key was appointed with the cluster's root key, which makes it an admin in every environment.
-   */
+  /** Whether this operator key was appointed with the cluster's root key, which makes it an admin in every environment. */
   isFirstOperator(key: string): boolean {
     return this.#firstOperators.has(key);
   }

@@ -37,9 +37,7 @@ export interface Certificate {
   readonly certPem: string;
 }
 
-/**
- * Loads the X.509 library on demand. Certificates are rarely issued, and loading it eagerly would slow down startup.
- */
+/** Loads the X.509 library on demand. Certificates are rarely issued, and loading it eagerly would slow down startup. */
 export async function loadX509(): Promise<typeof import('@peculiar/x509')> {
   await import('reflect-metadata');
   const x509 = await import('@peculiar/x509');
@@ -82,9 +80,7 @@ export async function createCertificateAuthority(options: {
   };
 }
 
-/**
- * Generates a key and issues a certificate for it that is valid for 90 days. The returned PEM contains the full chain.
- */
+/** Generates a key and issues a certificate for it that is valid for 90 days. The returned PEM contains the full chain. */
 export async function issueCertificate(options: {
   readonly authority: CertificateAuthority;
   readonly dnsNames: readonly string[];

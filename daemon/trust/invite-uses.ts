@@ -175,9 +175,7 @@ export class InviteVoters implements InviteUses {
     };
   }
 
-  /**
-   * Sends a request to all hosts in the quorum. Returns true as soon as a majority, counting this host, has responded.
-   */
+  /** Sends a request to all hosts in the quorum. Returns true as soon as a majority, counting this host, has responded. */
   async #majority(
     voters: readonly (NodeId | null)[],
     question: VoterRequest,

@@ -35,9 +35,7 @@ export interface Login {
 
 export interface LoginFiles {
   readonly runDir: string;
-  /**
-   * The kernel's boot ID, if known. It makes logins expire on reboot even if the run directory is on a persistent disk.
-   */
+  /** The kernel's boot ID, if known. It makes logins expire on reboot even if the run directory is on a persistent disk. */
   readonly bootId?: string;
   readonly clusterId: ClusterId;
   readonly roster: RosterAccess;

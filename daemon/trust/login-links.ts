@@ -8,9 +8,7 @@ import type { Clock } from '../ports.ts';
 import { systemRandom } from '../random.ts';
 
 export const linkMsMax = 10 * 60_000;
-/**
- * The maximum number of unused login links. The oldest is discarded first, so repeated requests cannot block new links.
- */
+/** The maximum number of unused login links. The oldest is discarded first, so repeated requests cannot block new links. */
 const linksMax = 16;
 const codeBytes = 24;
 

@@ -141,9 +141,7 @@ export class SessionKeyring {
     return { session, record };
   }
 
-  /**
-   * Signs with the session's key. Throws LOGIN_REQUIRED if the session is closed, expired or unknown to this process.
-   */
+  /** Signs with the session's key. Throws LOGIN_REQUIRED if the session is closed, expired or unknown to this process. */
   sign(id: SessionId, bytes: Uint8Array): Uint8Array {
     const held = this.#held.get(id);
     if (held === undefined || this.get(id) === null)
@@ -293,9 +291,7 @@ export class Logins {
     return this.sessions.current(operator);
   }
 
-  /**
-   * Opens a new session for every stored login that is still valid, and returns their number. Called at daemon startup.
-   */
+  /** Opens a new session for every stored login that is still valid, and returns their number. Called at daemon startup. */
   resume(): number {
     const { live, expired } = readLogins(this.#options);
     for (const login of live) this.#open(login, { isKept: true });

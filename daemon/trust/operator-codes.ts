@@ -60,9 +60,7 @@ const rejectionMessages: Readonly<
   'name-taken': 'an operator with that name already exists',
 };
 
-/**
- * Validates a one-time code that invites a new operator, and returns its record and keys. Throws OPERATOR_CODE_REFUSED.
- */
+/** Validates a one-time code that invites a new operator, and returns its record and keys. Throws OPERATOR_CODE_REFUSED. */
 export function openOperatorCode(
   roster: RosterAccess,
   text: string,

@@ -51,9 +51,7 @@ export interface RosterAccess {
   /** Returns the record that revoked this session, its login or its operator, or null if the session may still sign. */
   endOf(session: SessionId): RemovalRecord | null;
   isLoginOver(loginKey: string): boolean;
-  /**
-   * Whether a session may revoke an operator's logins. Operators may revoke their own, and admins may revoke anyone's.
-   */
+  /** Whether a session may revoke an operator's logins. Operators may revoke their own, and admins may revoke anyone's. */
   mayRevokeLoginsOf(by: SessionId, operatorKey: string): boolean;
   /** Returns every session that has been replicated to other hosts. */
   sessions(): readonly RosterSession[];

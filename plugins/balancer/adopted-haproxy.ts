@@ -29,9 +29,7 @@ export class AdoptedHaproxy {
     this.#switchedOff = join(stateDir, 'unit-switched-off');
   }
 
-  /**
-   * Returns the last version of the administrator's configuration file that haproxy accepted, or null if there is none.
-   */
+  /** Returns the last version of the administrator's configuration file that haproxy accepted, or null if there is none. */
   lastGood(): Promise<string | null> {
     return readFile(this.#good, 'utf8').catch(() => null);
   }

@@ -1,6 +1,4 @@
-/**
- * Sends commands to a running haproxy: to the worker that serves requests, and to the master process that reloads it.
- */
+/** Sends commands to a running haproxy: to the worker that serves requests, and to the master process that reloads it. */
 import { connect } from 'node:net';
 import { join } from 'node:path';
 

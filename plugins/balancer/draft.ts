@@ -1,6 +1,4 @@
-/**
- * Generates one complete set of haproxy configuration files and the fingerprint that identifies it. No side effects.
- */
+/** Generates one complete set of haproxy configuration files and the fingerprint that identifies it. No side effects. */
 import type { DesiredSite } from '../balancer-api.ts';
 import { listenedPorts, renderConfig } from './config.ts';
 import type { ConfigInput } from './config.ts';

@@ -1,6 +1,4 @@
-/**
- * Validates a proposed configuration with haproxy before it is applied, without affecting the running load balancer.
- */
+/** Validates a proposed configuration with haproxy before it is applied, without affecting the running load balancer. */
 import { mkdtempDisposable } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DesiredSite } from '../balancer-api.ts';

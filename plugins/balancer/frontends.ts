@@ -119,9 +119,7 @@ export function routeMaps(sites: readonly DesiredSite[]): Readonly<Record<string
   };
 }
 
-/**
- * Sorts map lines by descending key length, because older haproxy releases use the first match instead of the longest.
- */
+/** Sorts map lines by descending key length, because older haproxy releases use the first match instead of the longest. */
 function longestFirst(lines: readonly string[]): string {
   return lines.toSorted((a, b) => b.indexOf(' ') - a.indexOf(' ')).join('');
 }

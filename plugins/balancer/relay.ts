@@ -19,9 +19,7 @@ const isTls = 'txn.trellis_tls';
  * Addresses are not affected, because the PROXY protocol carries them.
  */
 const firstPassOnly = /(?<![\w-])(ssl_fc_|ssl_c_|fc_|fe_|so_|var\()/;
-/**
- * Added to the timeouts of the connection from haproxy back to itself, so that the site's own timeout expires first.
- */
+/** Added to the timeouts of the connection from haproxy back to itself, so that the site's own timeout expires first. */
 const marginMs = 30_000;
 const timeoutMsMax = 7 * 86_400_000;
 

@@ -44,9 +44,7 @@ export function roleOf({ names, labels }: Labelled, self: Self): Role | null {
   return names.some((name) => name.startsWith(`${own}.old`)) ? 'old' : null;
 }
 
-/**
- * Returns 'next' if the name is that of a new container, 'old' for a replaced one, or null for the active container.
- */
+/** Returns 'next' if the name is that of a new container, 'old' for a replaced one, or null for the active container. */
 export function replacementRoleOf(name: string): 'next' | 'old' | null {
   const word = roleSuffix.exec(name)?.[1];
   if (word === undefined) return null;
@@ -60,9 +58,7 @@ export function servingNameOf(name: string): string {
 
 const roleSuffix = /\.(next|before|old(\.[0-9a-f]+)?)$/;
 
-/**
- * Returns the instance name for a key under which a container's IP address is stored, such as 'site-0' for 'site-0.2'.
- */
+/** Returns the instance name for a key under which a container's IP address is stored, such as 'site-0' for 'site-0.2'. */
 export function instanceOf(place: string): string {
   return place.replace(/\.\d+$/, '');
 }

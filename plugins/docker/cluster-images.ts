@@ -1,6 +1,4 @@
-/**
- * Reads the manifests of images stored in the cluster, and compares those images with local images of the same name.
- */
+/** Reads the manifests of images stored in the cluster, and compares those images with local images of the same name. */
 import { readFile } from 'node:fs/promises';
 import type { Blobs, PluginContext } from '../api.ts';
 import type { ContainerRuntime } from '../container-runtime.ts';

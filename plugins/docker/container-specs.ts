@@ -12,9 +12,7 @@ export interface ContainerSpec {
   readonly health?: HealthCheck;
 }
 
-/**
- * How many configurations are remembered per instance: the running one, the one being rolled out, and the previous one.
- */
+/** How many configurations are remembered per instance: the running one, the one being rolled out, and the previous one. */
 const keptMax = 3;
 
 export class ContainerSpecs {

@@ -28,9 +28,7 @@ export interface ContainerState {
   readonly reason: string | undefined;
   /** How the container's process exited, while it is not running. */
   readonly ended: InstanceExit | null;
-  /**
-   * The container's last start and exit according to Docker. Null if the container never ran or has not been inspected.
-   */
+  /** The container's last start and exit according to Docker. Null if the container never ran or has not been inspected. */
   readonly run: FoundRun | null;
   /** True if the engine is about to restart the container automatically. */
   readonly isLooping: boolean;

@@ -44,9 +44,7 @@ export class Departures {
     return this.#leaving.has(instance);
   }
 
-  /**
-   * Returns the names of containers that are being stopped and removed after draining. Other code must not touch them.
-   */
+  /** Returns the names of containers that are being stopped and removed after draining. Other code must not touch them. */
   ending(): readonly string[] {
     return [...this.#leaving.values()].flatMap((one) => (one.isEnding ? one.container : []));
   }

@@ -57,9 +57,7 @@ export class DeployedFiles {
     return join(this.#dir, hash, 'content');
   }
 
-  /**
-   * Reads a deployed text file. Rejects anything but a regular file, because a link could point to a file on the host.
-   */
+  /** Reads a deployed text file. Rejects anything but a regular file, because a link could point to a file on the host. */
   async textOf(hash: string): Promise<string> {
     const path = await this.contentOf(hash);
     if (!(await lstat(path)).isFile()) throw new Error(`packed file ${hash} is not a regular file`);

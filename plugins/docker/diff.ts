@@ -402,9 +402,7 @@ function decide(
   return isActive(container) || !mayRun ? null : { kind: 'start', wanted, container };
 }
 
-/**
- * Whether the job's current run has started: it is in progress, or has finished without its result being recorded yet.
- */
+/** Whether the job's current run has started: it is in progress, or has finished without its result being recorded yet. */
 function hasStartedRun({ run }: DesiredInstance, { labels, state }: Observed): boolean {
   return run?.mayStart === true && state !== 'created' && labels[label.run] === String(run.number);
 }

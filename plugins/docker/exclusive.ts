@@ -98,9 +98,7 @@ export class Exclusive {
   readonly #restarts = new Restarts();
   #wakeTimer: NodeJS.Timeout | null = null;
   #wakeAtMs = Number.POSITIVE_INFINITY;
-  /**
-   * True if an instance is waiting for other containers, and no container has changed state since it was last checked.
-   */
+  /** True if an instance is waiting for other containers, and no container has changed state since it was last checked. */
   #isWaiting = false;
   /** When a container state change last triggered a check of the waiting instances. */
   #lastTriggeredMs = Number.NEGATIVE_INFINITY;
@@ -159,9 +157,7 @@ export class Exclusive {
     this.#wakeAt(this.#nowMs() + pauseMs);
   }
 
-  /**
-   * Call this when the state of this host's containers changes, because a waiting instance may now be able to start.
-   */
+  /** Call this when the state of this host's containers changes, because a waiting instance may now be able to start. */
   factChanged(): void {
     if (!this.#isWaiting) return;
     this.#isWaiting = false;

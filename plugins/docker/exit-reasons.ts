@@ -76,9 +76,7 @@ function nameOf(program: string): string {
 
 /** The error format of runc before 1.1, which does not name the executable. */
 const older = String.raw`exec user (?<program>process) caused:? "?`;
-/**
- * The error formats of runc and Docker's init process: `exec: "/x": stat /x: …`, `exec /x: …` and `exec /x failed: …`.
- */
+/** The error formats of runc and Docker's init process: `exec: "/x": stat /x: …`, `exec /x: …` and `exec /x failed: …`. */
 const tried = String.raw`exec:? (?<program>"[^"\n]+"|[^\s:]+)(?: failed)?: `;
 const wrongArchitecture = 'was built for a different CPU architecture or is not an executable';
 const phrases: readonly { pattern: RegExp; why?: Why; text: (program: string) => string }[] = [

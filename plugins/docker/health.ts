@@ -101,9 +101,7 @@ export class Prober {
     }
   }
 
-  /**
-   * Returns an instance's health and, unless it is healthy, the last probe failure. Null if the instance is not probed.
-   */
+  /** Returns an instance's health and, unless it is healthy, the last probe failure. Null if the instance is not probed. */
   of(instance: string): { health: ProbeStatus; answer: string | null } | null {
     const probe = this.#probes.get(instance);
     if (probe === undefined) return null;

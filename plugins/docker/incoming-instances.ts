@@ -46,9 +46,7 @@ export class IncomingInstances {
     });
   }
 
-  /**
-   * Stops monitoring instances that are no longer desired here, or whose traffic no longer goes to their previous host.
-   */
+  /** Stops monitoring instances that are no longer desired here, or whose traffic no longer goes to their previous host. */
   follow(instances: readonly DesiredInstance[]): void {
     const coming = new Set(
       instances.flatMap(({ instance, isComing }) => (isComing === true ? [instance] : [])),

@@ -30,9 +30,7 @@ export interface InstanceFactSources {
   situationOf(instance: string): InstanceProgress | null;
   /** Whether the plugin is currently changing the container with this name. */
   isBusy(container: string): boolean;
-  /**
-   * Returns the configuration that the container with these labels was created from, or null if it is no longer known.
-   */
+  /** Returns the configuration that the container with these labels was created from, or null if it is no longer known. */
   descriptionOf(labels: ContainerState['labels']): ContainerSpec | null;
   /**
    * Whether the configuration files mounted in the instance's container have outdated content. Omitted if no container

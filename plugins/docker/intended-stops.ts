@@ -9,9 +9,7 @@ import { readJson, writeFileAtomic } from './files.ts';
 interface IntendedStop {
   /** The latest time at which the container was known to be stopped. */
   readonly atMs: number;
-  /**
-   * True if the container has been started since. Exits before `atMs` still count as intended, but later ones do not.
-   */
+  /** True if the container has been started since. Exits before `atMs` still count as intended, but later ones do not. */
   readonly isOver: boolean;
 }
 

@@ -11,9 +11,7 @@ import { label } from './labels.ts';
 
 const startsKeptMax = 10_000;
 
-/**
- * Builds the `trellis.joined` label: the IDs of the containers whose namespaces a container joins, ordered by service.
- */
+/** Builds the `trellis.joined` label: the IDs of the containers whose namespaces a container joins, ordered by service. */
 export function joinedText(ids: ReadonlyMap<string, string>): string {
   return [...ids.values()].join(' ');
 }

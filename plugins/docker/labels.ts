@@ -31,9 +31,7 @@ export const label = {
   revision: 'trellis.revision',
   /** The ports and health check that the container was created with. */
   serves: 'trellis.serves',
-  /**
-   * Set only on a container that runs a command before a rollout, such as a database migration. Identifies the rollout.
-   */
+  /** Set only on a container that runs a command before a rollout, such as a database migration. Identifies the rollout. */
   before: 'trellis.before',
 } as const;
 

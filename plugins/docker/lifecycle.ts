@@ -79,9 +79,7 @@ export class Lifecycle {
     this.#past = parts.past;
   }
 
-  /**
-   * Creates a container, and starts it if it is enabled. Rejects with CONTAINER_FOREIGN, PORT_TAKEN or ENGINE_REFUSED.
-   */
+  /** Creates a container, and starts it if it is enabled. Rejects with CONTAINER_FOREIGN, PORT_TAKEN or ENGINE_REFUSED. */
   async create(instance: DesiredInstance, options: ContainerCreateOptions): Promise<void> {
     await this.#starts.run(async () => {
       await this.#surroundings.prepare(instance);
@@ -260,9 +258,7 @@ export class Lifecycle {
     return await this.#portTaken(port, 'another process', error);
   }
 
-  /**
-   * Builds the PORT_TAKEN error. It names the container that publishes the port if there is one, and otherwise `owner`.
-   */
+  /** Builds the PORT_TAKEN error. It names the container that publishes the port if there is one, and otherwise `owner`. */
   async #portTaken(port: number, owner: string, cause?: unknown): Promise<PluginError> {
     const list = await this.#engine.call('list containers', (signal) =>
       this.#engine.docker.listContainers({ abortSignal: signal }),
@@ -292,9 +288,7 @@ export class Lifecycle {
     await this.#delete(old);
   }
 
-  /**
-   * Stops and removes a drained container with the grace period that it was created with, and saves its last output.
-   */
+  /** Stops and removes a drained container with the grace period that it was created with, and saves its last output. */
   async retire(instance: string, old: Observed): Promise<void> {
     await this.#stopIfActive(old, null);
     await this.#past.keep(instance, old.id);

@@ -183,9 +183,7 @@ export class LocalImages {
   }
 }
 
-/**
- * Whether the text is a valid image reference. This must be checked because references become part of engine API paths.
- */
+/** Whether the text is a valid image reference. This must be checked because references become part of engine API paths. */
 export function isReference(text: string): boolean {
   return imageNameError(text) === null;
 }

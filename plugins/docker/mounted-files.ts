@@ -50,9 +50,7 @@ export class MountedFiles {
     return join(this.#dir, `${instance}.${spec}`);
   }
 
-  /**
-   * Returns the record of which configuration files a container has loaded, or null if no files were written for it.
-   */
+  /** Returns the record of which configuration files a container has loaded, or null if no files were written for it. */
   takenBy(of: InstanceSpecKey): LoadedFiles | null {
     const dir = this.#dirOf(of);
     if (!this.#taken.has(dir)) {

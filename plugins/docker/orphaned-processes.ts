@@ -27,9 +27,7 @@ function cgroupsOf(pid: number | string, proc = '/proc'): string {
   return unlessGone(() => readFileSync(join(proc, String(pid), 'cgroup'), 'latin1'), '');
 }
 
-/**
- * Sends SIGTERM to the main process, then SIGKILL to all processes after the grace period. Rejects if some do not exit.
- */
+/** Sends SIGTERM to the main process, then SIGKILL to all processes after the grace period. Rejects if some do not exit. */
 export async function terminateProcesses(
   containerId: string,
   { graceMs, proc }: { readonly graceMs: number; readonly proc?: string },

@@ -73,18 +73,14 @@ export interface RunningDocker extends RunningPlugin {
    * to their names. Rejects if an engine call fails.
    */
   removePreviousMembership(): Promise<readonly string[]>;
-  /**
-   * Returns the cluster and host IDs that this machine used previously, as found in the labels of leftover containers.
-   */
+  /** Returns the cluster and host IDs that this machine used previously, as found in the labels of leftover containers. */
   formerHosts(): readonly PreviousHost[];
   /**
    * Returns the IP addresses allocated to containers, including those about to be created. See `address-keys.ts` for
    * the keys.
    */
   addresses(): Readonly<Record<string, string>>;
-  /**
-   * Returns the bridges of the networks that services share on this host, or null until the engine has reported them.
-   */
+  /** Returns the bridges of the networks that services share on this host, or null until the engine has reported them. */
   sharedBridges(): readonly string[] | null;
 }
 

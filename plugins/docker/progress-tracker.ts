@@ -67,9 +67,7 @@ export class ProgressTracker {
     return wanted === undefined || known.spec === wanted ? known.situation : null;
   }
 
-  /**
-   * Returns how long creating or starting the instance has been failing across all attempts, or 0 if it is not failing.
-   */
+  /** Returns how long creating or starting the instance has been failing across all attempts, or 0 if it is not failing. */
   failingMs(instance: string): number {
     const sinceMs = this.of(instance) === null ? undefined : this.#failingSinceMs.get(instance);
     return sinceMs === undefined ? 0 : this.#clock.monotonicMs() - sinceMs;

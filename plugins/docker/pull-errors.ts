@@ -1,6 +1,4 @@
-/**
- * Translates image pull errors, which talk about sockets and HTTP requests, into messages for users. No side effects.
- */
+/** Translates image pull errors, which talk about sockets and HTTP requests, into messages for users. No side effects. */
 
 import { PluginError } from '../api.ts';
 import { imageUnavailable, reasonOf } from './errors.ts';
@@ -66,9 +64,7 @@ export function isDiskFull(reason: string | null): boolean {
   return reason?.endsWith(noSpace) === true;
 }
 
-/**
- * Removes the engine's ephemeral source port from an error, so that the same problem always produces the same message.
- */
+/** Removes the engine's ephemeral source port from an error, so that the same problem always produces the same message. */
 export function withoutOwnPort(output: string): string {
   return output.replaceAll(/\b(read|write) (tcp|udp) \S+->/g, '$1 $2 ');
 }

@@ -209,9 +209,7 @@ async function sendFile(
   await pipeline(createReadStream(path, { start, end }), response);
 }
 
-/**
- * Parses a single range of the form 'bytes=a-b', 'bytes=a-' or 'bytes=-n'. Anything else is ignored, as HTTP allows.
- */
+/** Parses a single range of the form 'bytes=a-b', 'bytes=a-' or 'bytes=-n'. Anything else is ignored, as HTTP allows. */
 export function parseRange(
   header: string | undefined,
   size: number,

@@ -28,9 +28,7 @@ interface History {
 
 export const restartPauseMsMin = 500;
 export const restartPauseMsMax = 30_000;
-/**
- * A container counts as failing after this many consecutive short runs, which takes about 30 seconds with the backoff.
- */
+/** A container counts as failing after this many consecutive short runs, which takes about 30 seconds with the backoff. */
 export const shortRunsMax = 7;
 
 export class Restarts {

@@ -30,9 +30,7 @@ export function withEnd(runs: Runs, { at, ...end }: RunEnd): Runs {
   return [...runs, { startedAt: null, endedAt: at, ...end }].slice(-runsMax);
 }
 
-/**
- * Merges the engine's record of a container: its last start and its last exit, which may be earlier than that start.
- */
+/** Merges the engine's record of a container: its last start and its last exit, which may be earlier than that start. */
 export function withFound(
   runs: Runs,
   found: { readonly startedAt: string; readonly end: RunEnd | null },

@@ -95,9 +95,7 @@ function limitSettings({ groupAdd, pidsMax, cpuSet }: ContainerSettings): HostCo
   };
 }
 
-/**
- * Sets the upstream DNS servers. Docker's embedded DNS forwards unknown names to them, so project names keep resolving.
- */
+/** Sets the upstream DNS servers. Docker's embedded DNS forwards unknown names to them, so project names keep resolving. */
 function resolverSettings({ dns, dnsSearch, dnsOptions }: ContainerSettings): HostConfig {
   return {
     ...(dns === undefined ? {} : { Dns: [...dns] }),

@@ -9,9 +9,7 @@ import type { DesiredInstance, ServiceRoute } from '../api.ts';
 /** Names that Linux distributions reserve for IPv6 addresses. */
 const reservedNames = ['ip6-localnet', 'ip6-mcastprefix', 'ip6-allnodes', 'ip6-allrouters'];
 
-/**
- * Builds the lines for short service names. `own` contains the container's hostname and the file's non-service lines.
- */
+/** Builds the lines for short service names. `own` contains the container's hostname and the file's non-service lines. */
 export function shortNameLines(
   routes: readonly ServiceRoute[],
   own: { readonly hostname: string; readonly lines: readonly string[] },

@@ -34,9 +34,7 @@ const run = promisify(execFile);
 export interface Origin {
   /** Returns the ID of the container's image. */
   imageId(): Promise<string>;
-  /**
-   * Returns the directory that contains the instance's existing data for this container path, or null if there is none.
-   */
+  /** Returns the directory that contains the instance's existing data for this container path, or null if there is none. */
   formerly(target: string): Promise<string | null>;
   /** The user that the container runs as. If undefined, the image's user applies. */
   readonly user: string | undefined;
@@ -144,9 +142,7 @@ export class StorageParts {
     await mkdir(previous, { mode: 0o755 });
   }
 
-  /**
-   * Fills a storage subdirectory by way of a temporary directory. `fill` writes the content there and returns its path.
-   */
+  /** Fills a storage subdirectory by way of a temporary directory. `fill` writes the content there and returns its path. */
   async #initialize(source: string, fill: (directory: string) => Promise<string>): Promise<void> {
     const directory = await mkdtemp(join(dirname(source), `.trellis-${basename(source)}-`));
     try {

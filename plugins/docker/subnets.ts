@@ -1,6 +1,4 @@
-/**
- * IPv4 subnet arithmetic: choosing a subnet without overlaps, and allocating fixed addresses in it. No side effects.
- */
+/** IPv4 subnet arithmetic: choosing a subnet without overlaps, and allocating fixed addresses in it. No side effects. */
 
 export interface Subnet {
   /** The subnet's first address as an unsigned integer. */

@@ -19,9 +19,7 @@ export interface Task {
   run(): Promise<string>;
 }
 
-/**
- * The maximum number of changes that finished after their reconcile returned and are kept for the next one to report.
- */
+/** The maximum number of changes that finished after their reconcile returned and are kept for the next one to report. */
 const lateChangesMax = 100;
 
 export class Tasks {
@@ -65,9 +63,7 @@ export class Tasks {
     return new Set(this.#running.keys());
   }
 
-  /**
-   * Finishes collecting the outcome of a reconcile, and adds the results of tasks that outlasted an earlier reconcile.
-   */
+  /** Finishes collecting the outcome of a reconcile, and adds the results of tasks that outlasted an earlier reconcile. */
   close(batch: Batch): void {
     batch.changes.push(...this.#lateChanges.splice(0));
     batch.failures.push(...this.#late.values());

@@ -40,9 +40,7 @@ export async function listenersOf(
   }
 }
 
-/**
- * Reads the start of a socket table. Returns null if the listening sockets may continue beyond the part that was read.
- */
+/** Reads the start of a socket table. Returns null if the listening sockets may continue beyond the part that was read. */
 async function readList(path: string): Promise<string | null> {
   const file = await open(path, 'r');
   try {

@@ -1,6 +1,4 @@
-/**
- * Waits until a container has drained: no forwarding rule on this host points to it, and its clients have disconnected.
- */
+/** Waits until a container has drained: no forwarding rule on this host points to it, and its clients have disconnected. */
 import type { PluginContext, PortForwarding } from '../api.ts';
 import type { Observed } from './diff.ts';
 import { type Engine, pause } from './engine.ts';
@@ -17,9 +15,7 @@ export interface Limits {
    * flight.
    */
   readonly leastMs: number;
-  /**
-   * The longest wait for the forwarding rules to stop pointing to the container. After that, draining continues anyway.
-   */
+  /** The longest wait for the forwarding rules to stop pointing to the container. After that, draining continues anyway. */
   readonly rulesMsMax: number;
   /** How long existing connections may continue after the rules have changed. */
   readonly drainMs: number;
@@ -39,9 +35,7 @@ export class Traffic {
     this.#options = options;
   }
 
-  /**
-   * Resolves when the container has drained and may be stopped. Rejects if the signal aborts or an engine call fails.
-   */
+  /** Resolves when the container has drained and may be stopped. Rejects if the signal aborts or an engine call fails. */
   async isGone(container: Observed, limits: Limits, signal: AbortSignal): Promise<void> {
     await this.waitUntilUnrouted(container, limits, signal);
     await this.#waitForDisconnect(container.id, limits.drainMs, signal);

@@ -60,9 +60,7 @@ export class TrialRecords {
     return (labels[label.revision] ?? labels[label.spec]) === revision;
   }
 
-  /**
-   * Whether the instance's new container has replaced the previous one and still has to prove that it becomes ready.
-   */
+  /** Whether the instance's new container has replaced the previous one and still has to prove that it becomes ready. */
   isOn(instance: DesiredInstance): boolean {
     const current = this.#currentOf(instance);
     return current !== null && current.reason === undefined;

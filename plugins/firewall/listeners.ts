@@ -60,9 +60,7 @@ export function sshPortsIn(configured: string, sockets: string): readonly number
     .filter(isPort);
 }
 
-/**
- * Returns a fingerprint of the listening TCP sockets. This is much cheaper than finding out which processes own them.
- */
+/** Returns a fingerprint of the listening TCP sockets. This is much cheaper than finding out which processes own them. */
 export async function listeningMark(machine: Machine): Promise<string> {
   const text = await mustRun(machine, ['ss', '-H', '-l', '-n', '-t']);
   const places = text.split('\n').map((line) => line.trim().split(/\s+/)[3] ?? '');

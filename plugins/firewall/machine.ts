@@ -44,9 +44,7 @@ function capabilities(): bigint {
   }
 }
 
-/**
- * Runs a tool and never rejects. English is forced because the output is parsed, and ufw prefers LANGUAGE to LC_ALL.
- */
+/** Runs a tool and never rejects. English is forced because the output is parsed, and ufw prefers LANGUAGE to LC_ALL. */
 export function run({ enter }: Machine, words: readonly string[]): Promise<CommandResult> {
   return launch('env', ['LC_ALL=C', 'LANGUAGE=C', ...enter, ...words], limits);
 }

@@ -1,6 +1,4 @@
-/**
- * Follows `nft monitor` to detect immediately when Trellis rules are deleted by a flush, a firewall reload or a user.
- */
+/** Follows `nft monitor` to detect immediately when Trellis rules are deleted by a flush, a firewall reload or a user. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import type { Machine } from './machine.ts';
 

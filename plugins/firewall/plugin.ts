@@ -73,9 +73,7 @@ const tickMs = 500;
  * reconcile interval, and ports may be open in the meantime.
  */
 const retriesMax = 3;
-/**
- * How often other firewalls are rechecked while the site ports are unchanged, because one may be enabled at any time.
- */
+/** How often other firewalls are rechecked while the site ports are unchanged, because one may be enabled at any time. */
 const openEveryMs = 60_000;
 
 export function firewallPlugin(ports: FirewallPorts, given?: Machine): FirewallPlugin {

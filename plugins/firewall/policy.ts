@@ -65,9 +65,7 @@ export interface HostState {
   /** The bridges of shared container networks. Omitted if there are none. */
   readonly sharedBridges?: readonly string[];
   readonly interfaces: readonly Interface[];
-  /**
-   * The ports on which Trellis's own processes listen: the daemon, its API, and the guard process that manages leases.
-   */
+  /** The ports on which Trellis's own processes listen: the daemon, its API, and the guard process that manages leases. */
   readonly ownPorts: readonly number[];
   readonly sshPorts: readonly number[];
   /** All known addresses of each member, including those that its connections come from. */

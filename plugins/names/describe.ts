@@ -28,9 +28,7 @@ export interface PortReport {
   readonly name: string;
   readonly protocol: 'tcp' | 'udp';
   readonly number: number;
-  /**
-   * Where connections to this name and port number are forwarded, with each target's share of new connections (0 to 1).
-   */
+  /** Where connections to this name and port number are forwarded, with each target's share of new connections (0 to 1). */
   readonly targets: readonly {
     readonly to: string;
     readonly share: number;

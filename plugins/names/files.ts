@@ -4,9 +4,7 @@ import { constants } from 'node:fs';
 import { chmod, chown, mkdir, open, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/**
- * Other programs may write /etc/hosts in any encoding. Latin-1 preserves every byte, and the Trellis lines are ASCII.
- */
+/** Other programs may write /etc/hosts in any encoding. Latin-1 preserves every byte, and the Trellis lines are ASCII. */
 const sharedEncoding = 'latin1';
 
 /** Reads a text file, or returns null if it does not exist. */

@@ -211,9 +211,7 @@ function preferLocal(route: UsableRoute): UsableRoute {
   return { ...route, port: { ...route.port, local: own, remote: [] } };
 }
 
-/**
- * Whether a non-Trellis rule lets traffic out of the bridge. Normally the engine's rule does, unless it was flushed.
- */
+/** Whether a non-Trellis rule lets traffic out of the bridge. Normally the engine's rule does, unless it was flushed. */
 function isLetOut(bridge: string, { filter }: Tables): boolean {
   return filter.rules.some(
     (rule) => !rule.startsWith('-A TRELLIS-') && rule.includes(` -i ${bridge} `),

@@ -32,9 +32,7 @@ export function hasAddress(interfaces: readonly Interface[], address: string): b
   return interfaces.some((link) => link.addresses.some((own) => own.address === address));
 }
 
-/**
- * Adds the virtual address to lo with host scope, so that it is never announced or used as the source for other hosts.
- */
+/** Adds the virtual address to lo with host scope, so that it is never announced or used as the source for other hosts. */
 export async function addVirtualAddress(address: string, signal?: AbortSignal): Promise<void> {
   await mustRunTool(
     'ip',

@@ -313,9 +313,7 @@ class Names implements RunningNames {
     places: {
       readonly stable: readonly string[];
       readonly own: readonly string[];
-      /**
-       * The cluster-wide port numbers that are also published as host ports, and are therefore open on all addresses.
-       */
+      /** The cluster-wide port numbers that are also published as host ports, and are therefore open on all addresses. */
       readonly chosen: ReadonlySet<number>;
     },
     signal: AbortSignal,

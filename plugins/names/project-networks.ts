@@ -21,9 +21,7 @@ export function bridgesWithoutRules(
   return all.filter((bridge) => !isEntered || !hasRules(bridge)).toSorted();
 }
 
-/**
- * Returns the same rules as for a Docker internal network: members reach each other, and nothing is routed in or out.
- */
+/** Returns the same rules as for a Docker internal network: members reach each other, and nothing is routed in or out. */
 export function projectNetworkRules(chain: string, bridge: string): string[] {
   return [
     `-A ${chain} -i ${bridge} -o ${bridge} -j ACCEPT`,

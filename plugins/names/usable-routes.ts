@@ -108,9 +108,7 @@ export function isPort(number: number): boolean {
   return Number.isInteger(number) && number >= 1 && number <= 65_535;
 }
 
-/**
- * Sanitizes text for a rule comment, so that it cannot end the quotes or the line and fits the kernel's length limit.
- */
+/** Sanitizes text for a rule comment, so that it cannot end the quotes or the line and fits the kernel's length limit. */
 export function sanitizeComment(text: string): string {
   return text.replaceAll(/[^A-Za-z0-9/._-]/g, '_').slice(0, commentCharsMax);
 }

@@ -30,9 +30,7 @@ const kinds: ReadonlyMap<string, Kind> = new Map<string, Kind>([
   ['s390x', { machine: 22, bits: 64, isBigEndian: true, code: 'a729002a 0a01' }],
 ]);
 
-/**
- * Returns the emulated architectures. Null if even the native program (`own`) cannot run from the temporary directory.
- */
+/** Returns the emulated architectures. Null if even the native program (`own`) cannot run from the temporary directory. */
 export async function probeArchitectures(own: string): Promise<readonly string[] | null> {
   const dir = await mkdtemp(path.join(tmpdir(), 'trellis-processors-')).catch(() => null);
   if (dir === null) return null;

@@ -12,9 +12,7 @@ export async function readText(path: string): Promise<string | null> {
   }
 }
 
-/**
- * Writes a file atomically, through a temporary file, fsync and rename. Returns false if it already has this content.
- */
+/** Writes a file atomically, through a temporary file, fsync and rename. Returns false if it already has this content. */
 export async function writeIfChanged(path: string, text: string, mode: number): Promise<boolean> {
   if ((await readText(path)) === text) return false;
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });

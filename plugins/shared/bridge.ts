@@ -1,6 +1,4 @@
-/**
- * Names the bridge for a host's containers, which the docker plugin creates and the names plugin forwards traffic to.
- */
+/** Names the bridge for a host's containers, which the docker plugin creates and the names plugin forwards traffic to. */
 import type { ClusterId, HostId } from '../../crdt/ids.ts';
 
 /** Returns the bridge's name, which uses exactly the 15 characters that Linux allows. */

@@ -29,9 +29,7 @@ export interface CommandResult {
 const idleMax = 4;
 const idle: Shell[] = [];
 
-/**
- * Runs a command and never rejects. Arguments are never interpreted by the shell. A missing program has exit code 127.
- */
+/** Runs a command and never rejects. Arguments are never interpreted by the shell. A missing program has exit code 127. */
 export async function launch(
   program: string,
   args: readonly string[],
@@ -93,9 +91,7 @@ class Shell {
     return { stdout: out.slice(0, end), stderr, code: Number(out.slice(end + 1)) };
   }
 
-  /**
-   * Stops the shell. With a signal, it is killed together with its command; otherwise it exits when its input closes.
-   */
+  /** Stops the shell. With a signal, it is killed together with its command; otherwise it exits when its input closes. */
   end(signal?: 'SIGKILL'): void {
     this.isThere = false;
     this.#child.stdin.end();
@@ -126,9 +122,7 @@ class Shell {
   }
 }
 
-/**
- * Builds the shell input for a command. `mark` is printed after both outputs, and the exit code precedes it on stdout.
- */
+/** Builds the shell input for a command. `mark` is printed after both outputs, and the exit code precedes it on stdout. */
 function scriptOf(words: readonly string[], input: string | undefined, mark: string): string {
   const command = words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ');
   const after = `printf '\\n%s%s' "$?" ${mark}; printf ${mark} >&2`;

@@ -1,6 +1,4 @@
-/**
- * Writes files that Trellis manages on this host and detects manual changes to them. Symbolic links are never followed.
- */
+/** Writes files that Trellis manages on this host and detects manual changes to them. Symbolic links are never followed. */
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
 import type { Stats } from 'node:fs';
@@ -76,9 +74,7 @@ export async function writeByRename(path: string, wanted: Writable): Promise<voi
   }
 }
 
-/**
- * Rewrites a file in place. A single-file bind mount needs this, because the container keeps seeing the original inode.
- */
+/** Rewrites a file in place. A single-file bind mount needs this, because the container keeps seeing the original inode. */
 export async function writeInPlace(path: string, wanted: Writable): Promise<void> {
   await fillAndClose(await open(path, O_WRONLY | O_NOFOLLOW | O_NONBLOCK), wanted);
 }

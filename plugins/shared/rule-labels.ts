@@ -1,6 +1,4 @@
-/**
- * Labels rule files for SELinux, which runs nft and iptables in a domain that may not read ordinary files in /var/lib.
- */
+/** Labels rule files for SELinux, which runs nft and iptables in a domain that may not read ordinary files in /var/lib. */
 
 export const selinuxDir = '/sys/fs/selinux';
 /** The SELinux file type that nft and iptables may read. */

@@ -27,9 +27,7 @@ export async function runTool(
   return { ...ended, isMissing: ended.code === notFound };
 }
 
-/**
- * Like `runTool`, but throws a PluginError for any exit code other than 0. `name` overrides the tool's name in errors.
- */
+/** Like `runTool`, but throws a PluginError for any exit code other than 0. `name` overrides the tool's name in errors. */
 export async function mustRunTool(
   program: string,
   args: readonly string[],

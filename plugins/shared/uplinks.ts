@@ -17,9 +17,7 @@ export async function defaultRouteInterfaces(ip: RunIp): Promise<readonly string
   return [...names];
 }
 
-/**
- * Returns the smallest MTU of the interfaces to the internet and to other cluster members, or null if it is unknown.
- */
+/** Returns the smallest MTU of the interfaces to the internet and to other cluster members, or null if it is unknown. */
 export async function uplinkMtu(ip: RunIp, advertise: string): Promise<number | null> {
   const names = new Set(await defaultRouteInterfaces(ip));
   if (advertise !== '') {

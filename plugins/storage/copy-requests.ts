@@ -12,9 +12,7 @@ import type { StorageStream } from './ports.ts';
 import { NoRoomError } from './disk-space.ts';
 import { bytesPart, firstRequest, jsonPart } from './wire.ts';
 
-/**
- * The maximum number of concurrent transfers. The limit is per storage, so that a large one does not delay the others.
- */
+/** The maximum number of concurrent transfers. The limit is per storage, so that a large one does not delay the others. */
 const servedMax = 16;
 
 interface Found {

@@ -6,9 +6,7 @@ import { statfs } from 'node:fs/promises';
 import { CopyError } from './copy-error.ts';
 import { formatBytes } from '../shared/sizes.ts';
 
-/**
- * The share of the disk that transfers leave free, for services that keep writing and for everything else on the host.
- */
+/** The share of the disk that transfers leave free, for services that keep writing and for everything else on the host. */
 const floorShare = 0.05;
 const floorBytesMax = 1 << 30;
 /** How often free space is checked during a transfer. A fast disk writes a few hundred megabytes in this time. */

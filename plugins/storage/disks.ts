@@ -58,9 +58,7 @@ export class Disks {
     };
   }
 
-  /**
-   * Describes how a path's disk has changed, as a phrase that completes 'path …'. Returns null if it is the same disk.
-   */
+  /** Describes how a path's disk has changed, as a phrase that completes 'path …'. Returns null if it is the same disk. */
   differenceFrom(before: Disk, now: Disk): string | null {
     if (now.point !== before.point) {
       const isMounted = this.#mounts.some(({ point }) => point === before.point);

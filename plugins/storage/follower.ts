@@ -18,9 +18,7 @@ export interface FollowerOptions extends StorageParts {
 export class Follower {
   readonly #options: FollowerOptions;
   #copying: AbortController | null = null;
-  /**
-   * True until it has been checked whether an old replica from before a change of replication method can be deleted.
-   */
+  /** True until it has been checked whether an old replica from before a change of replication method can be deleted. */
   #mayHaveConverted = true;
   /** True if the primary's last response said that its directory is missing. */
   isSourceLost = false;

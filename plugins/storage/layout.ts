@@ -155,9 +155,7 @@ export class Layout {
     return state.id === this.#id && state.role === 'active' && state.epoch >= elsewhere;
   }
 
-  /**
-   * Records that the path is missing, so that a directory created there later is not mistaken for the primary's data.
-   */
+  /** Records that the path is missing, so that a directory created there later is not mistaken for the primary's data. */
   async miss(): Promise<void> {
     const state = await this.#peek();
     if (state?.id !== this.#id || state.role !== 'active' || (await exists(this.path))) return;
@@ -203,9 +201,7 @@ export class Layout {
       await this.purge({ isSpare: true });
   }
 
-  /**
-   * Saves the newest known version. It has its own file, so that it can be written while a state change is in progress.
-   */
+  /** Saves the newest known version. It has its own file, so that it can be written while a state change is in progress. */
   async remember(newest: StorageVersion): Promise<void> {
     const text = `${JSON.stringify({ v: 1, id: this.#id, ...newest })}\n`;
     await writeFileAtomic(join(this.#work, 'known.json'), text);

@@ -255,9 +255,7 @@ export class ManagedStorage {
     if (this.#state.role !== 'active') throw new Error("this host is not the storage's primary");
   }
 
-  /**
-   * Polls the storage. The primary checks for new writes, and a standby checks whether its replica has become stale.
-   */
+  /** Polls the storage. The primary checks for new writes, and a standby checks whether its replica has become stale. */
   async look(): Promise<void> {
     if (this.#desired.driver === 'local') return;
     if (this.#desired.epoch === null) return await this.#remember();

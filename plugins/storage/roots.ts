@@ -6,9 +6,7 @@
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/**
- * The creation time of each directory in units of `stepNs`, by its path within the storage. '' is the storage itself.
- */
+/** The creation time of each directory in units of `stepNs`, by its path within the storage. '' is the storage itself. */
 export type Roots = Readonly<Record<string, string>>;
 
 /**

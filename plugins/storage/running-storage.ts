@@ -22,9 +22,7 @@ export interface RunningStorage extends RunningPlugin {
    * data is not considered.
    */
   problemOf(id: ObjectId): string | null;
-  /**
-   * Whether this host can become the primary without losing data that it knows of. Unknown storage counts as eligible.
-   */
+  /** Whether this host can become the primary without losing data that it knows of. Unknown storage counts as eligible. */
   fitness(id: ObjectId): Eligibility;
   facts(): StorageFact;
   /**

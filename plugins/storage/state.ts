@@ -19,9 +19,7 @@ export interface StorageState {
   readonly role: (typeof roles)[number];
   readonly epoch: number;
   readonly version: number;
-  /**
-   * The newest version that this host has ever known of. An older replica is stale even if no other host is reachable.
-   */
+  /** The newest version that this host has ever known of. An older replica is stale even if no other host is reachable. */
   readonly knownEpoch: number;
   readonly knownVersion: number;
   /** The fingerprint of the path when `version` was assigned, or '' if unknown. See `rsync/scan.ts`. */
@@ -39,9 +37,7 @@ export interface StorageState {
   readonly past?: readonly StorageVersion[];
   /** The first version number since the primary's directory was last recreated. See `StorageVersion.since`. */
   readonly since?: number;
-  /**
-   * On the primary, the creation times that identify its directories (see `roots.ts`). Omitted until the first scan.
-   */
+  /** On the primary, the creation times that identify its directories (see `roots.ts`). Omitted until the first scan. */
   readonly roots?: Roots;
   /**
    * Set on a primary that started with all the data that a removed storage left at this path: the versions of that

@@ -166,9 +166,7 @@ export class StorageStatus {
     };
   }
 
-  /**
-   * Returns the replication method of the primary with this lease epoch, or undefined until that host has reported it.
-   */
+  /** Returns the replication method of the primary with this lease epoch, or undefined until that host has reported it. */
   methodOf(epoch: number): ReplicationMethod | undefined {
     const { primary } = this.#known;
     return primary?.epoch === epoch ? primary.method : undefined;

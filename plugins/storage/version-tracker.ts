@@ -40,9 +40,7 @@ export class VersionTracker {
     readonly epoch: number;
     readonly method: ReplicationMethod;
   } | null = null;
-  /**
-   * The versions that the primary's data descends from, newest first, as reported by the primary with this lease epoch.
-   */
+  /** The versions that the primary's data descends from, newest first, as reported by the primary with this lease epoch. */
   #origin: {
     readonly epoch: number;
     readonly since: number;

@@ -1,6 +1,4 @@
-/**
- * The context passed to every group of benchmarks: the options of the run, the release bundle, and the machine's load.
- */
+/** The context passed to every group of benchmarks: the options of the run, the release bundle, and the machine's load. */
 import { chmod, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
 import { cpus } from 'node:os';

@@ -86,9 +86,7 @@ async function memoryAfterRestart(cluster: BundleCluster): Promise<Memory> {
 
 let attempts = 0;
 
-/**
- * Measures edits through the API, including parsing, validation, authorization, signing, applying and writing to disk.
- */
+/** Measures edits through the API, including parsing, validation, authorization, signing, applying and writing to disk. */
 async function measureEdits(context: BenchContext, cluster: BundleCluster): Promise<Measured> {
   const samples: number[] = [];
   // Use a new value for each attempt, so that every edit is a real change even when the measurement is repeated.

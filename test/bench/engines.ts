@@ -196,9 +196,7 @@ async function againstPeers(context: BenchContext, cluster: BundleCluster): Prom
   context.report('failover-exclusive', withNote(measured, note));
 }
 
-/**
- * Measures `switchover` and `failover-exclusive` on the same service, and returns the latter without its comparisons.
- */
+/** Measures `switchover` and `failover-exclusive` on the same service, and returns the latter without its comparisons. */
 async function exclusiveRows(
   context: BenchContext,
   cluster: BundleCluster,
@@ -234,9 +232,7 @@ async function addressPeers(
   }
 }
 
-/**
- * Measures the products alternately, so that all see a similar machine load. Each is idle while another is measured.
- */
+/** Measures the products alternately, so that all see a similar machine load. Each is idle while another is measured. */
 async function apply(context: BenchContext, cluster: BundleCluster): Promise<Measured> {
   const seconds = {
     ours: [] as number[],

@@ -18,9 +18,7 @@ export interface PowerCut {
   readonly everyMs?: number;
 }
 
-/**
- * Returns the milliseconds from the power cut until the first successful response to a request that was sent after it.
- */
+/** Returns the milliseconds from the power cut until the first successful response to a request that was sent after it. */
 export async function powerCutUntilAnswer(cut: PowerCut): Promise<number> {
   const { victim, observer, urls, everyMs = 50 } = cut;
   const loops = await Promise.all(

@@ -13,9 +13,7 @@ export interface Takeovers {
   readonly openMs: readonly number[];
   /** The times from the kill until the next holder's workload wrote its first line. */
   readonly writtenMs: readonly number[];
-  /**
-   * The part of `openMs` spent waiting for the dead host's last grant to expire, as reported by the remaining guards.
-   */
+  /** The part of `openMs` spent waiting for the dead host's last grant to expire, as reported by the remaining guards. */
   readonly lapsedMs: readonly number[];
   /** Any evidence that two workloads ran at the same time. */
   readonly overlaps: readonly string[];

@@ -26,9 +26,7 @@ export const leaseFamily: BenchGroup = {
 // ---- Takeovers ----
 
 const takeoverLimitMs = 1_800;
-/**
- * The number of clusters that run in parallel. Together they use less than one core, so they do not disturb each other.
- */
+/** The number of clusters that run in parallel. Together they use less than one core, so they do not disturb each other. */
 const clusters = 10;
 const takeoverSecondsMax = 420;
 

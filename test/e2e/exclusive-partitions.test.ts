@@ -1,6 +1,4 @@
-/**
- * Partitions five hosts that are all voters. The workload runs on the side with the quorum, and never on both sides.
- */
+/** Partitions five hosts that are all voters. The workload runs on the side with the quorum, and never on both sides. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
 import { monotonicMs } from '../testbed/exclusive-proof.ts';

@@ -94,9 +94,7 @@ async function prepareEvent(): Promise<number> {
   return primary;
 }
 
-/**
- * Checks the database and its storage after an event that started at `startMs`, and returns the writes that were lost.
- */
+/** Checks the database and its storage after an event that started at `startMs`, and returns the writes that were lost. */
 async function verify(load: WriteLoad, event: string, startMs: number): Promise<Write[]> {
   await load.waitForWrites(1);
   const primary = await primaryOf(load);

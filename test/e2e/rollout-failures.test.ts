@@ -1,6 +1,4 @@
-/**
- * Tests a rollout during which the coordinating host loses power, and one during which another host is disconnected.
- */
+/** Tests a rollout during which the coordinating host loses power, and one during which another host is disconnected. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
 import { RolloutSite, instances } from '../testbed/rollout-site.ts';

@@ -76,9 +76,7 @@ async function whole(): Promise<{ readonly index: number; readonly epoch: number
   );
 }
 
-/**
- * Lists the automatic plans that the hosts in `from` report, oldest first, in the form 'h1 under 3' (host and epoch).
- */
+/** Lists the automatic plans that the hosts in `from` report, oldest first, in the form 'h1 under 3' (host and epoch). */
 async function automatic(from: readonly number[]): Promise<string[]> {
   const seen = await Promise.all(
     from.map(async (index) => {

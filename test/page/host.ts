@@ -81,9 +81,7 @@ export class PageHost implements DaemonComponents {
   /** The quarantined storage data on this host. */
   asides: NonNullable<StorageFact['asides']> = [];
   readonly #leaseListeners = new Set<() => void>();
-  /**
-   * Created on first use, so that a large cluster does not build API operations for hosts that never receive a request.
-   */
+  /** Created on first use, so that a large cluster does not build API operations for hosts that never receive a request. */
   #daemon: Daemon | null = null;
   #node: TrellisNode | null = null;
 

@@ -1,6 +1,4 @@
-/**
- * A simulated cluster with 100 hosts and 1,000 services, in which instances change their status at a configurable rate.
- */
+/** A simulated cluster with 100 hosts and 1,000 services, in which instances change their status at a configurable rate. */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { Placement } from '../../crdt/plan.ts';
 import type { LightweightHost } from './lightweight-host.ts';

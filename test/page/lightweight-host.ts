@@ -32,9 +32,7 @@ export interface LightweightHostOptions {
   readonly guards: PageGuards;
 }
 
-/**
- * The hashes of messages that a lightweight host has already forwarded, so that the others do not forward them again.
- */
+/** The hashes of messages that a lightweight host has already forwarded, so that the others do not forward them again. */
 const passedOn = new Set<string>();
 const passedOnMax = 1_000;
 

@@ -50,9 +50,7 @@ storage:
   goods: { role: db, path: /srv/goods, driver: sync, exclusive: true }
 `;
 
-/**
- * Makes the engine report volume data for every 'mail' instance that has ever run. Returns the set of those instances.
- */
+/** Makes the engine report volume data for every 'mail' instance that has ever run. Returns the set of those instances. */
 function withData(engine: TrellisWorld['engines'][number]): Set<string> {
   const say = engine.fact.bind(engine);
   const written = new Set<string>();

@@ -8,9 +8,7 @@ import { ClusterError } from '../../daemon/errors.ts';
 import { serviceLeaves, TrellisWorld } from './trellis-world.ts';
 
 const ids = { service: 'a'.repeat(16) as ObjectId, role: 'b'.repeat(16) as ObjectId };
-/**
- * Covers failure detection, a 3 s hold-down and the container start. The documented time for `failover-shared` is 10 s.
- */
+/** Covers failure detection, a 3 s hold-down and the container start. The documented time for `failover-shared` is 10 s. */
 const failoverWithinMs = 10_000;
 /** How long an instance may run twice after a network partition heals. */
 const overlapMs = 15_000;
@@ -44,9 +42,7 @@ function owner(world: TrellisWorld, instance: string): number {
   return index;
 }
 
-/**
- * Measures, since `sinceMs`, how long an instance ran on more than one host and the longest time that it ran on none.
- */
+/** Measures, since `sinceMs`, how long an instance ran on more than one host and the longest time that it ran on none. */
 function timeline(
   world: TrellisWorld,
   instance: string,

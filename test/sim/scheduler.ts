@@ -43,9 +43,7 @@ export class Scheduler {
     event.fire = null;
   }
 
-  /**
-   * Runs the next event that is due by `untilMs`. If there is none, advances the time to `untilMs` and returns false.
-   */
+  /** Runs the next event that is due by `untilMs`. If there is none, advances the time to `untilMs` and returns false. */
   step(untilMs: number): boolean {
     for (;;) {
       const first = this.#heap[0];

@@ -20,9 +20,7 @@ export class SimLog {
   readonly #print: ((line: string) => void) | null;
   readonly #nowMs: () => number;
 
-  /**
-   * `print` receives every line as it is logged (`--log full`). If it is null, lines are only kept for failure reports.
-   */
+  /** `print` receives every line as it is logged (`--log full`). If it is null, lines are only kept for failure reports. */
   constructor(nowMs: () => number, print: ((line: string) => void) | null) {
     this.#nowMs = nowMs;
     this.#print = print;
@@ -62,9 +60,7 @@ export class SimLog {
   }
 }
 
-/**
- * Formats a log line as seconds, node, level, event and values: `   12.345 n3 info  membership.dead node=ab12cd34 …`.
- */
+/** Formats a log line as seconds, node, level, event and values: `   12.345 n3 info  membership.dead node=ab12cd34 …`. */
 function formatLine(line: LogLine): string {
   const values = Object.entries(line.values ?? {})
     .map(([key, value]) => `${key}=${shortValue(value)}`)

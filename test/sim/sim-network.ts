@@ -185,9 +185,7 @@ export class SimNetwork {
     return this.#link(a, b).isCut || this.#link(b, a).isCut;
   }
 
-  /**
-   * Schedules connection timeouts and reconnects. Call it whenever a link changes or a process starts, pauses or exits.
-   */
+  /** Schedules connection timeouts and reconnects. Call it whenever a link changes or a process starts, pauses or exits. */
   reassess(): void {
     const count = this.#hosts.length;
     for (let a = 0; a < count; a++) {

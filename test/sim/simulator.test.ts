@@ -4,9 +4,7 @@ import { SimRandom } from './sim-random.ts';
 import { Scheduler } from './scheduler.ts';
 import { World, type SimNode, type SimPorts } from './world.ts';
 
-/**
- * A test node that counts received frames, appends numbers to its disk and sends a frame to every peer every 100 ms.
- */
+/** A test node that counts received frames, appends numbers to its disk and sends a frame to every peer every 100 ms. */
 class ChattyNode implements SimNode {
   readonly heard = new Map<NodeId, number>();
   readonly peers: [NodeId, boolean][] = [];

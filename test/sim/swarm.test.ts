@@ -4,9 +4,7 @@ import { testSize } from '../run/test-size.ts';
 import { runSeed } from './run-seed.ts';
 import { targets } from './targets.ts';
 
-/**
- * The number of seeds per target in a soak run. A full run uses a quarter of them, and `npm run sim` uses thousands.
- */
+/** The number of seeds per target in a soak run. A full run uses a quarter of them, and `npm run sim` uses thousands. */
 const freshSeeds: Readonly<Record<string, number>> = {
   membership: 150,
   trellis: 25,

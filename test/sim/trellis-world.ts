@@ -1,6 +1,4 @@
-/**
- * Simulates a cluster of N hosts that are all members from the start. Their container engines outlive their daemons.
- */
+/** Simulates a cluster of N hosts that are all members from the start. Their container engines outlive their daemons. */
 import { objectToLeaves } from '../../crdt/kinds/object.ts';
 import type { ServiceSpec } from '../../crdt/kinds/service.ts';
 import { pointerOf } from '../../crdt/document/pointer.ts';

@@ -1,6 +1,4 @@
-/**
- * A cluster in which each host runs the bundle that its `trellis` symlink points to. For tests with several releases.
- */
+/** A cluster in which each host runs the bundle that its `trellis` symlink points to. For tests with several releases. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';

@@ -191,9 +191,7 @@ export class TestCluster {
     return found.flat();
   }
 
-  /**
-   * Waits until the guard on every running host reports `count` voters. The cluster adds one voter every few seconds.
-   */
+  /** Waits until the guard on every running host reports `count` voters. The cluster adds one voter every few seconds. */
   async waitVoters(count: number): Promise<void> {
     const isMet = async ({ index }: LocalHost): Promise<boolean> =>
       (await this.leaseStatus(index)).chosen?.config.voters.length === count;

@@ -62,9 +62,7 @@ export class Tenures {
     this.#hosts = hosts;
   }
 
-  /**
-   * Returns all tenures, sorted by epoch. Reads the hosts' disks directly, so it includes hosts that are powered off.
-   */
+  /** Returns all tenures, sorted by epoch. Reads the hosts' disks directly, so it includes hosts that are powered off. */
   look(): readonly Tenure[] {
     for (const host of this.#hosts)
       for (const line of linesOn(host)) {

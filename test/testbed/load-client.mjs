@@ -65,9 +65,7 @@ function runMs() {
 
 // ---- Requests ----
 
-/**
- * Resolves all addresses of the name for every connection, because a fresh query is the only way to see DNS changes.
- */
+/** Resolves all addresses of the name for every connection, because a fresh query is the only way to see DNS changes. */
 function lookUp(name, _options, done) {
   const resolver = new Resolver({ timeout: 1_000 });
   resolver.setServers([nameServer]);

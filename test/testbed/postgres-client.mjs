@@ -8,9 +8,7 @@ import { connect } from 'node:net';
 
 const { host, port, answerMs, everyMs, durationMaxMs } = JSON.parse(process.argv[2]);
 const user = 'postgres';
-/**
- * The delay after a failure. It avoids a busy loop, because a server that is starting refuses connections immediately.
- */
+/** The delay after a failure. It avoids a busy loop, because a server that is starting refuses connections immediately. */
 const retryMs = 25;
 let isEnding = false;
 

@@ -4,9 +4,7 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 
-/**
- * Returns the PIDs of the host's processes, except its init process. Processes that exit during the scan are omitted.
- */
+/** Returns the PIDs of the host's processes, except its init process. Processes that exit during the scan are omitted. */
 export function processesOf(initPid: number): readonly number[] {
   const space = pidNamespaceOf(initPid);
   const children = new Map<number, number[]>();

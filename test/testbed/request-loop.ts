@@ -17,9 +17,7 @@ export interface RequestLoopOptions {
   readonly everyMs?: number;
   /** The timeout for each request. Defaults to 1000. */
   readonly timeoutMs?: number;
-  /**
-   * The loop stops automatically after `requestsMax` requests (default 20,000) or `durationMaxMs` (default 10 minutes).
-   */
+  /** The loop stops automatically after `requestsMax` requests (default 20,000) or `durationMaxMs` (default 10 minutes). */
   readonly requestsMax?: number;
   readonly durationMaxMs?: number;
   /** Sends from this container's network namespace instead of the host's. */

@@ -5,9 +5,7 @@ import { makeImage } from './image.ts';
 
 const binary = '/run/testbed/site-server';
 
-/**
- * How the server behaves; see site-server.c. A number is the time in milliseconds after which it fails every request.
- */
+/** How the server behaves; see site-server.c. A number is the time in milliseconds after which it fails every request. */
 export type ServerBehavior = 'serves' | 'exits' | 'refuses' | 'lingers' | number;
 
 export interface SiteOptions {

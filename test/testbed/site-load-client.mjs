@@ -95,9 +95,7 @@ function exchange(options) {
   });
 }
 
-/**
- * Sends a request on a new raw socket, because Node's HTTP client would take CPU time from the system being measured.
- */
+/** Sends a request on a new raw socket, because Node's HTTP client would take CPU time from the system being measured. */
 function exchangeBare(method) {
   return new Promise((settle) => {
     const content = method === 'POST' ? form : '';

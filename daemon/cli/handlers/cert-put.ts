@@ -1,6 +1,4 @@
-/**
- * Implements `trellis cert put`. The CLI reads the files itself, so a private key never appears on the command line.
- */
+/** Implements `trellis cert put`. The CLI reads the files itself, so a private key never appears on the command line. */
 import { readFile, stat } from 'node:fs/promises';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import { progressHooks, show } from '../show.ts';

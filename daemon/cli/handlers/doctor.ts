@@ -71,9 +71,7 @@ async function iptables(): Promise<CheckRow> {
   return checked('iptables', problem, { good: 'rules are readable', todo });
 }
 
-/**
- * Checks for nftables, which the daemon uses to cut off a service's traffic when this host's lease to run it expires.
- */
+/** Checks for nftables, which the daemon uses to cut off a service's traffic when this host's lease to run it expires. */
 async function nftables(): Promise<CheckRow> {
   const problem = await tryProgram('nft', ['--version']);
   return checked('traffic gate', problem, {

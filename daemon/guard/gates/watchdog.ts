@@ -133,9 +133,7 @@ export class Watchdog {
     }
   }
 
-  /**
-   * Disarms the watchdog by writing the magic close character. If it cannot be disarmed, this feeds it one last time.
-   */
+  /** Disarms the watchdog by writing the magic close character. If it cannot be disarmed, this feeds it one last time. */
   close(): void {
     if (this.#fd === null) return;
     try {

@@ -35,9 +35,7 @@ export interface ContinuityParts {
   readonly clocks: Clocks;
   readonly log: Log;
   readonly table: LeaseTable;
-  /**
-   * Manages the leases' cgroups. Null if this host cannot freeze cgroups and so has never run an exclusive workload.
-   */
+  /** Manages the leases' cgroups. Null if this host cannot freeze cgroups and so has never run an exclusive workload. */
   readonly gates: Gates | null;
 }
 

@@ -56,9 +56,7 @@ export class Link {
   readonly #decoder = new FrameDecoder();
   #host: HostId | null = null;
   #isClosed = false;
-  /**
-   * The number of timer ticks since a request was sent without anything being received, or null if none is outstanding.
-   */
+  /** The number of timer ticks since a request was sent without anything being received, or null if none is outstanding. */
   #unansweredTicks: number | null = null;
   /** The number of timer ticks since anything was received. */
   #idleTicks = 0;

@@ -43,9 +43,7 @@ export interface ChannelEvents {
   /** Called exactly once, when the channel closes. */
   onClose(): void;
   onDrain(): void;
-  /**
-   * Returns the largest frame body currently accepted. It is small until the peer has been authenticated as a member.
-   */
+  /** Returns the largest frame body currently accepted. It is small until the peer has been authenticated as a member. */
   bodyBytesMax(): number;
 }
 

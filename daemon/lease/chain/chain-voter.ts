@@ -140,9 +140,7 @@ export class ChainVoter {
     return isAsked && keepsVoters(chosen) && chosen.electorate.includes(this.#self);
   }
 
-  /**
-   * The generation number of the newest forced voter replacement that this host took part in, or 0 if there is none.
-   */
+  /** The generation number of the newest forced voter replacement that this host took part in, or 0 if there is none. */
   get newestPart(): number {
     return Math.max(0, ...forcedGenerations(this.#state));
   }
@@ -160,9 +158,7 @@ export class ChainVoter {
     return Math.max(current.config.ttlMsMax, before?.ttlMsMax ?? 0);
   }
 
-  /**
-   * Returns the records that must be durable before the configuration `next` takes effect. Does not change any state.
-   */
+  /** Returns the records that must be durable before the configuration `next` takes effect. Does not change any state. */
   recordsOfEntering(next: ChosenConfig, current: ChosenConfig | null): DurableRecord[] {
     const records: DurableRecord[] = [
       { kind: 'chosen', chosen: next },

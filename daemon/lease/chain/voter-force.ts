@@ -80,9 +80,7 @@ export class VoterForce {
     return null;
   }
 
-  /**
-   * Returns the voter configuration to propose, or null while leases granted by the previous voters may still be valid.
-   */
+  /** Returns the voter configuration to propose, or null while leases granted by the previous voters may still be valid. */
   goal(ttlMsMax: number, now: Instant): Goal | null {
     const force = this.#force;
     if (force === null || now.monoMs < force.readyAtMs) return null;

@@ -32,9 +32,7 @@ export class VoterReconciler {
     this.#driven = null;
   }
 
-  /**
-   * Only the holder of the environment's planner lease proposes voter changes, which keeps competing proposals rare.
-   */
+  /** Only the holder of the environment's planner lease proposes voter changes, which keeps competing proposals rare. */
   drive(desired: GuardDesired | null, now: Instant): void {
     const ports = this.#ports;
     if (!desired || ports.ttlMsMax() === null) return;

@@ -157,9 +157,7 @@ export class Agents {
     this.#shared.attempts.leave(agent.lease.name);
   }
 
-  /**
-   * Lets queued leases start their acquisition attempts if the number of running attempts has dropped below the limit.
-   */
+  /** Lets queued leases start their acquisition attempts if the number of running attempts has dropped below the limit. */
   #callWaiting(): void {
     const isTrying = (name: LeaseName): boolean =>
       this.#byName.get(name)?.lease.proposer.purpose === 'acquire';

@@ -119,9 +119,7 @@ function intersect(
   return a.filter((host) => b.includes(host));
 }
 
-/**
- * Whether the message is a response to this attempt: it has the same ballot (attempt number) and voter configuration.
- */
+/** Whether the message is a response to this attempt: it has the same ballot (attempt number) and voter configuration. */
 export function isAnswerTo(
   { ballot, electorate: { ref } }: Attempt,
   message: PromiseReply | Accepted | Reject,

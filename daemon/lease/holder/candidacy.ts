@@ -38,9 +38,7 @@ export const candidacyLimits = Object.freeze({
   parkRetryMs: 5_000,
 });
 
-/**
- * Decides when this host next tries to acquire a lease. All times are on the clock that includes time spent suspended.
- */
+/** Decides when this host next tries to acquire a lease. All times are on the clock that includes time spent suspended. */
 export class Candidacy {
   readonly #random: Random;
   readonly #rank: () => number;

@@ -205,9 +205,7 @@ export class GateContents {
     turn.push({ kind: 'fence', name, how: 'command', victim, epoch });
   }
 
-  /**
-   * Handles the result of the fence command. Returns false if it failed, in which case nothing may start on this host.
-   */
+  /** Handles the result of the fence command. Returns false if it failed, in which case nothing may start on this host. */
   onFenced(epoch: Epoch, isFenced: boolean, turn: EventContext): boolean {
     const { proposer } = this.#host;
     const victim = this.#fenced;

@@ -22,9 +22,7 @@ import type { Profile } from '../profiles.ts';
 import type { EventContext } from '../event-context.ts';
 
 export type GateState =
-  /**
-   * The guard process lost its state and has not checked the lease's cgroup since, so anything may be running in it.
-   */
+  /** The guard process lost its state and has not checked the lease's cgroup since, so anything may be running in it. */
   | 'unknown'
   | 'closed'
   | 'opening'
@@ -48,9 +46,7 @@ export interface GateMemory {
   readonly untilMs: number;
 }
 
-/**
- * Maximum duration of a requested workload pause. A busy host can need seconds for a copy that normally takes 100 ms.
- */
+/** Maximum duration of a requested workload pause. A busy host can need seconds for a copy that normally takes 100 ms. */
 export const pauseMsMax = 4_000;
 /**
  * Returns the minimum interval between the starts of two pauses, which lets the workload run for at least as long as it

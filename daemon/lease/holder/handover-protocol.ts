@@ -49,9 +49,7 @@ export interface HandoverHost {
   others(): readonly HostId[];
   /** Returns the reason why this host may not acquire the lease, or '' if it may. */
   whyNotHere(): string;
-  /**
-   * Releases the lease. Called once the workload's processes are gone and the handover or release is ready to complete.
-   */
+  /** Releases the lease. Called once the workload's processes are gone and the handover or release is ready to complete. */
   released(kind: ReleaseKind, successor: HostId | null, why: string, turn: EventContext): void;
   /** Makes this host try to acquire the lease immediately, because the previous holder has released it to this host. */
   tryNow(turn: EventContext): void;

@@ -242,9 +242,7 @@ export class Lease
     return !this.#shared.attempts.isWaiting(this.name) && this.whyNotHere() === '';
   }
 
-  /**
-   * Whether the lease may be free, because no other host has announced holding it or the last announcement has expired.
-   */
+  /** Whether the lease may be free, because no other host has announced holding it or the last announcement has expired. */
   isDoubtful(turn: EventContext): boolean {
     const { last } = this.hints;
     if (this.isHolding || this.isParked || last?.state === 'parked') return false;

@@ -13,9 +13,7 @@ export type Outcome =
        * held the lease in between.
        */
       readonly isUninterrupted: boolean;
-      /**
-       * The previous holder if it is not known to have released the lease and so may still be running, or else null.
-       */
+      /** The previous holder if it is not known to have released the lease and so may still be running, or else null. */
       readonly victim: Owner | null;
     }
   | {

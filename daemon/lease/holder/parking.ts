@@ -29,9 +29,7 @@ export class Parking {
   readonly #candidacy: Candidacy;
   #parking: PendingCommand | null = null;
   #unparking: PendingCommand | null = null;
-  /**
-   * Identifies the last renewal before parking was requested. Parking starts only once a newer renewal has succeeded.
-   */
+  /** Identifies the last renewal before parking was requested. Parking starts only once a newer renewal has succeeded. */
   #before: Ballot | null = null;
   /** True if the voters refused to simply resume renewals of the parked lease, so it must be acquired from scratch. */
   #isUnparkFull = false;
@@ -151,9 +149,7 @@ export class Parking {
     if (parking) turn.refuse(parking.id, 'NO_QUORUM', { env: this.#host.env, reason });
   }
 
-  /**
-   * Replies to the unpark command once the lease is no longer parked, whether this host or another one now holds it.
-   */
+  /** Replies to the unpark command once the lease is no longer parked, whether this host or another one now holds it. */
   onUnparked(turn: EventContext): void {
     if (this.#unparking) turn.reply(this.#unparking.id, { isOk: true, epoch: this.#host.epoch });
     this.#unparking = null;

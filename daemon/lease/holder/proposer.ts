@@ -279,9 +279,7 @@ export class Proposer {
     return null;
   }
 
-  /**
-   * Whether a forced takeover must not displace this owner, because it is neither the host declared dead nor this host.
-   */
+  /** Whether a forced takeover must not displace this owner, because it is neither the host declared dead nor this host. */
   #isSpared({ host }: Owner, turn: EventContext): boolean {
     const of = this.#force?.of ?? null;
     return of !== null && host !== of && host !== turn.self;

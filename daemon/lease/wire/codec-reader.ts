@@ -1,6 +1,4 @@
-/**
- * Decodes a peer's frame into messages, validating every field. See `codec.ts` for the format. Throws only `Malformed`.
- */
+/** Decodes a peer's frame into messages, validating every field. See `codec.ts` for the format. Throws only `Malformed`. */
 import type { HostId } from '../../../crdt/ids.ts';
 import { UnknownEnumValue } from './codec-bytes.ts';
 import type { ByteReader } from './codec-bytes.ts';

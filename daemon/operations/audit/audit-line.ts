@@ -1,6 +1,4 @@
-/**
- * Types for audit log entries, and for the hash of a log's latest entry, which other hosts record to detect tampering.
- */
+/** Types for audit log entries, and for the hash of a log's latest entry, which other hosts record to detect tampering. */
 import type { Caller } from '../operation.ts';
 
 export interface AuditEntry {

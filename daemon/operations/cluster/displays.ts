@@ -1,6 +1,4 @@
-/**
- * Operations for wall displays. Each display gets a web UI URL that shows the cluster read-only and without a login.
- */
+/** Operations for wall displays. Each display gets a web UI URL that shows the cluster read-only and without a login. */
 import { nameSchema } from '../../../crdt/records.ts';
 import type { Displays } from '../../trust/displays.ts';
 import type { DisplayAnswer, DisplayRow } from './cluster-answers.ts';

@@ -30,9 +30,7 @@ export interface InviteRow {
   readonly meta: Readonly<Record<string, string>>;
   readonly madeBy: string | null;
   readonly madeOn: string | null;
-  /**
-   * Up to 32 hosts that used this invitation, newest first. Hosts that are not members are listed for only one hour.
-   */
+  /** Up to 32 hosts that used this invitation, newest first. Hosts that are not members are listed for only one hour. */
   readonly progress: readonly InvitedHost[];
 }
 

@@ -140,9 +140,7 @@ function levelOfEnv(node: NodeApi): number {
   return levelOf(node.reader(`env/${node.env}`).leaf('settings', levelPointer));
 }
 
-/**
- * Warns about roles that do not exist. They are allowed because they may be created later, but they may also be typos.
- */
+/** Warns about roles that do not exist. They are allowed because they may be created later, but they may also be typos. */
 function unknownRoles(node: NodeApi, asked: readonly string[]): readonly string[] {
   const known = node.envView().roles;
   return asked

@@ -57,9 +57,7 @@ export interface ClusterAccess {
   mayWrite(session: SessionId, doc: DocName): boolean;
   /** The 'address:port' of HTTPS APIs: this host's first, then those of online members. */
   apiPeers(): readonly string[];
-  /**
-   * Sets an IP address to try first when connecting to a member, before its known addresses. Null removes the address.
-   */
+  /** Sets an IP address to try first when connecting to a member, before its known addresses. Null removes the address. */
   dialAt(node: NodeId, address: string | null): void;
   /** Unlocks an operator's key on this host (see `trust/login.ts`). Fails with LOGIN_REFUSED. */
   login(request: LoginRequest): Promise<EditSession>;
@@ -93,9 +91,7 @@ export interface LoginRequest {
   /** The operator's name, or null to use the cluster's only operator. */
   readonly operator: string | null;
   readonly passphrase: string;
-  /**
-   * Whether to store the login and use it for the local socket. False over HTTPS, where logins exist only in memory.
-   */
+  /** Whether to store the login and use it for the local socket. False over HTTPS, where logins exist only in memory. */
   readonly isKept: boolean;
 }
 

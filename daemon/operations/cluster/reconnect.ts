@@ -1,6 +1,4 @@
-/**
- * `trellis host reconnect`: reconnects to a member after both that member and this host have changed their addresses.
- */
+/** `trellis host reconnect`: reconnects to a member after both that member and this host have changed their addresses. */
 import { isIP } from 'node:net';
 import { z } from 'zod';
 import { ClusterError } from '../../errors.ts';

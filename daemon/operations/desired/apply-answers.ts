@@ -89,9 +89,7 @@ export interface UnusedFiles {
   readonly instead?: string;
 }
 
-/**
- * An image that services need and that is neither in the cluster nor on this host. Registries were not checked for it.
- */
+/** An image that services need and that is neither in the cluster nor on this host. Registries were not checked for it. */
 export interface UnseenImage {
   readonly image: string;
   /** The services that use the image. */

@@ -117,9 +117,7 @@ function absentServices(summary: readonly ChangeSummary[]): string[] {
 
 const filesShownMax = 100;
 
-/**
- * Finds directories that this apply leaves unused: their storage still exists, but no service writes to them anymore.
- */
+/** Finds directories that this apply leaves unused: their storage still exists, but no service writes to them anymore. */
 function unusedFiles(before: EnvView, after: EnvView): UnusedFiles[] {
   const used = [...after.services.keys()].flatMap((name) => [
     ...writtenPaths(after, name).values(),

@@ -1,6 +1,4 @@
-/**
- * Parses a desired state file and compares it with the current state, producing either an edit or a validation error.
- */
+/** Parses a desired state file and compares it with the current state, producing either an edit or a validation error. */
 import { applyEdits } from '../../../crdt/file/apply-file.ts';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
 import type { ApplyInputs } from '../../../crdt/file/apply-file.ts';
@@ -53,9 +51,7 @@ export interface FileParams {
   readonly sent?: readonly SentFile[] | undefined;
   /** The configuration values to set in this environment, by name. If omitted, required values are not checked for. */
   readonly set?: Readonly<Record<string, string>> | undefined;
-  /**
-   * Additional fields to write in the same configuration change, supplied by a command that generated the file's text.
-   */
+  /** Additional fields to write in the same configuration change, supplied by a command that generated the file's text. */
   readonly extraPuts?: readonly LeafPut[];
   readonly prune: boolean;
   readonly overwrite: boolean;

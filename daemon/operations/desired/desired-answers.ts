@@ -9,9 +9,7 @@ import type { PlanAnswer } from '../edit-answers.ts';
 export interface ApplyAnswer extends ApplyNotes {
   readonly hash: string | null;
   readonly changed: number;
-  /**
-   * The role that was created because none existed, and the hosts it was assigned to. Omitted if no role was created.
-   */
+  /** The role that was created because none existed, and the hosts it was assigned to. Omitted if no role was created. */
   readonly madeRole?: { readonly name: string; readonly hosts: readonly string[] };
   /** The objects ('<kind> <name>') that `prune` deletes. */
   readonly pruned: readonly string[];

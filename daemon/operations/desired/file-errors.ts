@@ -1,6 +1,4 @@
-/**
- * Builds the errors for a rejected desired state file, with a message for users and all error locations for scripts.
- */
+/** Builds the errors for a rejected desired state file, with a message for users and all error locations for scripts. */
 import type { StaleField } from '../../../crdt/file/apply-result.ts';
 import { arePortsTaken } from '../../../crdt/addresses/cluster-ports.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';

@@ -17,9 +17,7 @@ export function filesOf(node: NodeApi, source: string): readonly Hash[] {
   return [...new Set(services.flatMap((service) => carriedBlobs(service)))];
 }
 
-/**
- * Returns the salt (the random prefix) of the given file archives, or null if no archive on a reachable host has one.
- */
+/** Returns the salt (the random prefix) of the given file archives, or null if no archive on a reachable host has one. */
 export async function saltOf(
   { blobs, signal, log }: Pick<OperationContext, 'blobs' | 'signal' | 'log'>,
   names: readonly Hash[],

@@ -1,6 +1,4 @@
-/**
- * Finds the ports that Trellis itself uses on each host. A service that published one of them could not start there.
- */
+/** Finds the ports that Trellis itself uses on each host. A service that published one of them could not start there. */
 import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';

@@ -82,9 +82,7 @@ function guardCheck(world: LeaseWorld, grade: typeof bad): CheckResult {
   );
 }
 
-/**
- * Tests the cgroup that stops a service when its lease is lost, by freezing, starting and killing real processes in it.
- */
+/** Tests the cgroup that stops a service when its lease is lost, by freezing, starting and killing real processes in it. */
 async function gateCheck(
   context: OperationContext,
   leases: LeaseApi | null,

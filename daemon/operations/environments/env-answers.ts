@@ -36,13 +36,9 @@ export interface EnvDetails extends EnvRow {
   readonly quorum: QuorumAnswer;
   /** The host that creates plans automatically, or null if there is none. */
   readonly planner: { readonly host: string; readonly epoch: number } | null;
-  /**
-   * The trade-offs of each possible voter configuration, as text for users. Empty unless the environment has two hosts.
-   */
+  /** The trade-offs of each possible voter configuration, as text for users. Empty unless the environment has two hosts. */
   readonly choices: readonly string[];
-  /**
-   * The command that replaces the voters if the unreachable ones are permanently lost. Omitted while there is a quorum.
-   */
+  /** The command that replaces the voters if the unreachable ones are permanently lost. Omitted while there is a quorum. */
   readonly remedy?: string;
 }
 

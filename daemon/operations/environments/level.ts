@@ -1,6 +1,4 @@
-/**
- * `trellis env set level`: raises the feature level, which enables a new release's features once every host runs it.
- */
+/** `trellis env set level`: raises the feature level, which enables a new release's features once every host runs it. */
 import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { HostView } from '../../../crdt/model.ts';

@@ -62,9 +62,7 @@ export function setPuts(
   });
 }
 
-/**
- * Returns the services in the active plan for which `isMeant` accepts the configuration values and files that they use.
- */
+/** Returns the services in the active plan for which `isMeant` accepts the configuration values and files that they use. */
 function servicesWith(
   node: NodeApi,
   isMeant: (given: ResolvedInputs) => boolean,

@@ -1,6 +1,4 @@
-/**
- * `trellis file …`: lists this environment's configuration files, renders one for a host, and sets a file's content.
- */
+/** `trellis file …`: lists this environment's configuration files, renders one for a host, and sets a file's content. */
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';

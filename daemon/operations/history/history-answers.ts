@@ -50,9 +50,7 @@ export interface HistoryRow {
    * if `values` was requested.
    */
   readonly changes?: readonly HistoryChange[];
-  /**
-   * Number of this edit's changes omitted from `changes`, because they concern other objects or the list is too long.
-   */
+  /** Number of this edit's changes omitted from `changes`, because they concern other objects or the list is too long. */
   readonly more?: number;
   /** Number of fields that still have the value that this edit set. If it is 0, there is nothing to undo. */
   readonly standing?: number;

@@ -1,6 +1,4 @@
-/**
- * `trellis history [OBJECT]`: lists who changed what, newest first. With `values`, it includes the old and new values.
- */
+/** `trellis history [OBJECT]`: lists who changed what, newest first. With `values`, it includes the old and new values. */
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { objectKinds, sectionInFile } from '../../../crdt/kinds/kinds.ts';

@@ -296,9 +296,7 @@ interface InstanceContext {
   readonly isGone: boolean;
   readonly ageMs: number;
   readonly atMs: number | null;
-  /**
-   * The lease holder, if the instance's host has an unresponsive daemon but its guard process still holds the lease.
-   */
+  /** The lease holder, if the instance's host has an unresponsive daemon but its guard process still holds the lease. */
   readonly guard: Holder | null;
   /** Set if the instance cannot start because its data is on a dead host. */
   readonly files: AwaitedFiles | null;

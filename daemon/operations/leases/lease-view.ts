@@ -182,9 +182,7 @@ export function candidatesOfLease(world: LeaseWorld, subject: LeaseSubject): rea
     .map((host) => host.id);
 }
 
-/**
- * Returns the hosts that have the role that a lease requires but are not eligible to hold it, with the reason for each.
- */
+/** Returns the hosts that have the role that a lease requires but are not eligible to hold it, with the reason for each. */
 export function passedOverOf(world: LeaseWorld, subject: LeaseSubject): readonly PassedOver[] {
   const { role } = subject;
   const computed = computedCandidates(world, subject);

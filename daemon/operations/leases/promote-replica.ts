@@ -99,9 +99,7 @@ export function rescuePlan({ lost, copy, isHeld }: Rescue, work: string): readon
   ];
 }
 
-/**
- * Recovers the storage from a replica. `release` releases the lease on its current holder and returns the new holder.
- */
+/** Recovers the storage from a replica. `release` releases the lease on its current holder and returns the new holder. */
 export async function rescue(
   context: OperationContext,
   subject: LeaseSubject,

@@ -12,9 +12,7 @@ import type { OutputChunk } from '../wire.ts';
 const linesMax = 10;
 const lineCharsMax = 400;
 const bytesMax = 1 << 20;
-/**
- * How long the caller waits for the last output lines. The timeout is generous because the instance's host may be busy.
- */
+/** How long the caller waits for the last output lines. The timeout is generous because the instance's host may be busy. */
 const waitMsMax = 10_000;
 
 /** Returns the last lines of output. It never rejects, because the caller's response is still useful without them. */

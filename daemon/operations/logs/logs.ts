@@ -59,9 +59,7 @@ const logsShape = {
   ends: z.boolean().optional(),
   /** Only return output from before this time. To page backward, pass the time of the oldest line received. */
   before: timeParam.optional(),
-  /**
-   * Only return output from after this time. To resume after a disconnect, pass the time of the newest line received.
-   */
+  /** Only return output from after this time. To resume after a disconnect, pass the time of the newest line received. */
   after: timeParam.optional(),
   /**
    * Only return the output of one run of the container: 0 is the current or most recent run, and 1 is the one before
@@ -205,9 +203,7 @@ function findInstances(
   });
 }
 
-/**
- * Explains why no instance is running, with the same wording as `status`. Returns null if one may be about to start.
- */
+/** Explains why no instance is running, with the same wording as `status`. Returns null if one may be about to start. */
 function whyNoneRuns(
   context: OperationContext,
   service: string,

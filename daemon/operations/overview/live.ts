@@ -1,6 +1,4 @@
-/**
- * `trellis live`: streams the current state of the cluster and then every change, for the web UI and other API clients.
- */
+/** `trellis live`: streams the current state of the cluster and then every change, for the web UI and other API clients. */
 import { z } from 'zod';
 import { ClusterError } from '../../errors.ts';
 import { LiveTable } from '../../live/live-table.ts';

@@ -247,9 +247,7 @@ function placingIn(
   };
 }
 
-/**
- * Returns the instances that should not be running. Draining instances are left out, because they stop without help.
- */
+/** Returns the instances that should not be running. Draining instances are left out, because they stop without help. */
 function unwanted(node: NodeApi, instances: readonly InstanceRow[]): readonly InstanceRow[] {
   return extraInstances(node, instances).filter(({ isLeaving }) => isLeaving !== true);
 }

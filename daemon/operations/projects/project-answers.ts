@@ -20,9 +20,7 @@ export interface ProjectGround {
     };
     /** The enabled Compose profiles. Services without a profile are always included. Omitted if there are none. */
     readonly profiles?: readonly string[];
-    /**
-     * The image of each service without its tag, keyed by the service's name in the file. Omitted by older releases.
-     */
+    /** The image of each service without its tag, keyed by the service's name in the file. Omitted by older releases. */
     readonly images?: Readonly<Record<string, string>>;
     /** Whether files were uploaded to the cluster with the project. Omitted by older releases. */
     readonly hasFiles?: boolean;

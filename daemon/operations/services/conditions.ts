@@ -461,9 +461,7 @@ const order: readonly WorkState[] = [
   'failing',
 ];
 
-/**
- * Orders conditions from best to worst. Among equal conditions, one that is persistent or has a cause counts as worse.
- */
+/** Orders conditions from best to worst. Among equal conditions, one that is persistent or has a cause counts as worse. */
 function byState(a: Evaluation, b: Evaluation): number {
   return (
     order.indexOf(a.state) - order.indexOf(b.state) ||

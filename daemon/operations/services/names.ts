@@ -1,6 +1,4 @@
-/**
- * `trellis names show`: lists the DNS names and port numbers of services, and where this host forwards their traffic.
- */
+/** `trellis names show`: lists the DNS names and port numbers of services, and where this host forwards their traffic. */
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';

@@ -108,9 +108,7 @@ function rolloutContext(node: NodeApi, inputs: PlanInputs): RolloutContext {
   return { node, inputs, hosts, names, turned, coordinator: newest?.host ?? null };
 }
 
-/**
- * Returns why the desired version of this instance failed, but only if there is no previous version to roll back to.
- */
+/** Returns why the desired version of this instance failed, but only if there is no previous version to roll back to. */
 export function unrecoverableFailure(node: NodeApi, fact: InstanceFact): string | null {
   const inputs = node.committedPlan()?.inputs;
   if (inputs === undefined || fact.refused === undefined || fact.isDue !== true) return null;
@@ -118,9 +116,7 @@ export function unrecoverableFailure(node: NodeApi, fact: InstanceFact): string 
   return goal?.other === null && hasRejectedTarget(fact, goal) ? fact.refused.reason : null;
 }
 
-/**
- * Whether all failing instances of the service on this host run the previous version and have not been replaced yet.
- */
+/** Whether all failing instances of the service on this host run the previous version and have not been replaced yet. */
 export function failsAsBefore(node: NodeApi, service: string, hostName: string): boolean {
   const inputs = node.committedPlan()?.inputs;
   const host = node.hosts().find(({ name }) => name === hostName);

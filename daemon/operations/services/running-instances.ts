@@ -51,9 +51,7 @@ export function runningRevisions(node: NodeApi): (instance: PlacedInstance) => s
   };
 }
 
-/**
- * Turns a recreate step into a start step if the instance has no container yet, for example after a failed image pull.
- */
+/** Turns a recreate step into a start step if the instance has no container yet, for example after a failed image pull. */
 export function withFirstStarts(node: NodeApi, steps: readonly PlanStep[]): readonly PlanStep[] {
   if (steps.every(({ effect }) => effect !== 'anew')) return steps;
   const hasContainer = new Map<string, boolean>();

@@ -58,9 +58,7 @@ export interface InstanceRow {
   readonly isLeaving?: true;
   /** Why clients cannot reach one of the instance's ports on this host, or null if no problem was reported. */
   readonly closedPort: string | null;
-  /**
-   * Set when the process is running but not listening on any of its ports, for example 'nothing listens on port 8081'.
-   */
+  /** Set when the process is running but not listening on any of its ports, for example 'nothing listens on port 8081'. */
   readonly idlePort?: string;
   /** The overall condition of the instance, as shown by `status`, `apply --wait` and alerts. */
   readonly condition: WorkState;

@@ -9,9 +9,7 @@ import { nodeOf } from '../member-access.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
 import type { OperationContext } from '../operation.ts';
 
-/**
- * How long to wait for a busy host. If it does not respond or runs an older release, its last published status is used.
- */
+/** How long to wait for a busy host. If it does not respond or runs an older release, its last published status is used. */
 const waitMsMax = 10_000;
 
 interface KnownExit {

@@ -115,9 +115,7 @@ class Waiting {
     });
   }
 
-  /**
-   * Polls once. Returns the failed services, an empty list if all are running, or null if the outcome is still open.
-   */
+  /** Polls once. Returns the failed services, an empty list if all are running, or null if the outcome is still open. */
   look(): readonly ServiceStatus[] | null {
     const seen = readWaitState(this.#node, this.#wanted);
     // A failed rollout is a failure even if all instances are healthy on the previous version.

@@ -201,9 +201,7 @@ function remove(context: OperationContext, given: EditOptions & Named): Promise<
   );
 }
 
-/**
- * Renews a certificate on one of the domain's load balancers, so that the private key is generated where it is used.
- */
+/** Renews a certificate on one of the domain's load balancers, so that the private key is generated where it is used. */
 async function renew(
   context: OperationContext,
   tools: HostTools,

@@ -19,9 +19,7 @@ import type { BalancerTrial } from './site-answers.ts';
 const trialMsMax = 20_000;
 const askedMax = 3;
 
-/**
- * Throws FILE_INVALID for site problems that the new configuration (`after`) introduces. Existing problems are ignored.
- */
+/** Throws FILE_INVALID for site problems that the new configuration (`after`) introduces. Existing problems are ignored. */
 export async function validateSites(
   context: OperationContext,
   after: PlanInputs,

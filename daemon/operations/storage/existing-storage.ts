@@ -30,9 +30,7 @@ export function existingStorageNotes(
   });
 }
 
-/**
- * Returns the host that holds the storage's lease, or otherwise the hosts of the services that use it, sorted by name.
- */
+/** Returns the host that holds the storage's lease, or otherwise the hosts of the services that use it, sorted by name. */
 function hostsOf(node: NodeApi, { id, name }: { id: string; name: string }): readonly string[] {
   const { services } = node.envView();
   const owner = { kind: 'storage', id } as Parameters<typeof leaseNameOf>[1];

@@ -1,6 +1,4 @@
-/**
- * Reports the writes that a failover left behind on the previous primary, for as long as that host may still have them.
- */
+/** Reports the writes that a failover left behind on the previous primary, for as long as that host may still have them. */
 import type { Failover } from '../../../crdt/facts/storage-fact.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';

@@ -58,9 +58,7 @@ function newestRemoved(
   return (ids.toSorted((a, b) => ageOf(b) - ageOf(a))[0] as ObjectId | undefined) ?? null;
 }
 
-/**
- * Rewrites a configuration change so that recreated storage gets the ID of the removed storage whose data it reuses.
- */
+/** Rewrites a configuration change so that recreated storage gets the ID of the removed storage whose data it reuses. */
 export function redirectPuts(
   puts: readonly LeafPut[],
   previous: ResumedStorage,

@@ -43,9 +43,7 @@ export interface StorageCopyRow {
    * that this host never did.
    */
   readonly use: number;
-  /**
-   * Set if files remain at the path of a removed storage. Omitted if there are none or the host does not report them.
-   */
+  /** Set if files remain at the path of a removed storage. Omitted if there are none or the host does not report them. */
   readonly isLeft?: true;
   /** The progress of a long-running copy. Omitted if none is running. */
   readonly progress?: string;
@@ -76,9 +74,7 @@ export interface StorageRow {
   readonly services: readonly string[];
   /** The storage's state on each host of its role, sorted by host name. */
   readonly hosts: readonly StorageCopyRow[];
-  /**
-   * The replication method: 'snapshots' or 'rsync'. Omitted if the storage is not replicated or has never been active.
-   */
+  /** The replication method: 'snapshots' or 'rsync'. Omitted if the storage is not replicated or has never been active. */
   readonly method?: string;
   /**
    * The writes that had not been replicated at the last failover and exist only on the previous primary. Omitted if

@@ -1,6 +1,4 @@
-/**
- * Detects at planning time the config files that a host would fail to render. All functions in this module are pure.
- */
+/** Detects at planning time the config files that a host would fail to render. All functions in this module are pure. */
 import { bodiesOf, hasMeta } from '../../../crdt/files/model.ts';
 import type { FileDefinition, ResolvedInputs } from '../../../crdt/files/model.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
@@ -8,9 +6,7 @@ import { renderFileCached, ownerError } from './file-content.ts';
 import { givenToHosts } from './render-files.ts';
 import { workMax } from './template-cost.ts';
 
-/**
- * Limits total rendering work, because even a viewer can request a plan and the daemon is blocked while computing it.
- */
+/** Limits total rendering work, because even a viewer can request a plan and the daemon is blocked while computing it. */
 const allWorkMax = 2 * workMax;
 const errorsMax = 5;
 /**

@@ -105,9 +105,7 @@ export class ValueResolver {
     });
   }
 
-  /**
-   * Builds the index of values and services lazily, because only templates need it and there may be 10,000 services.
-   */
+  /** Builds the index of values and services lazily, because only templates need it and there may be 10,000 services. */
   #everything(): Known & { readonly numbers: ReadonlyMap<string, number> } {
     const { services, numbers } = this.#sources;
     this.#known ??= {

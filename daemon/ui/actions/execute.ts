@@ -1,6 +1,4 @@
-/**
- * Executes an action exactly as it was previewed. The host rejects the request if the plan has changed in the meantime.
- */
+/** Executes an action exactly as it was previewed. The host rejects the request if the plan has changed in the meantime. */
 import { ApiError, call } from '../data/api.ts';
 import type { CallOptions } from '../client/api.ts';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
@@ -40,9 +38,7 @@ export async function executeAction(
   }
 }
 
-/**
- * Returns the dialog's title and button text for an action, based on the current state of the service's latest rollout.
- */
+/** Returns the dialog's title and button text for an action, based on the current state of the service's latest rollout. */
 export async function currentLabels({ ofChange }: Pick<Action, 'ofChange'>): Promise<ActionLabels> {
   if (ofChange === undefined) return {};
   const { change } = await call<ServiceDetails>('service/show', { service: ofChange.service });

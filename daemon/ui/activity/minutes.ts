@@ -55,9 +55,7 @@ export function groupByMinute(all: readonly ActivityEntry[]): readonly Minute[] 
 
 type Repeats = ReadonlyMap<string, readonly ActivityEntry[]>;
 
-/**
- * Finds repeated events. Without collapsing them, a process that fails every minute would crowd out all other activity.
- */
+/** Finds repeated events. Without collapsing them, a process that fails every minute would crowd out all other activity. */
 function repeatsIn(rows: readonly ActivityEntry[]): Repeats {
   const groups = Map.groupBy(
     rows.filter(({ what }) => what !== 'edit'),

@@ -1,6 +1,4 @@
-/**
- * After a file is applied, navigates to the services that it started. If it started only one, opens that service's log.
- */
+/** After a file is applied, navigates to the services that it started. If it started only one, opens that service's log. */
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { at, go } from '../route.ts';
 

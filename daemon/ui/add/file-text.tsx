@@ -14,9 +14,7 @@ interface FileTextProps {
   readonly label: string;
   readonly text: Signal<string>;
   readonly errors: readonly FileError[];
-  /**
-   * The file name under which errors in this text are reported. Errors with another name refer to other uploaded files.
-   */
+  /** The file name under which errors in this text are reported. Errors with another name refer to other uploaded files. */
   readonly fileName: string;
   readonly placeholder?: string;
   /** Converts pasted text, or returns null to paste it unchanged. `before` is the editor's text up to the cursor. */

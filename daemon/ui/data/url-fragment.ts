@@ -15,9 +15,7 @@ export const loginCodeError = signal<string | null>(null);
 /** True while a login code is being verified. */
 export const isRedeemingCode = signal(false);
 
-/**
- * Processes the fragment now and whenever it changes. Opening a login link in an existing tab does not reload the page.
- */
+/** Processes the fragment now and whenever it changes. Opening a login link in an existing tab does not reload the page. */
 export function followFragment(): void {
   takeFragment();
   addEventListener('hashchange', takeFragment);

@@ -1,6 +1,4 @@
-/**
- * The main navigation. It is a sidebar on wide screens, a column of icons on narrow ones, and a bottom bar on phones.
- */
+/** The main navigation. It is a sidebar on wide screens, a column of icons on narrow ones, and a bottom bar on phones. */
 import activity from 'icon:activity';
 import boxes from 'icon:boxes';
 import ellipsis from 'icon:ellipsis';

@@ -113,9 +113,7 @@ export class LogFeed {
   readonly #at: string | null;
   #window = new LogWindow();
   #isOpen = false;
-  /**
-   * The timestamp of the newest log row received from each instance and host, even if that row is no longer in memory.
-   */
+  /** The timestamp of the newest log row received from each instance and host, even if that row is no longer in memory. */
   readonly #newest = new Map<string, string>();
   #buffered: LogRow[] = [];
   /**

@@ -10,9 +10,7 @@ export function isEnd(row: LogRow): row is OutputEnd {
   return 'ended' in row;
 }
 
-/**
- * Returns the 'host/instance' key of a row, in the format that the API uses. An instance may have run on several hosts.
- */
+/** Returns the 'host/instance' key of a row, in the format that the API uses. An instance may have run on several hosts. */
 export function sourceKey({ host, instance }: Pick<LogRow, 'host' | 'instance'>): string {
   return `${host}/${instance}`;
 }

@@ -17,9 +17,7 @@ export interface LoadLine {
 }
 
 interface LoadProps {
-  /**
-   * The API operation, as '<group>/<command>'. `params` is a JSON string so that it can be compared between renders.
-   */
+  /** The API operation, as '<group>/<command>'. `params` is a JSON string so that it can be compared between renders. */
   readonly ask: string;
   readonly params: string;
   readonly linesOf: (answer: unknown) => readonly LoadLine[];

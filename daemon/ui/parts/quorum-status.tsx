@@ -1,6 +1,4 @@
-/**
- * Shows whether a majority of the hosts that vote on leases is reachable, and what would happen if another one failed.
- */
+/** Shows whether a majority of the hosts that vote on leases is reachable, and what would happen if another one failed. */
 import type { LiveCluster } from '../../live/topics.ts';
 import { Badge } from './badge.tsx';
 import { Reason } from './reason.tsx';

@@ -12,9 +12,7 @@ const waitMsMax = 5_000;
  */
 let origin: HTMLElement | null = null;
 
-/**
- * Remembers the focused element, and returns a function that refocuses it unless another element has the focus by then.
- */
+/** Remembers the focused element, and returns a function that refocuses it unless another element has the focus by then. */
 export function rememberFocus(): () => void {
   const { activeElement: before } = document;
   if (before instanceof HTMLElement && before.closest('dialog') === null) origin = before;
@@ -48,9 +46,7 @@ export function focusHeading(): void {
   });
 }
 
-/**
- * Focuses the view's heading, unless the user has already moved the focus. Returns false if there is no heading yet.
- */
+/** Focuses the view's heading, unless the user has already moved the focus. Returns false if there is no heading yet. */
 function tryFocusHeading(main: HTMLElement): boolean {
   const { activeElement } = document;
   const isElsewhere = activeElement !== null && activeElement !== document.body;

@@ -120,9 +120,7 @@ function Project({ source, children }: ProjectProps) {
   );
 }
 
-/**
- * Shows the number of services and problems in a project's heading, so that problems stay visible when it is collapsed.
- */
+/** Shows the number of services and problems in a project's heading, so that problems stay visible when it is collapsed. */
 function Summary({ services }: Pick<ServiceGroupProps, 'services'>) {
   const rows = services.flatMap((name) => store.services.row(name) ?? []);
   const unhealthy = rows.filter(hasProblem);

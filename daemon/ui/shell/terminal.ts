@@ -1,6 +1,4 @@
-/**
- * Sets up the xterm.js terminal. The library is large, so this module is loaded only when the user first opens a shell.
- */
+/** Sets up the xterm.js terminal. The library is large, so this module is loaded only when the user first opens a shell. */
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import type { ITheme } from '@xterm/xterm';

@@ -92,9 +92,7 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
   );
 }
 
-/**
- * Returns a link to the page where a problem can be resolved, or null if the user must run the suggested CLI command.
- */
+/** Returns a link to the page where a problem can be resolved, or null if the user must run the suggested CLI command. */
 function linkFor({
   kind,
   objects,

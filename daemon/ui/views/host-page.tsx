@@ -1,6 +1,4 @@
-/**
- * The page of one host, with its details, instances and actions. For an offline host, it shows the last reported state.
- */
+/** The page of one host, with its details, instances and actions. For an offline host, it shows the last reported state. */
 import { useEffect } from 'preact/hooks';
 import type { LiveDrain, LiveHost } from '../../live/topics.ts';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';

@@ -1,6 +1,4 @@
-/**
- * The cluster map. Its layout is stable, so an offline host keeps its position. Selecting a box shows its connections.
- */
+/** The cluster map. Its layout is stable, so an offline host keeps its position. Selecting a box shows its connections. */
 import { computed, useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { MapAnswer, MapBox, MapFile } from '../../map/response.ts';

@@ -72,9 +72,7 @@ function Preferences() {
   );
 }
 
-/**
- * Logs out and clears the browser's state, even if the host is unreachable. In that case the token expires on its own.
- */
+/** Logs out and clears the browser's state, even if the host is unreachable. In that case the token expires on its own. */
 async function logOut(): Promise<void> {
   try {
     await call('operator/logout');

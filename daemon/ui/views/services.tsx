@@ -1,6 +1,4 @@
-/**
- * The service list, with unhealthy services first. Each row shows the status of every instance and links to the logs.
- */
+/** The service list, with unhealthy services first. Each row shows the status of every instance and links to the logs. */
 import plus from 'icon:plus';
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
@@ -59,9 +57,7 @@ function List() {
 
 interface GroupsProps {
   readonly wanted: readonly Group[];
-  /**
-   * A key for the current filter. When it changes, the list is sorted again, and rows that remain are not re-rendered.
-   */
+  /** A key for the current filter. When it changes, the list is sorted again, and rows that remain are not re-rendered. */
   readonly of: string;
   readonly isFiltered: boolean;
 }

@@ -42,9 +42,7 @@ export async function setFstabEntry(point: string, entry: FstabEntry | null): Pr
   });
 }
 
-/**
- * Returns the updated fstab text. A new entry is appended, so that it comes after the file systems that it depends on.
- */
+/** Returns the updated fstab text. A new entry is appended, so that it comes after the file systems that it depends on. */
 export function withFstabEntry(text: string, point: string, entry: FstabEntry | null): string {
   const lines = text === '' ? [] : text.replace(/\n$/, '').split('\n');
   const wanted =

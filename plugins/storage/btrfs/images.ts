@@ -14,9 +14,7 @@ export class ImageRecord {
     this.#file = join(workDirectory(realPath), 'images');
   }
 
-  /**
-   * Records the images of the services that mount part of `path`. Returns true if one differs from the previous record.
-   */
+  /** Records the images of the services that mount part of `path`. Returns true if one differs from the previous record. */
   async update(path: string, instances: readonly DesiredInstance[]): Promise<boolean> {
     const lines = instances
       .filter(({ mounts = [] }) => mounts.some(({ source }) => `${source}/`.startsWith(`${path}/`)))

@@ -60,9 +60,7 @@ export class Pool {
     return pool;
   }
 
-  /**
-   * Returns the pool (btrfs image file) for storage on the file system mounted at `point`. The file may not exist yet.
-   */
+  /** Returns the pool (btrfs image file) for storage on the file system mounted at `point`. The file may not exist yet. */
   static async on(point: string): Promise<Pool> {
     const { disk } = await (await Disks.look()).find(dirname(defaultPoolDirectory));
     return Pool.#at(disk.point === point ? defaultPoolDirectory : join(point, '.trellis-pool'));
@@ -91,9 +89,7 @@ export class Pool {
     return `a pool needs ${formatBytes(imageBytesMin)} in ${dirname(this.#directory)} for its btrfs image file, but only ${formatBytes(available)} is available`;
   }
 
-  /**
-   * Whether the btrfs image file was deleted. An unmounted disk is detected earlier, when the storage path is checked.
-   */
+  /** Whether the btrfs image file was deleted. An unmounted disk is detected earlier, when the storage path is checked. */
   async isMissing(): Promise<boolean> {
     return !(await exists(this.#image));
   }

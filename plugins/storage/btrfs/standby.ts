@@ -18,9 +18,7 @@ import { ReceiveError, receiveSnapshot } from './transfer.ts';
 
 /** The maximum number of snapshot names in a request, which must fit in one message. */
 const offeredMax = 100;
-/**
- * After incremental transfers from this many parent snapshots have failed in a row, the next transfer is a full one.
- */
+/** After incremental transfers from this many parent snapshots have failed in a row, the next transfer is a full one. */
 const failedParentsMax = 3;
 /** Progress is only reported for transfers that take longer than this. */
 const progressAfterMs = 3_000;

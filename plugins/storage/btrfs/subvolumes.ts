@@ -119,9 +119,7 @@ export class Subvolumes {
     await run(['mount', '--bind', this.live, this.path]);
   }
 
-  /**
-   * Adds the mount to fstab. This is separate from `mount`, because a failover should not wait for systemd to reload.
-   */
+  /** Adds the mount to fstab. This is separate from `mount`, because a failover should not wait for systemd to reload. */
   async mountAtBoot(): Promise<void> {
     await setFstabEntry(this.path, { source: this.live, type: 'none', options: 'bind' });
   }

@@ -70,9 +70,7 @@ export async function scanTree(root: string, stampedUntilMs = Infinity): Promise
   return { fingerprint: hash.digest('hex').slice(0, 32), isSettled, bytes, entries, busy };
 }
 
-/**
- * Like `scanTree`, but if a file changed too recently for its timestamp to be reliable, waits briefly and scans again.
- */
+/** Like `scanTree`, but if a file changed too recently for its timestamp to be reliable, waits briefly and scans again. */
 export async function scanAtRest(root: string): Promise<Scan> {
   const scan = await scanTree(root);
   if (scan.isSettled) return scan;

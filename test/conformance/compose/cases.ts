@@ -1,6 +1,4 @@
-/**
- * Generates small Compose projects. Every name in a case includes the case's ID, so that many cases fit in one project.
- */
+/** Generates small Compose projects. Every name in a case includes the case's ID, so that many cases fit in one project. */
 import fc from 'fast-check';
 
 type Fields = Readonly<Record<string, unknown>>;

@@ -1,6 +1,4 @@
-/**
- * A minimal directory-based blob store for Docker plugin tests. It fetches missing blobs from other hosts' directories.
- */
+/** A minimal directory-based blob store for Docker plugin tests. It fetches missing blobs from other hosts' directories. */
 import { createHash, randomBytes } from 'node:crypto';
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
 import { mkdir, rename, stat } from 'node:fs/promises';

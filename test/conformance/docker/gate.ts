@@ -71,9 +71,7 @@ export class TestGate {
     });
   }
 
-  /**
-   * Removes the gate, including the directories of the same name that the engine creates in other cgroup controllers.
-   */
+  /** Removes the gate, including the directories of the same name that the engine creates in other cgroup controllers. */
   async dispose(): Promise<void> {
     await this.clear();
     const controllers = readdirSync(root).map((name) => join(root, name));

@@ -1,6 +1,4 @@
-/**
- * Tests image transfer between two real engines: an image is pushed on one host and run on another without a registry.
- */
+/** Tests image transfer between two real engines: an image is pushed on one host and run on another without a registry. */
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,6 +1,4 @@
-/**
- * Tests an instance's logs for each run, both across restarts of its container and after the container is recreated.
- */
+/** Tests an instance's logs for each run, both across restarts of its container and after the container is recreated. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';

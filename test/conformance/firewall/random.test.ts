@@ -1,6 +1,4 @@
-/**
- * Loads random firewalls one after another. nft must accept each one, and the kernel's rules must behave as intended.
- */
+/** Loads random firewalls one after another. nft must accept each one, and the kernel's rules must behave as intended. */
 import { writeFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -35,9 +35,7 @@ const self = { clusterId, hostId: selfId, env: 'default' };
 export const bridge = bridgeNameOf(self);
 export const tableName = tableNameOf(self);
 
-/**
- * Responses on these links take well under a millisecond, so a packet without a response after this time was dropped.
- */
+/** Responses on these links take well under a millisecond, so a packet without a response after this time was dropped. */
 export const dropTimeoutMs = 400;
 export const responseTimeoutMs = 15_000;
 

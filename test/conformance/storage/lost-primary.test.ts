@@ -1,6 +1,4 @@
-/**
- * Tests losing the primary's directory. The replicas may then be the last copies, so no user action may destroy them.
- */
+/** Tests losing the primary's directory. The replicas may then be the last copies, so no user action may destroy them. */
 import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';

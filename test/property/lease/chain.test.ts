@@ -37,9 +37,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 2, arbitrary: fc.record({ kind: of('meet'), letter, other: letter }) },
 ) as fc.Arbitrary<Step>;
 
-/**
- * Models the parts of a lease that depend on the voter chain: its epoch, and the configuration that last granted it.
- */
+/** Models the parts of a lease that depend on the voter chain: its epoch, and the configuration that last granted it. */
 class Grants {
   epoch = 0;
   last: { readonly generation: number; readonly n: number } | null = null;

@@ -175,9 +175,7 @@ export class World {
       if (!wanted.has(key)) running.endsAtMs ??= this.nowMs + stopMs;
   }
 
-  /**
-   * Returns the instances that a host sees: its own immediately, and those of other live hosts after the network delay.
-   */
+  /** Returns the instances that a host sees: its own immediately, and those of other live hosts after the network delay. */
   #seenBy(node: Node): Map<string, SeenInstance[]> {
     const seen = new Map<string, SeenInstance[]>();
     for (const other of this.nodes) {

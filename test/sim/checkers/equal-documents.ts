@@ -1,6 +1,4 @@
-/**
- * Checks convergence: nodes that have received the same envelopes have byte-identical documents, conflicts and rosters.
- */
+/** Checks convergence: nodes that have received the same envelopes have byte-identical documents, conflicts and rosters. */
 import { compareText, encode, equalBytes } from '../../../crdt/codec.ts';
 import type { TrellisNode } from '../../../daemon/node.ts';
 

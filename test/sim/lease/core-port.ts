@@ -1,6 +1,4 @@
-/**
- * The interface of the lease core that the simulator uses. Mutants replace the implementation files, never this one.
- */
+/** The interface of the lease core that the simulator uses. Mutants replace the implementation files, never this one. */
 import type { CoreEffect, CoreEvent, CoreStart } from '../../../daemon/lease/core-api.ts';
 import type { GuardStatus } from '../../../daemon/lease/guard-api.ts';
 import type { Instant } from '../../../daemon/lease/model.ts';

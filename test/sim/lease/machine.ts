@@ -85,9 +85,7 @@ export class Machine {
   readonly gateList: SimGate[] = [];
   /** The synced part of the guard's log, compacted to the last record of each kind and key. */
   durable = new Map<string, DurableRecord>();
-  /**
-   * Every log record since the last compaction, in order. Corruption preserves the records before the damaged position.
-   */
+  /** Every log record since the last compaction, in order. Corruption preserves the records before the damaged position. */
   #history: DurableRecord[] = [];
   /** Marks the newest voter configuration. Like the real guard, the simulator stores it separately from the log. */
   #mark: LinkMark | null = null;

@@ -544,16 +544,12 @@ export class LeaseWorld {
     return null;
   }
 
-  /**
-   * Returns the lease state that this host's guard reports, or null if the guard is down or does not know the lease.
-   */
+  /** Returns the lease state that this host's guard reports, or null if the guard is down or does not know the lease. */
   stateOf(index: number, name: string): LeaseState | null {
     return this.#statusOf(index, name)?.state ?? null;
   }
 
-  /**
-   * Returns the lease epoch that this host's guard reports, or null if the guard is down or does not know the lease.
-   */
+  /** Returns the lease epoch that this host's guard reports, or null if the guard is down or does not know the lease. */
   epochOf(index: number, name: string): number | null {
     return this.#statusOf(index, name)?.epoch ?? null;
   }

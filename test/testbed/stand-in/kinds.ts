@@ -47,9 +47,7 @@ export interface Kind {
   readonly pages?: readonly string[];
 }
 
-/**
- * The entrypoint of Docker's official images, which either runs a command or passes its arguments to the application.
- */
+/** The entrypoint of Docker's official images, which either runs a command or passes its arguments to the application. */
 const official = ['/usr/local/bin/docker-entrypoint.sh'];
 const tini = ['/usr/bin/tini', '--'];
 

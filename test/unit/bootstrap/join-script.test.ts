@@ -1,6 +1,4 @@
-/**
- * Tests the join command and script against real TLS servers on loopback. End-to-end tests cover real installations.
- */
+/** Tests the join command and script against real TLS servers on loopback. End-to-end tests cover real installations. */
 import { execFile, execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';

@@ -119,9 +119,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true });
 });
 
-/**
- * Replaces an example's placeholder IDs with real ones, and a site's domain with an IP address to avoid DNS queries.
- */
+/** Replaces an example's placeholder IDs with real ones, and a site's domain with an IP address to avoid DNS queries. */
 async function withRealIds(line: string): Promise<string> {
   if (line.startsWith('site ')) return line.replace(/(shop\.)?example\.com/, '127.0.0.1');
   const ids: Readonly<Record<string, () => Promise<string>>> = {

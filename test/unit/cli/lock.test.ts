@@ -16,9 +16,7 @@ import { eventually, measureFor } from '../../await.ts';
 import { fakeClient } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';
 
-/**
- * A fake guard process on a unix socket. It replies as the test specifies and records the messages that it receives.
- */
+/** A fake guard process on a unix socket. It replies as the test specifies and records the messages that it receives. */
 class FakeGuard {
   readonly heard: ToGuard[] = [];
   readonly path: string;

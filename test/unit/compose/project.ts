@@ -4,9 +4,7 @@ import { composeText } from '../../../crdt/compose/export/project.ts';
 import { readCompose } from '../../../crdt/compose/read.ts';
 import type { ComposeInput } from '../../../crdt/compose/read.ts';
 
-/**
- * Simulated files by path: their contents, or null for an empty directory. A trailing slash marks a nonempty directory.
- */
+/** Simulated files by path: their contents, or null for an empty directory. A trailing slash marks a nonempty directory. */
 export type Beside = Readonly<Record<string, string | null>>;
 
 export function read(text: string, more: Partial<ComposeInput> & { beside?: Beside } = {}) {

@@ -1,6 +1,4 @@
-/**
- * Examples of Docker Compose semantics. `test/conformance/compose` compares generated files with Docker Compose itself.
- */
+/** Examples of Docker Compose semantics. `test/conformance/compose` compares generated files with Docker Compose itself. */
 import { expect, test } from 'vitest';
 import { readAllVariables, readVariables } from '../../../crdt/compose/env-text.ts';
 import { read, service } from './project.ts';

@@ -1,6 +1,4 @@
-/**
- * Tests that hosts that share voters start each run of a job only once, regardless of what they know about each other.
- */
+/** Tests that hosts that share voters start each run of a job only once, regardless of what they know about each other. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -40,9 +40,7 @@ beforeEach(async () => {
 describe('when no replica can take over', () => {
   const absent = { state: 'absent', epoch: 0, lagMs: null, isInSync: false };
   const behind = { lagMs: 10_100, isInSync: false };
-  /**
-   * Makes all standbys report `row` for `seconds`. Returns whether `status` showed no missing replica during that time.
-   */
+  /** Makes all standbys report `row` for `seconds`. Returns whether `status` showed no missing replica during that time. */
   let isOkFor: (seconds: number, row: object) => boolean;
 
   beforeEach(() => {

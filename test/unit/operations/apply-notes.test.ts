@@ -1,6 +1,4 @@
-/**
- * Tests the notes that `apply`, `plan` and `diff` give about services and data that are no longer in the applied file.
- */
+/** Tests the notes that `apply`, `plan` and `diff` give about services and data that are no longer in the applied file. */
 import type { HostId } from '../../../crdt/ids.ts';
 import { beforeEach, expect, test } from 'vitest';
 import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
@@ -21,9 +19,7 @@ beforeEach(() => {
   node.host('h1').roles = ['web'];
 });
 
-/**
- * Builds a configuration file. `services` maps each service name to its mounts, or to null to mount the whole storage.
- */
+/** Builds a configuration file. `services` maps each service name to its mounts, or to null to mount the whole storage. */
 const shop = (services: Record<string, Record<string, string> | null>, more: object = {}): string =>
   JSON.stringify({
     apiVersion: 'trellis/v1',

@@ -569,9 +569,7 @@ services:
   describe('image sources', () => {
     const digest = `sha256:${'c'.repeat(64)}`;
     const local = new Map<string, string>();
-    /**
-     * Creates a fake runtime whose engine has the images in `local`, and whose registry has all images except 'none*'.
-     */
+    /** Creates a fake runtime whose engine has the images in `local`, and whose registry has all images except 'none*'. */
     const runtimeWith = (more: RunOptions['runtime'] & object = {}, asked: string[] = []) => ({
       localImageId: (image: string) => Promise.resolve(local.get(image) ?? null),
       compareImage: () => Promise.resolve('older' as const),

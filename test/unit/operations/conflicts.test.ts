@@ -1,6 +1,4 @@
-/**
- * Tests conflicts from scaling one service on both sides of a partition, where min and max are treated as one value.
- */
+/** Tests conflicts from scaling one service on both sides of a partition, where min and max are treated as one value. */
 import { beforeEach, expect, test } from 'vitest';
 import type { ConflictRow } from '../../../daemon/operations/history/history-answers.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
@@ -23,9 +21,7 @@ beforeEach(async () => {
   await run('desired/apply', { text });
 });
 
-/**
- * Adds a conflict on `min` or `max`. `sides` maps each edit's hash to the value it wrote, with the active value first.
- */
+/** Adds a conflict on `min` or `max`. `sides` maps each edit's hash to the value it wrote, with the active value first. */
 function addConflict(end: 'min' | 'max', sides: Readonly<Record<string, number>>): void {
   node.conflictList.push({
     id: (end === 'min' ? 'a' : 'b').repeat(12),

@@ -1,6 +1,4 @@
-/**
- * Covers the list operations that no other test calls. `runOperation` checks each response against the API description.
- */
+/** Covers the list operations that no other test calls. `runOperation` checks each response against the API description. */
 import { expect, test } from 'vitest';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';

@@ -1,6 +1,4 @@
-/**
- * Tests logins on two hosts with separate rosters. A login that has not signed anything is known only to its own host.
- */
+/** Tests logins on two hosts with separate rosters. A login that has not signed anything is known only to its own host. */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

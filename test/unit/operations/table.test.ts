@@ -70,9 +70,7 @@ test('every command maps to an operation, and every operation has a command', ()
 /** The operation groups that can change which services run on which hosts. */
 const plannedGroups =
   'conflicts desired env history host image lease role service storage volume'.split(' ');
-/**
- * Operations without a dry run: `exec` runs a user's command, and the others have no effect until the host shuts down.
- */
+/** Operations without a dry run: `exec` runs a user's command, and the others have no effect until the host shuts down. */
 const withoutDryRun = ['service/exec', 'lease/park', 'lease/unpark', 'lease/yield'];
 
 test('every command that changes what runs supports a dry run', () => {

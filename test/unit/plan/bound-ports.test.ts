@@ -1,6 +1,4 @@
-/**
- * Tests ports bound to one address: their syntax, their conflicts with other ports, and the iptables rules for them.
- */
+/** Tests ports bound to one address: their syntax, their conflicts with other ports, and the iptables rules for them. */
 import { describe, expect, test } from 'vitest';
 import { formatPortClash, clusterPortClashes } from '../../../crdt/addresses/cluster-ports.ts';
 import { readHostAddress } from '../../../crdt/addresses/host-address.ts';

@@ -1,6 +1,4 @@
-/**
- * Tests that two services that need the same host port never share a host, in planning, in failover and under leases.
- */
+/** Tests that two services that need the same host port never share a host, in planning, in failover and under leases. */
 import { describe, expect, test } from 'vitest';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import type { Hash, HostId } from '../../../crdt/ids.ts';

@@ -223,9 +223,7 @@ test('a new version that is ready on another host is proven only once that host 
 });
 
 describe('an instance that fails after its watch period', () => {
-  /**
-   * Returns the outcome of the rollout and the second at which it was reached, or null if there is none in ten minutes.
-   */
+  /** Returns the outcome of the rollout and the second at which it was reached, or null if there is none in ten minutes. */
   function rolloutOutcome(
     fact: object,
     change: Partial<ServiceChange> = {},

@@ -23,9 +23,7 @@ const [h0, h1, h2] = [0, 1, 2].map(hostId) as [HostId, HostId, HostId];
 const hosts = [hostOf(0), hostOf(1), hostOf(2)];
 const perRole = (n: number) => ({ count: { perRole: { min: n, max: n } } });
 
-/**
- * Returns the hosts on which the storage may start, such as 'h0 h1', or '*' for any host, or the reason why none may.
- */
+/** Returns the hosts on which the storage may start, such as 'h0 h1', or '*' for any host, or the reason why none may. */
 function initialHosts(options: {
   readonly said?: readonly [host: HostId, use: number, hasFiles: boolean][];
   readonly remembered?: number;

@@ -8,9 +8,7 @@ import { settingPointer, siteSettingKeys } from '../../../crdt/sites/site-settin
 import { allOperations } from '../../../daemon/operations/all-operations.ts';
 import type { OperationsDeps } from '../../../daemon/operations/all-operations.ts';
 
-/**
- * Lists fields without a valid declaration. A group cannot declare 'none', which would hide fields added to it later.
- */
+/** Lists fields without a valid declaration. A group cannot declare 'none', which would hide fields added to it later. */
 function undeclared(parts: Described, at: string): string[] {
   return Object.entries(parts).flatMap(([key, { privilege, form }]) => {
     const path = `${at}.${key}`;

@@ -1,6 +1,4 @@
-/**
- * Tests that only admins can grant host privileges, whichever command writes them and whichever host signs the edit.
- */
+/** Tests that only admins can grant host privileges, whichever command writes them and whichever host signs the edit. */
 import { describe, expect, test } from 'vitest';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';

@@ -100,9 +100,7 @@ export function goldenDocuments(): { documents: Documents; entries: readonly Ent
   return { documents, entries };
 }
 
-/**
- * Builds a plan from fixed inputs. Only its format is checked, since a newer planner may choose different placements.
- */
+/** Builds a plan from fixed inputs. Only its format is checked, since a newer planner may choose different placements. */
 function goldenPlan(): { inputs: Uint8Array; plan: Uint8Array } {
   const inputs = {
     v: 1,

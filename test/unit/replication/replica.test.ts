@@ -45,9 +45,7 @@ describe('edits that cannot be written', () => {
 });
 
 describe('a virtual machine restored from a memory snapshot', () => {
-  /**
-   * Restores a host to an earlier copy of its disk and session, after the cluster has received further edits from it.
-   */
+  /** Restores a host to an earlier copy of its disk and session, after the cluster has received further edits from it. */
   async function restoreSnapshot(
     world: World,
     edits: { readonly since: number; readonly again: number },

@@ -51,9 +51,7 @@ class Member {
   readonly node: NodeId;
   readonly roster: RosterAccess;
   readonly admission: Admission;
-  /**
-   * With 'all' every member is a voter, with 'none' there is no guard process, and with 'unheard' there is no quorum.
-   */
+  /** With 'all' every member is a voter, with 'none' there is no guard process, and with 'unheard' there is no quorum. */
   voters: 'all' | 'none' | 'unheard' = 'all';
   /** The lease is lost after this many checks that it is held. */
   assertsMax = Infinity;

@@ -106,9 +106,7 @@ function quarantine(): void {
   }
 }
 
-/**
- * A delayed release message arrives after all guards have lost their state and the same host has reacquired the lease.
- */
+/** A delayed release message arrives after all guards have lost their state and the same host has reacquired the lease. */
 function releaseOfAnotherLife(): void {
   // Host 3 is not a voter, so everything it does goes over the network.
   const world = createWorld({ hostCount: 4, voterCount: 3, candidates: [[3, 0, 1, 2]] });
@@ -807,9 +805,7 @@ function targetLost(): void {
   }
 }
 
-/**
- * Five candidates compete when the holder dies. One wins quickly, and the others do not disturb its renewals (L2, L3).
- */
+/** Five candidates compete when the holder dies. One wins quickly, and the others do not disturb its renewals (L2, L3). */
 function duel(): void {
   const seeds = 20;
   let attempts = 0;
