@@ -17,8 +17,7 @@ export const adviceCommands: readonly Command[] = [
   {
     words: ['plan', 'make-room'],
     section: 'desired state',
-    summary:
-      'Move instances to make room for those that cannot be placed, or to relieve overcommitted hosts',
+    summary: 'Move instances to make room for unplaced ones or relieve overcommitted hosts',
     about:
       'Services with `relocatable: yes` are moved automatically. This command also moves other services, except those with `relocatable: no`. ' +
       'Run `trellis plan advise` to see which instances would move.',

@@ -6,6 +6,7 @@ export const fullOnly: readonly string[] = [
   'test/conformance/docker/pre-rollout.test.ts',
   'test/conformance/docker/prune.test.ts',
   'test/conformance/docker/host-resources.test.ts',
+  'test/conformance/docker/docker.test.ts',
   'test/conformance/docker/drift.test.ts',
   'test/conformance/docker/exclusive.test.ts',
   'test/conformance/docker/images.test.ts',

@@ -2850,7 +2850,7 @@ export interface Operations {
         | undefined;
       /** Also stream the instances of this service */
       readonly service?: string | undefined;
-      /** Also stream the instances on this host */
+      /** Also stream status changes of the instances on the given host */
       readonly host?: string | undefined;
       readonly after?: string | undefined;
     };
@@ -2869,7 +2869,7 @@ export interface Operations {
       readonly lane?: string | undefined;
       /** Expand all groups to show every host and service */
       readonly all?: boolean | undefined;
-      /** Highlight the connections of this host, service or storage */
+      /** Highlight the connections of the given host, service or storage */
       readonly select?: string | undefined;
       /** Color theme for SVG output: light (default) or dark */
       readonly theme?: 'light' | 'dark' | undefined;
@@ -3021,7 +3021,7 @@ export interface Operations {
       /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** Save the change without deploying it; deploy it later with `trellis plan` */
+      /** Save the change without deploying it; `trellis plan` then shows how to deploy it */
       readonly noPlan?: boolean | undefined;
       /** Fail instead of pushing local images to the cluster */
       readonly noPush?: boolean | undefined;
@@ -3037,7 +3037,7 @@ export interface Operations {
       /** Overwrite fields that were changed outside this file since it was last applied */
       readonly overwrite?: boolean | undefined;
       readonly firstRole?: string | undefined;
-      /** Initialize new storage from the existing files on this host */
+      /** Initialize new storage from the existing files on the given host */
       readonly beginOn?: string | undefined;
       readonly directory?: string | undefined;
       readonly profiles?: readonly string[] | undefined;
@@ -3282,7 +3282,7 @@ export interface Operations {
       /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
-      /** Print only the content, as rendered for this host */
+      /** Print only the content, as rendered for the given host */
       readonly host?: string | undefined;
     };
     readonly answer: FileDetails;
@@ -3300,7 +3300,7 @@ export interface Operations {
       /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** Apply only to this host (default: all hosts) */
+      /** Apply only to the given host (default: all hosts) */
       readonly host?: string | undefined;
       readonly port: string;
       /** Apply only to hosts with this role */
@@ -3347,7 +3347,7 @@ export interface Operations {
       /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** Apply only to this host (default: all hosts) */
+      /** Apply only to the given host (default: all hosts) */
       readonly host?: string | undefined;
       readonly port: string;
       /** Apply only to hosts with this role */
@@ -3858,7 +3858,7 @@ export interface Operations {
     readonly params: {
       /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** Show only the load balancer on this host */
+      /** Show only the load balancer on the given host */
       readonly host?: string | undefined;
     };
     readonly answer: readonly BalancerRow[];
@@ -4145,7 +4145,7 @@ export interface Operations {
       readonly name: string;
       /** Revert only changes made within this period (default: all) */
       readonly sinceMs?: number | undefined;
-      /** Revert only changes from logins used on this host, even if it has been removed */
+      /** Revert only changes from logins used on the given host, even if it has been removed */
       readonly host?: string | undefined;
       /** Revert only changes from this login, as listed by --dry-run */
       readonly login?: string | undefined;
@@ -4241,9 +4241,9 @@ export interface Operations {
       /** Overwrite fields that were changed outside this file since it was last applied */
       readonly overwrite?: boolean | undefined;
       readonly firstRole?: string | undefined;
-      /** Initialize new storage from the existing files on this host */
+      /** Initialize new storage from the existing files on the given host */
       readonly beginOn?: string | undefined;
-      /** Plan as if this host were removed, moving even the services that a drain would leave on it */
+      /** Plan as if the given host were removed, moving even the services that a drain would leave on it */
       readonly without?: string | undefined;
     };
     readonly answer: PlanAnswer;
@@ -4449,7 +4449,7 @@ export interface Operations {
       /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly service: string;
-      /** Limit to this host */
+      /** Limit to the given host */
       readonly host?: string | undefined;
       /** Limit to this instance, such as site-0 */
       readonly instance?: string | undefined;
@@ -4483,7 +4483,7 @@ export interface Operations {
       /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly service?: string | undefined;
-      /** Limit to this host */
+      /** Limit to the given host */
       readonly host?: string | undefined;
       /** Limit to this instance, such as site-0 */
       readonly instance?: string | undefined;
@@ -4536,7 +4536,7 @@ export interface Operations {
       readonly service?: string | undefined;
       /** Limit to the services of this project */
       readonly project?: string | undefined;
-      /** Limit to this host */
+      /** Limit to the given host */
       readonly host?: string | undefined;
       /** Include instances on dead hosts, with status unknown */
       readonly all?: boolean | undefined;
@@ -4944,7 +4944,7 @@ export interface Operations {
     readonly params: {
       /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** Limit to this host */
+      /** Limit to the given host */
       readonly host?: string | undefined;
     };
     readonly answer: readonly VolumeRow[];
@@ -4956,7 +4956,7 @@ export interface Operations {
       /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly names: readonly string[];
-      /** Limit to this host */
+      /** Limit to the given host */
       readonly host?: string | undefined;
       /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;

@@ -39,7 +39,7 @@ test.each(['service update site --env V=4 --wait', 'service restart site --wait'
 );
 
 test('after an automatic rollback, `status` shows the image that is running', async () => {
-  world.fates.set('api', { successor: { refuses: 'answers 500' } });
+  world.behaviors.set('api', { successor: { refuses: 'answers 500' } });
   await outputOf('service update api --image demo/api:2');
   world.pass(20_000);
   expect(await outputOf('status')).toMatch(/^api +web +outdated +1\/1 +1 +demo\/api:1$/m);

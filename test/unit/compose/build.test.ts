@@ -89,7 +89,9 @@ test('builds base images first and shared images only once', () => {
   const other = commands(
     '  a: { image: "x:1", build: ./a }\n  b: { image: "x:1", build: { context: ./a, target: b } }',
   );
-  expect(other.warnings).toEqual([expect.stringContaining('services.b.build builds x:1 again')]);
+  expect(other.warnings).toEqual([
+    expect.stringContaining('services.b.build builds x:1 with different options'),
+  ]);
 });
 
 test('merges build settings from an override file, even over the short syntax', () => {
