@@ -122,7 +122,7 @@ export class StartOrder {
   }
 
   /**
-   * Whether the instance is known to have finished for good since its lease was acquired or, without a lease, since the
+   * Whether the instance is known to have finished permanently since its lease was acquired or, without a lease, since the
    * host booted.
    */
   hasEndedIn(run: string, { instance, spec }: DesiredInstance): boolean {
@@ -130,7 +130,7 @@ export class StartOrder {
     return known?.spec === spec && known.run === run;
   }
 
-  /** Whether the instance is known to have finished for good with its current configuration. */
+  /** Whether the instance is known to have finished permanently with its current configuration. */
   hasEnded(instance: DesiredInstance, view: View): boolean {
     const isKnown = this.#finished.get(instance.instance)?.spec === instance.spec;
     return isKnown || this.endOf(instance, view) !== null;

@@ -20,10 +20,10 @@ import type { Action, ActionAnswer, ActionLabels } from './action.ts';
 export function ActionDialog() {
   const action = current.value;
   // The key gives each action a fresh dialog, so that a previous action's plan is never shown.
-  return action === null ? null : <Confirmation key={action.title} deed={action} />;
+  return action === null ? null : <Confirmation key={action.title} action={action} />;
 }
 
-function Confirmation({ deed: action }: { readonly deed: Action }) {
+function Confirmation({ action }: { readonly action: Action }) {
   const problem = useSignal<string | null>(null);
   const words = useSignal<ActionLabels>({});
   const preview = usePreview(action, { problem, words });

@@ -1,6 +1,6 @@
 /**
  * The Storage page. For each storage, it shows the primary host, the replication lag and any quarantined data (files
- * that Trellis set aside instead of deleting).
+ * that Trellis kept instead of deleting).
  */
 import { useComputed } from '@preact/signals';
 import type {

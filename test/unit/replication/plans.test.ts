@@ -504,7 +504,7 @@ describe('plans that require a higher feature level', () => {
     expect(a.plans.needs(env)).toBe(2);
   });
 
-  test('from a host are set aside if operators have or may have raised the level, and rejected otherwise', () => {
+  test('from a host are deferred if operators have or may have raised the level, and rejected otherwise', () => {
     const a = new Peer();
     a.commit(image('x:1'));
     const made = (heads: PlanRecord['heads'] = {}) =>
