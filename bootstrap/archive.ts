@@ -4,9 +4,8 @@
  */
 import { createHash } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
-import { lstat, open, readdir, rename, rm } from 'node:fs/promises';
+import { lstat, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
-import { Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { pack, type Pack } from 'tar-stream';
@@ -16,6 +15,13 @@ export interface Archive {
   /** The archive's SHA-256, in lowercase hex. */
   readonly sha256: string;
   readonly sizeBytes: number;
+}
+
+/** The archive of a release. A joining host must get it from a cluster host with the same architecture. */
+export interface Bundle extends Archive {
+  readonly version: string;
+  /** The CPU architecture: 'x64' or 'arm64'. */
+  readonly arch: string;
 }
 
 interface Entry {
@@ -38,20 +44,11 @@ export async function writeArchive(options: {
   readonly exclude?: readonly string[];
 }): Promise<Archive> {
   const draft = `${options.file}.${process.pid}.draft`;
-  const hash = createHash('sha256');
-  let sizeBytes = 0;
-  const count = new Transform({
-    transform(chunk: Buffer, _encoding, done) {
-      hash.update(chunk);
-      sizeBytes += chunk.length;
-      done(null, chunk);
-    },
-  });
   const tar = pack();
   try {
     await Promise.all([
       fill(tar, options.dir, options.top, await listEntries(options.dir, options.exclude)),
-      pipeline(tar, createGzip({ level: 3 }), count, createWriteStream(draft)),
+      pipeline(tar, createGzip({ level: 3 }), createWriteStream(draft)),
     ]);
     const handle = await open(draft, 'r+');
     await handle.sync();
@@ -60,7 +57,11 @@ export async function writeArchive(options: {
   } finally {
     await rm(draft, { force: true });
   }
-  return { file: options.file, sha256: hash.digest('hex'), sizeBytes };
+  return archiveAt(options.file);
+}
+
+export async function archiveAt(file: string): Promise<Archive> {
+  return { file, sha256: await fileHash(file), sizeBytes: (await stat(file)).size };
 }
 
 /** Computes one hash over the names, modes and contents of everything in a directory. */
@@ -74,7 +75,7 @@ export async function contentHash(dir: string, exclude: readonly string[] = []):
 }
 
 /** Returns the SHA-256 of a file in lowercase hex. */
-export async function fileHash(file: string): Promise<string> {
+async function fileHash(file: string): Promise<string> {
   const hash = createHash('sha256');
   await pipeline(createReadStream(file), hash);
   return hash.digest('hex');
@@ -89,55 +90,39 @@ async function listEntries(dir: string, exclude: readonly string[] = []): Promis
       const info = await lstat(path.join(dir, place));
       if (!info.isDirectory() && !info.isFile())
         throw new Error(`${place} is not a regular file or a directory`);
+      const isDirectory = info.isDirectory();
       const isExecutable = (info.mode & 0o100) !== 0;
-      entries.push({
-        name: place,
-        isDirectory: info.isDirectory(),
-        isExecutable,
-        sizeBytes: info.size,
-      });
-      if (info.isDirectory()) await walk(place);
+      entries.push({ name: place, isDirectory, isExecutable, sizeBytes: info.size });
+      if (isDirectory) await walk(place);
     }
   };
   await walk('');
   return entries;
 }
 
-const fixed = { mtime: new Date(0), uid: 0, gid: 0, uname: '', gname: '' };
-
 async function fill(tar: Pack, dir: string, top: string, entries: readonly Entry[]): Promise<void> {
-  await addEntry(tar, { ...fixed, name: `${top}/`, type: 'directory', mode: 0o755 });
-  for (const { name, isDirectory, isExecutable, sizeBytes } of entries) {
+  await addEntry(tar, { name: `${top}/`, type: 'directory', mode: 0o755 });
+  for (const { name, isDirectory, isExecutable, sizeBytes: size } of entries) {
     const place = `${top}/${name}`;
     const mode = isDirectory || isExecutable ? 0o755 : 0o644;
-    if (isDirectory) await addEntry(tar, { ...fixed, name: `${place}/`, type: 'directory', mode });
-    else
-      await addFile(
-        tar,
-        { ...fixed, name: place, type: 'file', mode, size: sizeBytes },
-        path.join(dir, name),
-      );
+    if (isDirectory) await addEntry(tar, { name: `${place}/`, type: 'directory', mode });
+    else await addEntry(tar, { name: place, type: 'file', mode, size }, path.join(dir, name));
   }
   tar.finalize();
 }
 
-function addEntry(tar: Pack, header: Parameters<Pack['entry']>[0]): Promise<void> {
-  return new Promise((resolve, reject) => {
-    tar.entry(header, (error) => (error ? reject(error) : resolve()));
-  });
-}
+const fixed = { mtime: new Date(0), uid: 0, gid: 0, uname: '', gname: '' };
 
 /**
- * Streams a file into the archive. The Node runtime alone is 120 MB, which the daemon must not load into memory at
- * once.
+ * Adds an entry and streams `file` into it. The Node runtime alone is 120 MB, which the daemon must not load into memory
+ * at once.
  */
-async function addFile(
-  tar: Pack,
-  header: Parameters<Pack['entry']>[0],
-  file: string,
-): Promise<void> {
-  await new Promise<void>((resolve, reject) => {
-    const entry = tar.entry(header, (error) => (error ? reject(error) : resolve()));
+function addEntry(tar: Pack, header: Parameters<Pack['entry']>[0], file?: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const entry = tar.entry({ ...fixed, ...header }, (error) =>
+      error ? reject(error) : resolve(),
+    );
+    if (file === undefined) return;
     const source = createReadStream(file);
     source.on('error', (error) => entry.destroy(error));
     source.pipe(entry);

@@ -22,11 +22,11 @@ import { build, type Metafile, type Plugin } from 'esbuild';
 import { version } from '../daemon/version.ts';
 import { installParts } from './join-script.ts';
 import { buildPage } from './page-build.ts';
-import { writeArchive, type Archive } from './archive.ts';
+import { writeArchive, type Bundle } from './archive.ts';
 import { addRuntime } from './runtime.ts';
 import { updateApiFiles } from './api-files.ts';
 
-const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
+const root = path.dirname(import.meta.dirname);
 
 /** The entry point of each program, keyed by its name in lib/. */
 const programs = {
@@ -50,12 +50,6 @@ const shareFiles = [
   'README.md',
   'LICENSE',
 ];
-
-export interface Bundle extends Archive {
-  readonly version: string;
-  /** The CPU architecture: 'x64' or 'arm64'. */
-  readonly arch: string;
-}
 
 /** Builds `<outDir>/trellis-<version>-linux-<arch>.tar.gz`. Takes about 6 seconds of CPU time. */
 export async function buildBundle(outDir: string): Promise<Bundle> {
@@ -84,7 +78,7 @@ export async function layOutPrograms(dir: string, version: string): Promise<void
   for (const made of [path.join(dir, 'bin'), lib, share]) await mkdir(made, { recursive: true });
   const packages = new Set<string>();
   for (const name of Object.keys(programs)) {
-    const used = await bundleProgram(name as Program, path.join(lib, `${name}.mjs`), version);
+    const used = await buildProgram(name as Program, path.join(lib, `${name}.mjs`), version);
     for (const place of used) packages.add(place);
   }
   await updateApiFiles();
@@ -114,11 +108,6 @@ export async function layOutPage(dir: string): Promise<string[]> {
   return [...packagesOf(metafile), 'node_modules/lucide-static'];
 }
 
-/** Builds a single program exactly as it appears in a bundle. */
-export async function buildProgram(name: Program, outfile: string): Promise<void> {
-  await bundleProgram(name, outfile, version);
-}
-
 // Defines the CommonJS globals that bundled CommonJS packages need in ESM output.
 const banner = [
   "import { createRequire as trellisCreateRequire } from 'node:module';",
@@ -128,7 +117,11 @@ const banner = [
 ].join('');
 
 /** Bundles one program. Returns the directories, relative to the repository root, of the packages that it includes. */
-async function bundleProgram(name: Program, outfile: string, release: string): Promise<string[]> {
+export async function buildProgram(
+  name: Program,
+  outfile: string,
+  release = version,
+): Promise<string[]> {
   const { metafile } = await build({
     entryPoints: [path.join(root, programs[name])],
     outfile,

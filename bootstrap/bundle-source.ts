@@ -5,36 +5,17 @@
  * version.
  */
 import { existsSync } from 'node:fs';
-import {
-  cp,
-  mkdir,
-  mkdtemp,
-  readFile,
-  readdir,
-  rename,
-  rm,
-  stat,
-  symlink,
-  writeFile,
-} from 'node:fs/promises';
+import { cp, mkdir, mkdtemp, readFile, readdir, rm, stat, symlink } from 'node:fs/promises';
 import path from 'node:path';
-import { contentHash, fileHash, writeArchive, type Archive } from './archive.ts';
+import { writeFileAtomic } from '../plugins/shared/atomic-file.ts';
+import { archiveAt, contentHash, writeArchive, type Bundle } from './archive.ts';
 import { addRuntime, type BundleManifest } from './runtime.ts';
-
-export interface ServedBundle extends Archive {
-  /**
-   * The CPU architecture, 'x64' or 'arm64'. A joining host must get its bundle from a cluster host with the same
-   * architecture.
-   */
-  readonly arch: string;
-  readonly version: string;
-}
 
 /** Creates and caches the release bundle. Concurrent calls share one build. No other daemon may use `cacheDir`. */
 export class BundleSource {
   readonly #cacheDir: string;
   readonly #home: string;
-  #made: Promise<ServedBundle> | null = null;
+  #made: Promise<Bundle> | null = null;
 
   /**
    * `home` is the directory of the unpacked release bundle. The default is correct for an installed release. In a
@@ -60,11 +41,11 @@ export class BundleSource {
    * Returns the bundle if this host was installed from one. Returns null in a source checkout, where it would have to
    * be built first.
    */
-  async known(): Promise<ServedBundle | null> {
+  async known(): Promise<Bundle | null> {
     return existsSync(path.join(this.#home, 'bundle.json')) ? this.bundle() : null;
   }
 
-  bundle(): Promise<ServedBundle> {
+  bundle(): Promise<Bundle> {
     this.#made ??= this.#make().catch((error: unknown) => {
       this.#made = null;
       throw error;
@@ -72,7 +53,7 @@ export class BundleSource {
     return this.#made;
   }
 
-  async #make(): Promise<ServedBundle> {
+  async #make(): Promise<Bundle> {
     await mkdir(this.#cacheDir, { recursive: true });
     const aboutFile = path.join(this.#home, 'bundle.json');
     const made = existsSync(aboutFile)
@@ -80,20 +61,19 @@ export class BundleSource {
       : existsSync(path.join(this.#home, 'VERSION'))
         ? await this.#complete()
         : await this.#build();
-    const draft = `${sumFile(made.file)}.${process.pid}`;
-    await writeFile(draft, `${made.sha256}  trellis-linux-${made.arch}.tar.gz\n`);
-    await rename(draft, sumFile(made.file));
+    const sum = `${made.sha256}  trellis-linux-${made.arch}.tar.gz\n`;
+    await writeFileAtomic(sumFile(made.file), sum, 0o644);
     return made;
   }
 
-  async #build(): Promise<ServedBundle> {
+  async #build(): Promise<Bundle> {
     await this.#clear(null);
     const { buildBundle } = await import('./build.ts');
     return buildBundle(this.#cacheDir);
   }
 
   /** Packs the programs that npm installed together with the current Node runtime. */
-  async #complete(): Promise<ServedBundle> {
+  async #complete(): Promise<Bundle> {
     await this.#clear(null);
     const version = (await readFile(path.join(this.#home, 'VERSION'), 'utf8')).trim();
     const whole = await mkdtemp(path.join(this.#cacheDir, 'whole-'));
@@ -111,19 +91,13 @@ export class BundleSource {
    * Returns the archive that this host was installed from. If it was not kept next to the programs, it is repacked,
    * which reproduces the same bytes.
    */
-  async #installed({ version, arch, content }: BundleManifest): Promise<ServedBundle> {
+  async #installed({ version, arch, content }: BundleManifest): Promise<Bundle> {
     const kept = path.join(this.#home, keptArchive);
     if (existsSync(kept)) {
       await this.#clear(null);
       const link = path.join(this.#cacheDir, `trellis-${version}.tar.gz`);
       await symlink(kept, link);
-      return {
-        file: link,
-        sha256: await fileHash(kept),
-        sizeBytes: (await stat(kept)).size,
-        version,
-        arch,
-      };
+      return { ...(await archiveAt(link)), version, arch };
     }
     const file = path.join(this.#cacheDir, `trellis-${version}-${content.slice(0, 16)}.tar.gz`);
     await this.#clear(path.basename(file));
@@ -138,13 +112,8 @@ export class BundleSource {
         `the installed files in ${this.#home} have been modified; reinstall the bundle`,
       );
     }
-    const packed = await writeArchive({
-      dir: this.#home,
-      file,
-      top: 'trellis',
-      exclude: installedExtras,
-    });
-    return { ...packed, version, arch };
+    const contents = { dir: this.#home, top: 'trellis', exclude: installedExtras };
+    return { ...(await writeArchive({ ...contents, file })), version, arch };
   }
 
   async #clear(keep: string | null): Promise<void> {

@@ -103,16 +103,16 @@ type LineTarget = JoinTarget & {
  * Renders the one-line join command, for root or a user with sudo. It works in sh, bash and zsh with curl 7.49 or
  * newer. It runs in a subshell so that the invitation code is not left in a variable of the user's shell.
  */
-export function renderJoinCommand(target: LineTarget): string {
-  const { caPem, clusterName, peers, pins } = checked(target);
-  const { code, options } = checkedCode(target);
+export function renderJoinCommand(given: LineTarget): string {
+  const target = checkedLine(given);
+  const { caPem, clusterName, peers, pins, code } = target;
   const fetch = `curl -qfsS --noproxy '*' --cacert /dev/stdin --capath /none --connect-timeout 5 --connect-to "::$p"`;
   return (
     `(c=${code}; a=$(printf '%s\\n' ${pemLines(caPem)}); for p in ${peers.map(quotedPeer).join(' ')}; do ` +
     `s=$(printf '%s\\n' "$a" | ${fetch} 'https://${clusterName}.${domain}${pathOf(target)}'); r=$?; ` +
     // curl exits with 60 if certificate verification fails, and prints its own message about it.
     `${verifyScriptSnippet(pins)} && break; s=; [ $r != 60 ] || ${clockHint}; done; ` +
-    `${runScriptSnippet(target, options)})`
+    `${runScriptSnippet(target)})`
   );
 }
 
@@ -120,9 +120,9 @@ export function renderJoinCommand(target: LineTarget): string {
  * Renders the join command for machines without curl. It uses openssl to verify the certificate and fetch the same
  * script.
  */
-export function renderJoinCommandWithoutCurl(target: LineTarget): string {
-  const { caPem, clusterName, peers, pins } = checked(target);
-  const { code, options } = checkedCode(target);
+export function renderJoinCommandWithoutCurl(given: LineTarget): string {
+  const target = checkedLine(given);
+  const { caPem, clusterName, peers, pins, code } = target;
   const name = `${clusterName}.${domain}`;
   const fetch =
     `openssl s_client -quiet -connect "$p" -servername ${name} -verify_hostname ${name} ` +
@@ -132,7 +132,7 @@ export function renderJoinCommandWithoutCurl(target: LineTarget): string {
     `for p in ${peers.map(quotedPeer).join(' ')}; do ` +
     `s=$(printf 'GET ${pathOf(target)} HTTP/1.0\\r\\nHost: ${name}\\r\\n\\r\\n' | ${fetch} | sed '1,/^.$/d'); ` +
     `${verifyScriptSnippet(pins)} && break; s=; done; rm -f "$f"; ` +
-    `[ -n "$s" ] || ${clockHint}; ${runScriptSnippet(target, options)})`
+    `[ -n "$s" ] || ${clockHint}; ${runScriptSnippet(target)})`
   );
 }
 
@@ -153,9 +153,9 @@ function verifyScriptSnippet(pins: Pins | undefined): string {
 }
 
 /** Returns the shell code that pipes the script to `sh`, preceded by the invitation's values as variables. */
-function runScriptSnippet(target: LineTarget, options: readonly string[]): string {
-  const { clusterName, peers, pins } = checked(target);
-  const shell = `$([ "$(id -u)" = 0 ] || echo sudo) sh${asArguments(options)}`;
+function runScriptSnippet({ clusterName, peers, pins, options = [] }: LineTarget): string {
+  const args = options.length === 0 ? '' : ` -s -- ${options.join(' ')}`;
+  const shell = `$([ "$(id -u)" = 0 ] || echo sudo) sh${args}`;
   if (pins === undefined) return `[ -n "$s" ] && printf 'code=%s\\n%s\\n' "$c" "$s" | ${shell}`;
   const { bundle, codeKey } = pins;
   const known = [
@@ -209,21 +209,13 @@ function checked<T extends JoinTarget>(target: T): T {
   const isPem = /^-----BEGIN CERTIFICATE-----\n[A-Za-z0-9+/=\n]+\n-----END CERTIFICATE-----$/.test(
     caPem.trim(),
   );
-  if (!isPem)
-    throw new ClusterError('INVALID', {
-      reason: 'the cluster certificate must be a single PEM certificate',
-    });
-  if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(clusterName)) {
-    throw new ClusterError('INVALID', {
-      reason: `cluster name ${clusterName} is not a valid DNS label`,
-    });
-  }
-  if (peers.length === 0)
-    throw new ClusterError('INVALID', { reason: 'no cluster host has a known address' });
+  if (!isPem) throw invalid('the cluster certificate must be a single PEM certificate');
+  if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(clusterName))
+    throw invalid(`cluster name ${clusterName} is not a valid DNS label`);
+  if (peers.length === 0) throw invalid('no cluster host has a known address');
   // Skip malformed addresses, so that one host reporting a bad address cannot block all invitations.
   const usable = peers.filter((peer) => isPeer(peer));
-  if (usable.length === 0)
-    throw new ClusterError('INVALID', { reason: `${peers[0]} is not in the form ADDRESS:PORT` });
+  if (usable.length === 0) throw invalid(`${peers[0]} is not in the form ADDRESS:PORT`);
   return { ...target, peers: usable.slice(0, peersMax) };
 }
 
@@ -232,28 +224,18 @@ function isPeer(text: string): boolean {
   return /^(\[[0-9A-Fa-f:]+\]|[A-Za-z0-9.-]+):\d{1,5}$/.test(text);
 }
 
-function checkedCode({
-  code,
-  options = [],
-}: {
-  readonly code: string;
-  readonly options?: readonly string[];
-}): {
-  code: string;
-  options: readonly string[];
-} {
-  if (!/^[A-Za-z0-9_-]{1,200}$/.test(code))
-    throw new ClusterError('INVALID', { reason: 'the invitation code is malformed' });
-  const bad = options.find((option) => !/^[A-Za-z0-9.:=_-]+$/.test(option));
+function checkedLine(given: LineTarget): LineTarget {
+  const target = checked(given);
+  if (!/^[A-Za-z0-9_-]{1,200}$/.test(target.code))
+    throw invalid('the invitation code is malformed');
+  const bad = target.options?.find((option) => !/^[A-Za-z0-9.:=_-]+$/.test(option));
   if (bad !== undefined)
-    throw new ClusterError('INVALID', {
-      reason: `option ${bad} contains characters that are not allowed in a join command`,
-    });
-  return { code, options };
+    throw invalid(`option ${bad} contains characters that are not allowed in a join command`);
+  return target;
 }
 
-function asArguments(options: readonly string[]): string {
-  return options.length === 0 ? '' : ` -s -- ${options.join(' ')}`;
+function invalid(reason: string): ClusterError {
+  return new ClusterError('INVALID', { reason });
 }
 
 /** Quotes an IPv6 address, because zsh would treat its brackets as a glob pattern. */

@@ -1,37 +1,36 @@
 // Lists and installs the Debian packages that the tests and the container engine need.
 import { spawnSync } from 'node:child_process';
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readSync,
-  readdirSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fail, say } from './setup.mjs';
 
-/** Debian packages that `npm test` needs, each with a check for whether it or an equivalent is installed. */
-export const testPackages = [
+/**
+ * Packages for the container engine and the tools that services need. The install scripts for new hosts install the
+ * same packages.
+ */
+export const enginePackages = [
   { name: 'docker.io', has: () => onPath('dockerd') },
   // The Docker CLI was part of docker.io up to Debian 12 and is a separate package in later releases.
   { name: 'docker-cli', has: () => onPath('docker'), isPartOf: 'docker.io' },
   { name: 'iptables', has: () => onPath('iptables') },
   { name: 'iproute2', has: () => onPath('ip') },
-  // The test images are built from busybox alone, so it must be statically linked.
-  { name: 'busybox-static', has: () => isStatic(which('busybox')) },
   { name: 'conntrack', has: () => onPath('conntrack') },
-  { name: 'curl', has: () => onPath('curl') },
   { name: 'rsync', has: () => onPath('rsync') },
   { name: 'btrfs-progs', has: () => onPath('btrfs') },
+  { name: 'nftables', has: () => onPath('nft') },
+];
+
+/** Debian packages that `npm test` needs, each with a check for whether it or an equivalent is installed. */
+export const testPackages = [
+  ...enginePackages,
+  // The test images are built from busybox alone, so it must be statically linked.
+  { name: 'busybox-static', has: () => isStatic(which('busybox')) },
+  { name: 'curl', has: () => onPath('curl') },
   // The API examples in the manual use jq.
   { name: 'jq', has: () => onPath('jq') },
   // The join command uses openssl on machines without curl.
   { name: 'openssl', has: () => onPath('openssl') },
   { name: 'ca-certificates', has: () => existsSync('/etc/ssl/certs/ca-certificates.crt') },
-  { name: 'nftables', has: () => onPath('nft') },
   { name: 'haproxy', has: () => onPath('haproxy') },
   // Pebble is an ACME certificate authority for tests, and includes a DNS server.
   { name: 'pebble', has: () => onPath('pebble') },
@@ -59,23 +58,6 @@ export const guestPackages = [
   { name: 'qemu-system-x86', has: () => onPath('qemu-system-x86_64') },
   { name: 'e2fsprogs', has: () => onPath('mke2fs') },
 ];
-
-/**
- * Packages for the container engine and the tools that services need. The install scripts for new hosts install the
- * same packages.
- */
-export const enginePackages = testPackages.filter(({ name }) =>
-  [
-    'docker.io',
-    'docker-cli',
-    'iptables',
-    'iproute2',
-    'nftables',
-    'conntrack',
-    'rsync',
-    'btrfs-progs',
-  ].includes(name),
-);
 
 /** Returns the names of the packages in `list` that are not installed. */
 export function missingPackages(list) {
@@ -165,17 +147,11 @@ function apt(options, what) {
  * may lack.
  */
 function which(command) {
-  const dirs = [
-    ...(process.env['PATH'] ?? '').split(path.delimiter),
-    '/usr/local/sbin',
-    '/usr/sbin',
-    '/sbin',
-  ];
-  for (const dir of dirs) {
-    const file = path.join(dir, command);
-    if (dir !== '' && existsSync(file)) return file;
-  }
-  return null;
+  const own = (process.env['PATH'] ?? '').split(path.delimiter).filter((dir) => dir !== '');
+  const files = [...own, '/usr/local/sbin', '/usr/sbin', '/sbin'].map((dir) =>
+    path.join(dir, command),
+  );
+  return files.find((file) => existsSync(file)) ?? null;
 }
 
 export function onPath(command) {
@@ -195,13 +171,5 @@ function hasPostgres(dir) {
  * KiB.
  */
 function isStatic(file) {
-  if (file === null) return false;
-  const page = Buffer.alloc(4096);
-  const handle = openSync(file, 'r');
-  try {
-    readSync(handle, page, 0, page.length, 0);
-  } finally {
-    closeSync(handle);
-  }
-  return !page.includes('/ld-');
+  return file !== null && !readFileSync(file).subarray(0, 4096).includes('/ld-');
 }

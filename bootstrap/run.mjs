@@ -8,68 +8,55 @@ import { fail, prepare, root, say, toolEnv } from './setup.mjs';
 
 const codeDirs = ['daemon', 'crdt', 'plugins', 'bootstrap', 'test'];
 
+/** Each target takes the command's arguments and resolves to its exit status. */
 const targets = {
   start,
-  test,
-  'test:full': testFull,
-  generate,
+  // `npm test` runs the essential tests, which take five minutes.
+  test: (args) => node(['test/run/main.ts', 'quick', ...args]),
+  'test:full': (args) => node(['test/run/main.ts', 'full', ...args]),
+  generate: () => node(['bootstrap/generate.ts']),
   check,
-  sim,
-  model,
-  e2e,
-  bench,
-  shots,
-  build,
+  sim: (args) => node(['test/sim/vopr.ts', ...args]),
+  model: withPackages('test/model/check.ts', fullPackages, 'the model checks'),
+  e2e: (args) => node(['test/run/main.ts', 'e2e', ...args]),
+  bench: withPackages('test/bench/bench.ts', [...testPackages, ...fullPackages], 'the benchmarks'),
+  shots: withPackages('test/page/shots.ts', fullPackages, 'the screenshots'),
+  build: (args) => node(['bootstrap/build.ts', ...args]),
   prepare: preparePackage,
 };
 
 const [name = '', ...rest] = process.argv.slice(2);
-const target = Object.hasOwn(targets, name) ? targets[name] : null;
-if (target === null)
+if (!Object.hasOwn(targets, name))
   fail(`unknown target '${name}'; use one of ${Object.keys(targets).join(', ')}`);
 process.chdir(root);
-process.exitCode = await target(prepare(), rest);
+const runtime = prepare();
+process.exitCode = await targets[name](rest);
 
-async function start(runtime, args) {
+/** Runs Node 24 with these arguments and additional environment variables. */
+function node(args, env = {}) {
+  return run(runtime, args, { env: toolEnv(runtime, env) });
+}
+
+/** Returns a target that installs the Debian packages that a script needs, and then runs it. */
+function withPackages(script, packages, purpose) {
+  return (args) => {
+    needPackages(packages, purpose);
+    return node([script, ...args]);
+  };
+}
+
+async function start(args) {
   if (!args.includes('--no-engine')) await ensureEngine();
   const daemonArgs = args.filter((argument) => argument !== '--no-engine');
   // Limiting V8's young-generation heap reduces the idle daemon's memory by about 30 MB, as measured in ADR 2.
-  const options = [
-    '--max-semi-space-size=1',
-    'daemon/main.ts',
-    'daemon',
-    '--auto-init',
-    ...daemonArgs,
-  ];
+  const daemon = ['--max-semi-space-size=1', 'daemon/main.ts', 'daemon', '--auto-init'];
   const cache = { NODE_COMPILE_CACHE: path.join(root, 'node_modules', '.cache', 'compile') };
-  return run(runtime, options, { env: toolEnv(runtime, cache) });
-}
-
-/** `npm test` runs the essential tests, which take five minutes. */
-async function test(runtime, args) {
-  return tests(runtime, ['quick', ...args]);
-}
-
-async function testFull(runtime, args) {
-  return tests(runtime, ['full', ...args]);
-}
-
-async function e2e(runtime, args) {
-  return tests(runtime, ['e2e', ...args]);
-}
-
-async function tests(runtime, args) {
-  return run(runtime, ['test/run/main.ts', ...args], { env: toolEnv(runtime) });
-}
-
-async function generate(runtime) {
-  return run(runtime, ['bootstrap/generate.ts'], { env: toolEnv(runtime) });
+  return node([...daemon, ...daemonArgs], cache);
 }
 
 /** Runs every static check even if one fails, so that a single run reports all problems. */
-async function check(runtime, args) {
+async function check(args) {
   if (args.length > 0) fail(`the check command takes no arguments, but got: ${args.join(' ')}`);
-  const env = toolEnv(runtime);
   const steps = [
     ['tsc'],
     ['tsc', '-p', 'daemon/ui'],
@@ -78,48 +65,21 @@ async function check(runtime, args) {
     ['knip'],
   ];
   // The type checker reads the generated API files.
-  let status = await run(runtime, ['bootstrap/api-files.ts'], { env });
+  let status = await node(['bootstrap/api-files.ts']);
   for (const [tool, ...options] of steps) {
-    const ended = await run(runtime, [bin(tool), ...options], { env });
+    const ended = await node([path.join(root, 'node_modules', '.bin', tool), ...options]);
     if (ended !== 0) say(`check: ${tool} reported problems`);
     status ||= ended;
   }
   return status;
 }
 
-async function sim(runtime, args) {
-  return run(runtime, ['test/sim/vopr.ts', ...args], { env: toolEnv(runtime) });
-}
-
-async function model(runtime, args) {
-  needPackages(fullPackages, 'the model checks');
-  return run(runtime, ['test/model/check.ts', ...args], { env: toolEnv(runtime) });
-}
-
-async function bench(runtime, args) {
-  needPackages([...testPackages, ...fullPackages], 'the benchmarks');
-  return run(runtime, ['test/bench/bench.ts', ...args], { env: toolEnv(runtime) });
-}
-
-async function shots(runtime, args) {
-  needPackages(fullPackages, 'the screenshots');
-  return run(runtime, ['test/page/shots.ts', ...args], { env: toolEnv(runtime) });
-}
-
-async function build(runtime, args) {
-  return run(runtime, ['bootstrap/build.ts', ...args], { env: toolEnv(runtime) });
-}
-
 /**
  * Builds the npm package. npm runs this before packing the project or installing it from a Git URL. It also runs on
  * `npm install` in a source checkout, where it does nothing because the sources run directly.
  */
-async function preparePackage(runtime) {
+async function preparePackage() {
   const isPacked = ['pack', 'publish'].includes(process.env['npm_command'] ?? '');
   if (!isPacked && process.env['INIT_CWD'] === root) return 0;
-  return run(runtime, ['bootstrap/npm-package.ts'], { env: toolEnv(runtime) });
-}
-
-function bin(tool) {
-  return path.join(root, 'node_modules', '.bin', tool);
+  return node(['bootstrap/npm-package.ts']);
 }

@@ -19,6 +19,8 @@ import { fileURLToPath } from 'node:url';
 
 export const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
 const modules = path.join(root, 'node_modules');
+const lockFile = path.join(root, 'package-lock.json');
+const runtimePackage = `node-${process.platform}-${process.arch}`;
 const stampFile = path.join(modules, '.trellis-setup');
 
 /** Prints a message to stderr, so that `--json` output and pipes stay clean. */
@@ -69,7 +71,7 @@ export function prepare() {
  * then the current one if it is new enough. Otherwise returns null.
  */
 function findRuntime() {
-  const packaged = path.join(modules, `node-${process.platform}-${process.arch}`, 'bin', 'node');
+  const packaged = path.join(modules, runtimePackage, 'bin', 'node');
   if (existsSync(packaged)) return packaged;
   return isNewEnough(process.versions.node) ? process.execPath : null;
 }
@@ -87,23 +89,21 @@ export function toolEnv(runtime, extra = {}) {
 }
 
 function lockStamp() {
-  const lock = read(path.join(root, 'package-lock.json'));
+  const lock = read(lockFile);
   if (lock === null) fail('package-lock.json is missing; restore it from the repository');
-  return (
-    createHash('sha256')
-      .update(`${process.platform} ${process.arch}\n`)
-      .update(lock)
-      .digest('hex') + '\n'
-  );
+  const hash = createHash('sha256').update(`${process.platform} ${process.arch}\n`).update(lock);
+  return `${hash.digest('hex')}\n`;
+}
+
+function packagesIn(file) {
+  return JSON.parse(read(file) ?? '{}').packages;
 }
 
 /** Whether npm's record of node_modules lists every package of the lock file at its locked version. */
 function isInstalled() {
   try {
-    const installed =
-      JSON.parse(read(path.join(modules, '.package-lock.json')) ?? '{}').packages ?? {};
-    const wanted = JSON.parse(read(path.join(root, 'package-lock.json')) ?? '{}').packages;
-    return Object.entries(wanted).every(([place, { version, optional, peer }]) => {
+    const installed = packagesIn(path.join(modules, '.package-lock.json')) ?? {};
+    return Object.entries(packagesIn(lockFile)).every(([place, { version, optional, peer }]) => {
       if (place === '' || (installed[place] === undefined && (optional || peer))) return true;
       return installed[place]?.version === version;
     });
@@ -139,26 +139,18 @@ function install(why) {
  * optional packages whose `engines` require a newer one, which includes the tools' native binaries.
  */
 function fetchRuntime(dir) {
-  const name = `node-${process.platform}-${process.arch}`;
-  const locked = JSON.parse(read(path.join(root, 'package-lock.json')) ?? '{}').packages[
-    `node_modules/${name}`
-  ];
+  const locked = packagesIn(lockFile)[`node_modules/${runtimePackage}`];
   if (locked === undefined) {
     fail(
       `there is no Node package for ${process.platform}-${process.arch}; install Node 24.12 or newer and use it to run this command`,
     );
   }
-  npm(
-    process.execPath,
-    ['pack', `${name}@${locked.version}`, '--silent', '--pack-destination', dir],
-    dir,
-  );
-  const archive = path.join(dir, `${name}-${locked.version}.tgz`);
+  const wanted = `${runtimePackage}@${locked.version}`;
+  npm(process.execPath, ['pack', wanted, '--silent', '--pack-destination', dir], dir);
+  const archive = path.join(dir, `${runtimePackage}-${locked.version}.tgz`);
   const found = 'sha512-' + createHash('sha512').update(readFileSync(archive)).digest('base64');
   if (found !== locked.integrity)
-    fail(
-      `${name}@${locked.version} does not match the checksum in package-lock.json; nothing was installed`,
-    );
+    fail(`${wanted} does not match the checksum in package-lock.json; nothing was installed`);
   const unpacked = spawnSync('tar', ['-xzf', archive, '-C', dir, 'package/bin/node'], {
     stdio: ['ignore', 2, 2],
   });

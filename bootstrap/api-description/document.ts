@@ -27,18 +27,13 @@ export interface Described {
 export function describeApi({ operations, commands, types }: Described): ApiDocument {
   const served = operations
     .filter((operation) => operation.isSocketOnly !== true)
-    .map((operation) => ({ operation, path: `/api/v1/${operation.group}/${operation.command}` }))
-    .toSorted((a, b) => (a.path < b.path ? -1 : 1));
-  const paths = {
-    ...routePaths(types.tables.routes),
-    ...Object.fromEntries(
-      served.map(({ operation, path }) => {
-        const name = `${operation.group}/${operation.command}`;
-        const command = commands.find((one) => one.call === name && 'access' in one);
-        return [path, { post: describe(operation, command, types) }];
-      }),
-    ),
-  };
+    .map((operation) => {
+      const name = `${operation.group}/${operation.command}`;
+      const command = commands.find((one) => one.call === name && 'access' in one);
+      return [`/api/v1/${name}`, { post: describe(operation, command, types) }] as const;
+    })
+    .toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const paths = { ...routePaths(types.tables.routes), ...Object.fromEntries(served) };
   const schemas = { ...errorSchemas, ...lineSchemas, ...types.named };
   return {
     openapi: '3.1.0',
@@ -134,19 +129,14 @@ function upgraded(input: Schema): Schema {
   };
 }
 
+const progressCode: Schema = {
+  type: 'string',
+  description: 'Set when waiting starts: `change-saved` or `no-change`.',
+};
+
 /** Schemas of the progress and error lines, which are the same for every operation. */
 const lineSchemas: Readonly<Record<string, Schema>> = {
-  ProgressLine: line(
-    'progress',
-    'text',
-    { type: 'string' },
-    {
-      code: {
-        type: 'string',
-        description: 'Set when waiting starts: `change-saved` or `no-change`.',
-      },
-    },
-  ),
+  ProgressLine: line('progress', 'text', { type: 'string' }, { code: progressCode }),
   ErrorLine: line('error', 'error', { $ref: `${toNamed}Fault` }),
 };
 

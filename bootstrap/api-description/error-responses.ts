@@ -92,21 +92,10 @@ export function errorResponsesFor(...named: readonly number[]): Readonly<Record<
 export function operationErrorResponses(operation: Operation): Readonly<Record<string, Schema>> {
   const { access, isMutation } = operation;
   return {
-    ...errorResponsesFor(
-      400,
-      401,
-      403,
-      404,
-      409,
-      413,
-      415,
-      // Public operations such as logins are rate limited.
-      ...(access === 'public' ? [429] : []),
-      500,
-      503,
-      504,
-      ...(isMutation ? [502, 507] : []),
-    ),
+    ...errorResponsesFor(400, 401, 403, 404, 409, 413, 415, 500, 503, 504),
+    // Public operations such as logins are rate limited.
+    ...(access === 'public' ? errorResponsesFor(429) : {}),
+    ...(isMutation ? errorResponsesFor(502, 507) : {}),
     default: { $ref: '#/components/responses/Refused' },
   };
 }

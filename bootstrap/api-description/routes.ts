@@ -41,7 +41,7 @@ export function routePaths(
         200: text('text/plain', 'Metrics in the Prometheus text format, version 0.0.4.'),
         ...errorResponsesFor(401, 500),
       },
-      { needsToken: true },
+      { security: [{ bearer: [] }] },
     ),
     '/api/v1/events': eventStream(answers['GET /api/v1/events']),
     '/api/v1/calls': calls(answers['POST /api/v1/calls'] ?? {}),
@@ -62,21 +62,23 @@ export function routePaths(
       ...errorResponsesFor(500),
     }),
     '/bundle/{file}': bundle,
-    '/api/v1/join': join('admit', 'Admit a host that presents an invitation code', {
-      body: schemaOf(joinRequestSchema, 'input'),
-      answer: schemaOf(joinAnswerSchema, 'output'),
-    }),
-    '/api/v1/join/check': join('check', 'Validate an invitation code without using it up', {
-      body: schemaOf(checkRequestSchema, 'input'),
-      answer: schemaOf(checkAnswerSchema, 'output'),
-    }),
+    '/api/v1/join': join(
+      'admit',
+      'Admit a host that presents an invitation code',
+      joinRequestSchema,
+      schemaOf(joinAnswerSchema, 'output'),
+    ),
+    '/api/v1/join/check': join(
+      'check',
+      'Validate an invitation code without using it up',
+      checkRequestSchema,
+      schemaOf(checkAnswerSchema, 'output'),
+    ),
     '/api/v1/join/introduce': join(
       'introduce',
       'Prove membership to a host that does not know the caller yet',
-      {
-        body: schemaOf(introduceBodySchema, 'input'),
-        answer: answers['POST /api/v1/join/introduce'] ?? {},
-      },
+      introduceBodySchema,
+      answers['POST /api/v1/join/introduce'] ?? {},
     ),
   };
 }
@@ -93,51 +95,42 @@ function eventStream(event: Schema | undefined): Path {
       },
       ...errorResponsesFor(401, 409, 500, 503),
     },
-    { needsToken: true },
+    { security: [{ bearer: [] }] },
   );
 }
 
 /** Describes the route for bidirectional calls from browsers, which cannot upgrade a connection. */
 function calls(first: Schema): Path {
-  return {
-    post: {
-      operationId: 'calls-start',
-      tags: ['routes'],
-      summary: 'Start a streaming call that receives its input through separate requests',
-      security: [{ bearer: [] }],
-      requestBody: { required: true, content: body(startSchema) },
-      responses: {
-        200: {
-          description:
-            "JSON lines. The first line contains the call's ID, and the rest come from the requested operation. Empty lines are heartbeats.",
-          content: { 'application/x-ndjson': { schema: { anyOf: [first, { type: 'object' }] } } },
-        },
-        ...errorResponsesFor(400, 401, 403, 404, 409, 413, 415, 500, 502, 503, 504),
+  const summary = 'Start a streaming call that receives its input through separate requests';
+  return post('calls-start', summary, {
+    security: [{ bearer: [] }],
+    requestBody: body(startSchema),
+    responses: {
+      200: {
+        description:
+          "JSON lines. The first line contains the call's ID, and the rest come from the requested operation. Empty lines are heartbeats.",
+        content: { 'application/x-ndjson': { schema: { anyOf: [first, { type: 'object' }] } } },
       },
+      ...errorResponsesFor(400, 401, 403, 404, 409, 413, 415, 500, 502, 503, 504),
     },
-  };
+  });
 }
 
-const callInput: Path = {
-  post: {
-    operationId: 'calls-input',
-    tags: ['routes'],
-    summary: 'Send input to a streaming call, in `seq` order',
-    security: [{ bearer: [] }],
-    parameters: [{ name: 'number', in: 'path', required: true, schema: { type: 'string' } }],
-    requestBody: { required: true, content: body(inputSchema) },
-    responses: {
-      200: json('The input was accepted. Repeating a `seq` has no effect.', {
-        type: 'object',
-        required: ['next'],
-        properties: {
-          next: { type: 'integer', description: 'The `seq` to use for the next request.' },
-        },
-      }),
-      ...errorResponsesFor(400, 401, 409, 413, 415, 500, 503),
-    },
+const callInput = post('calls-input', 'Send input to a streaming call, in `seq` order', {
+  security: [{ bearer: [] }],
+  parameters: [inPath('number')],
+  requestBody: body(inputSchema),
+  responses: {
+    200: json('The input was accepted. Repeating a `seq` has no effect.', {
+      type: 'object',
+      required: ['next'],
+      properties: {
+        next: { type: 'integer', description: 'The `seq` to use for the next request.' },
+      },
+    }),
+    ...errorResponsesFor(400, 401, 409, 413, 415, 500, 503),
   },
-};
+});
 
 const page: Path = get(
   'page',
@@ -149,9 +142,7 @@ const page: Path = get(
     },
     ...errorResponsesFor(404, 500),
   },
-  {
-    parameters: [{ name: 'file', in: 'path', required: true, schema: { type: 'string' } }],
-  },
+  { parameters: [inPath('file')] },
 );
 
 const bundle: Path = get(
@@ -167,10 +158,7 @@ const bundle: Path = get(
   {
     parameters: [
       {
-        name: 'file',
-        in: 'path',
-        required: true,
-        schema: { type: 'string' },
+        ...inPath('file'),
         description:
           "`trellis-linux-x64.tar.gz` or `trellis-linux-arm64.tar.gz`, depending on the host's architecture. Append `.sha256` to get the checksum.",
       },
@@ -179,48 +167,34 @@ const bundle: Path = get(
   },
 );
 
-function get(
-  id: string,
-  summary: string,
-  responses: Schema,
-  more: { readonly needsToken?: boolean; readonly parameters?: readonly Schema[] } = {},
-): Path {
-  const { needsToken = false, ...rest } = more;
-  return {
-    get: {
-      operationId: `get-${id}`,
-      tags: ['routes'],
-      summary,
-      security: needsToken ? [{ bearer: [] }] : [],
-      ...rest,
-      responses,
-    },
-  };
+/** Describes a GET route, which needs no token unless `more` sets `security`. */
+function get(id: string, summary: string, responses: Schema, more: Schema = {}): Path {
+  const head = { operationId: `get-${id}`, tags: ['routes'], summary, security: [] };
+  return { get: { ...head, ...more, responses } };
 }
 
-function join(
-  id: string,
-  summary: string,
-  { body, answer }: { readonly body: Schema; readonly answer: Schema },
-): Path {
-  return {
-    post: {
-      operationId: `join-${id}`,
-      tags: ['routes'],
-      summary,
-      description: 'Used only between hosts.',
-      security: [],
-      requestBody: { required: true, content: { 'application/json': { schema: body } } },
-      responses: {
-        200: json('The request succeeded.', answer),
-        ...errorResponsesFor(400, 403, 409, 413, 415, 429, 500, 503, 507),
-      },
+function post(operationId: string, summary: string, more: Schema): Path {
+  return { post: { operationId, tags: ['routes'], summary, ...more } };
+}
+
+function join(id: string, summary: string, request: ZodType, answer: Schema): Path {
+  return post(`join-${id}`, summary, {
+    description: 'Used only between hosts.',
+    security: [],
+    requestBody: body(request),
+    responses: {
+      200: json('The request succeeded.', answer),
+      ...errorResponsesFor(400, 403, 409, 413, 415, 429, 500, 503, 507),
     },
-  };
+  });
+}
+
+function inPath(name: string): Schema {
+  return { name, in: 'path', required: true, schema: { type: 'string' } };
 }
 
 function body(schema: ZodType): Schema {
-  return { 'application/json': { schema: schemaOf(schema, 'input') } };
+  return { required: true, content: { 'application/json': { schema: schemaOf(schema, 'input') } } };
 }
 
 function json(description: string, schema: Schema): Schema {

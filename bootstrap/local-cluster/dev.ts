@@ -3,23 +3,18 @@
  * file system, network and container engine. The daemons run from the working tree and form a cluster using the normal
  * CLI commands. Requires root, and `devDown` removes everything. The CLI runs this file as a separate process.
  */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { asClusterError, ClusterError, errorTable } from '../../daemon/errors.ts';
-import { lastLines } from './last-lines.ts';
 import type { LocalHost } from './local-host.ts';
 import { LocalLan } from './local-lan.ts';
-import { isBeingCreated, whileCreating } from './creation-marker.ts';
-import type { CommandResult } from './run-command.ts';
+import { lastLines, type CommandResult } from './run-command.ts';
 import { readRecord, removeRun, runsDir } from './run-record.ts';
+import { isRunning, processId, type ProcessId } from './process-id.ts';
 
-export interface DevUpOptions {
-  /** The number of hosts, from 1 to 10. */
-  readonly hosts: number;
-  /** Called with a progress message before each step. */
-  readonly progress: (text: string) => void;
-}
+/** Called with a progress message before each step. */
+type Progress = (text: string) => void;
 
 export interface DevHost {
   readonly name: string;
@@ -48,31 +43,43 @@ const hostsMax = 10;
 const operator = 'admin';
 const tools = ['ip', 'nsenter', 'unshare', 'nft', 'curl', 'dockerd', 'docker', 'iptables'];
 const passphrasePath = '/root/trellis-passphrase';
+/** Names the process that is creating or starting the cluster. Until it finishes, the hosts may not be usable. */
+const makerFile = join(runsDir(), `${lanName}.maker`);
 
 /**
  * Creates the local cluster. If one already exists, restarts its stopped hosts instead and ignores the requested number
  * of hosts. A new cluster is removed again if creating it fails. Throws CONFLICT if all hosts are already running, and
  * may also throw TOOL_MISSING or COMMAND_FAILED.
  */
-export async function devUp({ hosts, progress }: DevUpOptions): Promise<DevStatus> {
+async function devUp(hosts: number, progress: Progress): Promise<DevStatus> {
   if (!Number.isInteger(hosts) || hosts < 1 || hosts > hostsMax) {
     throw new ClusterError('INVALID', {
       reason: `a local cluster must have 1 to ${hostsMax} hosts`,
     });
   }
   checkTools();
-  if (isBeingCreated(lanName))
+  if (isBeingCreated())
     throw new ClusterError('CONFLICT', {
       reason: 'another `trellis dev up` is already creating the local cluster',
       todo: 'wait for it to finish, and check with `trellis dev status`',
     });
-  await whileCreating(lanName, () =>
-    clusterExists() ? startAgain(progress) : make({ hosts, progress }),
-  );
+  mkdirSync(runsDir(), { recursive: true, mode: 0o755 });
+  writeFileSync(`${makerFile}.new`, JSON.stringify(processId(process.pid)), { flush: true });
+  renameSync(`${makerFile}.new`, makerFile);
+  try {
+    await (clusterExists() ? startAgain(progress) : make(hosts, progress));
+  } finally {
+    rmSync(makerFile, { force: true });
+  }
   return devStatus();
 }
 
-async function make({ hosts, progress }: DevUpOptions): Promise<void> {
+function isBeingCreated(): boolean {
+  if (!existsSync(makerFile)) return false;
+  return isRunning(JSON.parse(readFileSync(makerFile, 'utf8')) as ProcessId);
+}
+
+async function make(hosts: number, progress: Progress): Promise<void> {
   progress(`starting ${hosts} ${hosts === 1 ? 'host' : 'hosts'} with container engines`);
   const lan = await LocalLan.create({
     name: lanName,
@@ -94,7 +101,7 @@ function clusterExists(): boolean {
 }
 
 /** Boots the stopped hosts again, keeping their disks. */
-async function startAgain(progress: DevUpOptions['progress']): Promise<void> {
+async function startAgain(progress: Progress): Promise<void> {
   const lan = LocalLan.open(lanName);
   const off = lan?.hosts.filter(({ isOn }) => !isOn) ?? [];
   if (lan === null || off.length === 0) {
@@ -132,16 +139,15 @@ async function bootHost(host: LocalHost): Promise<void> {
 }
 
 /** Kills the local hosts and deletes all their data. Returns false if there was no local cluster. */
-export async function devDown(): Promise<boolean> {
+async function devDown(): Promise<boolean> {
   const record = readRecord(join(runsDir(), lanName));
   if (record === null) return false;
   await removeRun(record);
   return true;
 }
 
-export function devStatus(): DevStatus {
-  if (isBeingCreated(lanName))
-    return { isUp: false, isStarting: true, hosts: [], passphraseFile: null };
+function devStatus(): DevStatus {
+  if (isBeingCreated()) return { isUp: false, isStarting: true, hosts: [], passphraseFile: null };
   const lan = LocalLan.open(lanName);
   if (lan === null) return { isUp: false, hosts: [], passphraseFile: null };
   const hosts = lan.hosts.map(({ name, ip, isOn, initPid }) => ({
@@ -158,7 +164,7 @@ export function devStatus(): DevStatus {
   };
 }
 
-async function foundCluster(lan: LocalLan, progress: (text: string) => void): Promise<void> {
+async function foundCluster(lan: LocalLan, progress: Progress): Promise<void> {
   progress('starting daemons');
   await Promise.all(lan.hosts.map(startDaemon));
   const [first, ...others] = lan.hosts as [LocalHost, ...LocalHost[]];
@@ -172,9 +178,7 @@ async function foundCluster(lan: LocalLan, progress: (text: string) => void): Pr
   if (others.length > 0) {
     const invite = await first.mustExec(`trellis invite --uses ${others.length} --json`);
     progress(`joining ${others.map((host) => host.name).join(', ')}`);
-    await Promise.all(
-      others.map((host) => joinHost(host, { invite, passphrase: made.passphrase })),
-    );
+    await Promise.all(others.map((host) => joinHost(host, invite, made.passphrase)));
   }
   progress('waiting until every host is ready');
   await waitUntilReady(first, lan.hosts.length);
@@ -197,10 +201,7 @@ async function startDaemon(host: LocalHost): Promise<void> {
   });
 }
 
-async function joinHost(
-  host: LocalHost,
-  { invite, passphrase }: { invite: string; passphrase: string },
-): Promise<void> {
+async function joinHost(host: LocalHost, invite: string, passphrase: string): Promise<void> {
   await host.mustExec(['trellis', 'join', '--name', host.name, '--json'], {
     input: invite,
     timeoutMs: 60_000,
@@ -268,7 +269,7 @@ async function main(argv: readonly string[]): Promise<void> {
     // On Ctrl-C, remove a partially created cluster, but never one that already existed.
     if (!clusterExists())
       process.once('SIGINT', () => void devDown().finally(() => process.exit(130)));
-    const status = await devUp({ hosts: Number(values.nodes), progress });
+    const status = await devUp(Number(values.nodes), progress);
     print(status, `${describe(status)}\n\nTo remove it, run: trellis dev down`);
   } else if (positionals[0] === 'down') {
     const wasUp = await devDown();

@@ -16,27 +16,20 @@ import {
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { ClusterError } from '../../daemon/errors.ts';
-import { lastLines } from './last-lines.ts';
 import { gatewayAddress, prefixLength, type LanSwitch } from './lan-switch.ts';
 import { isRunning, killProcess, processId, type ProcessId } from './process-id.ts';
-import { runCommand, type CommandOptions, type CommandResult } from './run-command.ts';
+import {
+  runCommand,
+  firstLine,
+  lastLines,
+  startDetached,
+  type CommandOptions,
+  type CommandResult,
+} from './run-command.ts';
 import { gatesOf, removeCgroup, thawCgroup } from './run-record.ts';
 
 export const repoDir = resolve(import.meta.dirname, '../..');
 const nodeDir = dirname(process.execPath);
-
-/** The dependencies that a simulated host gets from its virtual network. `LocalLan` provides them. */
-export interface HostNetworkContext {
-  readonly lanSwitch: LanSwitch;
-  readonly cgroup: string;
-  /** Whether the simulated host is killed when the process that created it exits or is killed. */
-  readonly diesWithParent: boolean;
-  /**
-   * Called whenever one of the host's processes starts or exits, so that the on-disk list of processes to clean up
-   * stays current.
-   */
-  onProcesses(): void;
-}
 
 export interface LocalHostOptions {
   readonly index: number;
@@ -53,7 +46,16 @@ export interface LocalHostOptions {
    */
   readonly hasTrellis: boolean;
   /** A root file system to use as the overlay's lower layer. Defaults to the machine's own root. */
-  readonly lower?: string;
+  readonly lower: string | undefined;
+  readonly lanSwitch: LanSwitch;
+  readonly cgroup: string;
+  /** Whether the simulated host is killed when the process that created it exits or is killed. */
+  readonly diesWithParent: boolean;
+  /**
+   * Called whenever one of the host's processes starts or exits, so that the on-disk list of processes to clean up
+   * stays current.
+   */
+  onProcesses(): void;
 }
 
 export interface ExecOptions extends CommandOptions {
@@ -85,22 +87,18 @@ export class LocalHost {
   ip: string;
   /** Commands that run in order at the end of every boot, like the units of a service manager. */
   readonly bootCommands: string[] = [];
-  readonly #network: HostNetworkContext;
-  readonly #hasTrellis: boolean;
-  readonly #lower: string | null;
+  readonly #options: LocalHostOptions;
   #init: ProcessId | null = null;
   #supervisor: ProcessId | null = null;
   #engine: HostProcess | null = null;
   #spawned = 0;
 
-  constructor(options: LocalHostOptions, surroundings: HostNetworkContext) {
+  constructor(options: LocalHostOptions) {
     this.index = options.index;
     this.name = options.name;
     this.ip = options.ip;
     this.dir = options.dir;
-    this.#hasTrellis = options.hasTrellis;
-    this.#lower = options.lower ?? null;
-    this.#network = surroundings;
+    this.#options = options;
   }
 
   get isOn(): boolean {
@@ -123,7 +121,7 @@ export class LocalHost {
 
   /** The host's cgroups, as paths relative to each controller's root. */
   get cgroups(): readonly string[] {
-    return [this.#network.cgroup];
+    return [this.#options.cgroup];
   }
 
   /** Attaches to a host that another process booted. */
@@ -144,8 +142,8 @@ export class LocalHost {
     writeFileSync(join(this.dir, 'boot-id'), `${randomUUID()}\n`);
     const outer = await this.#startInit();
     this.#init = processId(outer);
-    this.#network.onProcesses();
-    await this.#network.lanSwitch.plug(this.index, outer);
+    this.#options.onProcesses();
+    await this.#options.lanSwitch.plug(this.index, outer);
     await this.finishBoot(isFresh);
     for (const command of this.bootCommands) await this.mustExec(command);
   }
@@ -187,9 +185,9 @@ export class LocalHost {
     };
     await waitUntil(isDead, 10_000, `powering off ${this.name}`);
     this.#init = this.#supervisor = this.#engine = null;
-    await this.#network.lanSwitch.unplug(this.index);
+    await this.#options.lanSwitch.unplug(this.index);
     for (const cgroup of cgroups()) removeCgroup(cgroup);
-    this.#network.onProcesses();
+    this.#options.onProcesses();
   }
 
   /** Runs a command on the host and waits for it to finish. A string is run by the shell. */
@@ -304,7 +302,7 @@ export class LocalHost {
   async changeAddress(ip: string): Promise<void> {
     this.ip = ip;
     await this.mustExec(`ip addr flush dev eth0\n${this.#networkScript()}`);
-    this.#network.onProcesses();
+    this.#options.onProcesses();
   }
 
   /** Reads a file, given its path inside the host. */
@@ -346,42 +344,25 @@ export class LocalHost {
       ...env,
     };
     const pairs = Object.entries(all).map(([name, value]) => `${name}=${value}`);
-    return [
-      '-t',
-      String(this.#on().pid),
-      ...this.namespaceFlags(),
-      '-r',
-      '-w',
-      '--',
-      'env',
-      '-i',
-      ...pairs,
-      ...command,
-    ];
+    const target = ['-t', String(this.#on().pid), ...this.namespaceFlags(), '-r', '-w'];
+    return [...target, '--', 'env', '-i', ...pairs, ...command];
   }
 
   /** Starts the simulated host's init process and returns its PID as seen from the real machine. */
   async #startInit(): Promise<number> {
-    const command = this.#network.diesWithParent
-      ? ['setpriv', '--pdeathsig', 'KILL', ...this.initCommand()]
-      : this.initCommand();
+    const { diesWithParent, lower } = this.#options;
+    const env = {
+      HOST_DIR: this.dir,
+      HOST_NAME: this.name,
+      REPO_DIR: repoDir,
+      NODE_DIR: nodeDir,
+      ...(lower === undefined ? {} : { HOST_LOWER: lower }),
+    };
     const log = openSync(join(this.dir, 'logs', 'init.log'), 'a');
-    const child = spawn(command[0] as string, command.slice(1), {
-      stdio: ['ignore', 'pipe', log],
-      detached: true,
-      env: {
-        ...process.env,
-        HOST_DIR: this.dir,
-        HOST_NAME: this.name,
-        REPO_DIR: repoDir,
-        NODE_DIR: nodeDir,
-        ...(this.#lower === null ? {} : { HOST_LOWER: this.#lower }),
-      },
-    });
+    const child = startDetached(this.initCommand(), { diesWithParent, stderr: log, env });
     closeSync(log);
-    child.unref();
     this.#supervisor = child.pid === undefined ? null : processId(child.pid);
-    this.#network.onProcesses();
+    this.#options.onProcesses();
     const line = await firstLine(child);
     const match = /^ready (\d+)$/.exec(line);
     if (match) return Number(match[1]);
@@ -398,7 +379,7 @@ export class LocalHost {
     const command = process.env['TRELLIS_LOCAL_COMMAND'] || `${repoDir}/bootstrap/trellis.mjs`;
     const shim = `#!/bin/sh\\nexec "${process.execPath}" "${command}" "$@"\\n`;
     const engine = JSON.stringify({
-      'cgroup-parent': `/${this.#network.cgroup}`,
+      'cgroup-parent': `/${this.#options.cgroup}`,
       'storage-driver': 'overlay2',
     });
     return `
@@ -409,7 +390,7 @@ export class LocalHost {
       echo ${this.name} > /etc/hostname
       rm -f /etc/resolv.conf; : > /etc/resolv.conf
       printf '127.0.0.1 localhost\\n::1 localhost\\n127.0.1.1 ${this.name}\\n' > /etc/hosts
-      ${this.#hasTrellis ? `printf '${shim}' > /usr/local/bin/trellis; chmod 755 /usr/local/bin/trellis` : ''}`;
+      ${this.#options.hasTrellis ? `printf '${shim}' > /usr/local/bin/trellis; chmod 755 /usr/local/bin/trellis` : ''}`;
   }
 
   #networkScript(): string {
@@ -444,19 +425,5 @@ function exitOf(child: ChildProcess): Promise<number> {
   return new Promise((settle) => {
     child.on('error', () => settle(127));
     child.on('exit', (code) => settle(code ?? 137));
-  });
-}
-
-function firstLine(child: ChildProcess): Promise<string> {
-  return new Promise((settle) => {
-    let text = '';
-    child.stdout?.on('data', (chunk: Buffer) => {
-      text += chunk.toString();
-      if (!text.includes('\n')) return;
-      child.stdout?.destroy();
-      settle(text.slice(0, text.indexOf('\n')));
-    });
-    child.on('error', (error) => settle(error.message));
-    child.on('exit', () => settle(text));
   });
 }

@@ -2,7 +2,6 @@
  * A network of simulated hosts on one virtual switch. The hosts are recorded on disk so that a later process can remove
  * them.
  */
-import { spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterError } from '../../daemon/errors.ts';
@@ -18,6 +17,7 @@ import {
   writeRecord,
   type RunRecord,
 } from './run-record.ts';
+import { firstLine, startDetached } from './run-command.ts';
 
 export interface LanOptions {
   /** The network's name, used for its directory and cgroups. It may contain letters, digits and dashes. */
@@ -35,6 +35,8 @@ export interface LanOptions {
   readonly lower?: string;
   /** A LocalHost subclass to use for hosts that boot differently. */
   readonly hostClass?: typeof LocalHost;
+  /** A LanSwitch subclass, such as one that simulates network faults. */
+  readonly switchClass?: typeof LanSwitch;
 }
 
 export const hostsMax = 100;
@@ -67,7 +69,7 @@ export class LocalLan {
     if (options.hasSharedDisk === true) mkdirSync(join(lan.dir, 'shared'));
     lan.#record();
     try {
-      await lan.#startSwitch(options.diesWithParent);
+      await lan.#startSwitch(options);
       for (let index = 0; index < options.hosts; index++) lan.#addHost(index, options);
       await Promise.all(
         lan.hosts.map(async (host) => {
@@ -106,17 +108,6 @@ export class LocalLan {
     return this.#switch;
   }
 
-  host(index: number): LocalHost {
-    const host = this.hosts[index];
-    if (host === undefined)
-      throw new ClusterError('NOT_FOUND', {
-        kind: 'host',
-        name: String(index),
-        list: 'trellis dev status',
-      });
-    return host;
-  }
-
   /** Adds a host to the network and boots it. */
   async grow(options: {
     readonly engine: boolean;
@@ -147,49 +138,31 @@ export class LocalLan {
     options: Pick<LanOptions, 'diesWithParent' | 'hasTrellis' | 'lower' | 'hostClass'>,
   ): LocalHost {
     const name = `h${index + 1}`;
-    const host = new (options.hostClass ?? LocalHost)(
-      {
-        index,
-        name,
-        ip: hostAddress(index),
-        dir: join(this.dir, name),
-        hasTrellis: options.hasTrellis,
-        ...(options.lower === undefined ? {} : { lower: options.lower }),
-      },
-      {
-        lanSwitch: this.switch,
-        cgroup: cgroupName(this.dir, name),
-        diesWithParent: options.diesWithParent,
-        onProcesses: () => this.#record(),
-      },
-    );
+    const host = new (options.hostClass ?? LocalHost)({
+      index,
+      name,
+      ip: hostAddress(index),
+      dir: join(this.dir, name),
+      hasTrellis: options.hasTrellis,
+      lower: options.lower,
+      lanSwitch: this.switch,
+      cgroup: cgroupName(this.dir, name),
+      diesWithParent: options.diesWithParent,
+      onProcesses: () => this.#record(),
+    });
     this.hosts.push(host);
     return host;
   }
 
-  async #startSwitch(diesWithParent: boolean): Promise<void> {
+  async #startSwitch({ diesWithParent, switchClass = LanSwitch }: LanOptions): Promise<void> {
     const hold = ['unshare', '-n', 'sh', '-c', 'echo ready; exec sleep infinity'];
-    const command = diesWithParent ? ['setpriv', '--pdeathsig', 'KILL', ...hold] : hold;
-    const child = spawn(command[0] as string, command.slice(1), {
-      stdio: ['ignore', 'pipe', 'ignore'],
-      detached: true,
-    });
-    child.unref();
-    await new Promise<void>((resolve, reject) => {
-      child.stdout.once('data', () => resolve());
-      child.once('error', reject);
-      child.once('exit', () =>
-        reject(
-          new ClusterError('COMMAND_FAILED', {
-            command: 'unshare -n',
-            reason: 'it exited immediately',
-          }),
-        ),
-      );
-    });
-    child.stdout.destroy();
+    const child = startDetached(hold, { diesWithParent, stderr: 'ignore' });
+    if ((await firstLine(child)) !== 'ready') {
+      const reason = 'it exited immediately';
+      throw new ClusterError('COMMAND_FAILED', { command: 'unshare -n', reason });
+    }
     this.#switchProcess = processId(child.pid as number);
-    this.#switch = new LanSwitch(child.pid as number);
+    this.#switch = new switchClass(child.pid as number);
     this.#record();
     await this.#switch.setUp();
   }
@@ -214,21 +187,14 @@ export class LocalLan {
   }
 }
 
-function checkOptions(options: LanOptions): void {
-  if (process.getuid?.() !== 0) {
-    throw new ClusterError('INVALID', {
-      reason:
-        'running hosts on this machine requires root, because each host needs its own namespaces',
-    });
-  }
-  if (!/^[a-z0-9][a-z0-9-]{0,23}$/.test(options.name)) {
-    throw new ClusterError('INVALID', {
-      reason: `${options.name} is not a valid name for a local network`,
-    });
-  }
-  if (!Number.isInteger(options.hosts) || options.hosts < 1 || options.hosts > hostsMax) {
-    throw new ClusterError('INVALID', {
-      reason: `the number of hosts must be from 1 to ${hostsMax}`,
-    });
-  }
+function checkOptions({ name, hosts }: LanOptions): void {
+  const invalid = (reason: string): ClusterError => new ClusterError('INVALID', { reason });
+  if (process.getuid?.() !== 0)
+    throw invalid(
+      'running hosts on this machine requires root, because each host needs its own namespaces',
+    );
+  if (!/^[a-z0-9][a-z0-9-]{0,23}$/.test(name))
+    throw invalid(`${name} is not a valid name for a local network`);
+  if (!Number.isInteger(hosts) || hosts < 1 || hosts > hostsMax)
+    throw invalid(`the number of hosts must be from 1 to ${hostsMax}`);
 }

@@ -2,7 +2,7 @@
  * Runs commands on this machine for the local cluster, with limits on output size and run time. A nonzero exit code
  * does not throw.
  */
-import { spawn } from 'node:child_process';
+import { spawn, type ChildProcess } from 'node:child_process';
 import { ClusterError } from '../../daemon/errors.ts';
 
 export interface CommandResult {
@@ -66,4 +66,48 @@ function collect(stream: NodeJS.ReadableStream): () => string {
     bytes += chunk.length;
   });
   return () => Buffer.concat(chunks).toString('utf8');
+}
+
+/** Starts a long-lived process that holds namespaces open. Use `firstLine` to wait until it is ready. */
+export function startDetached(
+  command: readonly string[],
+  options: { diesWithParent: boolean; stderr: number | 'ignore'; env?: Record<string, string> },
+): ChildProcess {
+  const prefix = options.diesWithParent ? ['setpriv', '--pdeathsig', 'KILL'] : [];
+  const [program = '', ...args] = [...prefix, ...command];
+  const child = spawn(program, args, {
+    stdio: ['ignore', 'pipe', options.stderr],
+    detached: true,
+    env: { ...process.env, ...options.env },
+  });
+  child.unref();
+  return child;
+}
+
+export function firstLine(child: ChildProcess): Promise<string> {
+  return new Promise((settle) => {
+    let text = '';
+    child.stdout?.on('data', (chunk: Buffer) => {
+      text += chunk.toString();
+      if (!text.includes('\n')) return;
+      child.stdout?.destroy();
+      settle(text.slice(0, text.indexOf('\n')));
+    });
+    child.on('error', (error) => settle(error.message));
+    child.on('exit', () => settle(text));
+  });
+}
+
+/** Maximum length of the end of a log in an error message. */
+const charsMax = 500;
+
+/** Returns as many complete final lines as fit the size limit. If the last line alone is too long, it is truncated. */
+export function lastLines(log: string): string {
+  const [last = '', ...before] = log.trim().split('\n').toReversed();
+  let text = last.length > charsMax ? `${last.slice(0, charsMax)}…` : last;
+  for (const line of before) {
+    if (text.length + line.length >= charsMax) break;
+    text = `${line}\n${text}`;
+  }
+  return text === '' ? 'nothing' : text;
 }

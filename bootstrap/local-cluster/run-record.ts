@@ -73,18 +73,6 @@ export function readRecord(dir: string): RunRecord | null {
   }
 }
 
-export function allRecords(): RunRecord[] {
-  if (!existsSync(runsDir())) return [];
-  return readdirSync(runsDir())
-    .map((name) => readRecord(join(runsDir(), name)))
-    .filter((record) => record !== null);
-}
-
-/** Lists networks whose owner process has exited. Networks without an owner are meant to persist and are not listed. */
-export function abandonedRecords(): RunRecord[] {
-  return allRecords().filter((record) => record.owner !== null && !isRunning(record.owner));
-}
-
 /**
  * Kills a network's processes and removes its directory and cgroups, waiting up to 10 seconds for the kernel to release
  * them. Mounts disappear with the mount namespaces of the killed processes.
@@ -132,11 +120,7 @@ export function gatesOf(dir: string): string[] {
   // A host without an ID either never joined a cluster, or has left it and already removed its service cgroups.
   if (!/^[0-9a-f]{6}$/.test(host)) return [];
   const pattern = new RegExp(`^trellis-x-[0-9a-f]{8}-[0-9a-z]+-${host}$`);
-  const base = '/sys/fs/cgroup';
-  const names = [base, ...readdirSync(base).map((controller) => join(base, controller))].flatMap(
-    namesIn,
-  );
-  return [...new Set(names)].filter((name) => pattern.test(name));
+  return [...new Set(cgroupRoots().flatMap(namesIn))].filter((name) => pattern.test(name));
 }
 
 /** Lists a directory. Returns an empty list if the path is not a directory or has disappeared, as cgroups often do. */
@@ -150,14 +134,15 @@ function namesIn(dir: string): string[] {
   }
 }
 
-/**
- * Finds the directories of a cgroup. Checking the root and one level below covers both cgroup v2 (one tree) and v1 (one
- * directory per controller).
- */
-function cgroupDirs(name: string): string[] {
+/** The root and the level below it cover both cgroup v2 (one tree) and v1 (one directory per controller). */
+function cgroupRoots(): string[] {
   const base = '/sys/fs/cgroup';
-  const roots = [base, ...readdirSync(base).map((controller) => join(base, controller))];
-  return roots.map((root) => join(root, name)).filter((dir) => existsSync(dir));
+  return [base, ...readdirSync(base).map((controller) => join(base, controller))];
+}
+
+function cgroupDirs(name: string): string[] {
+  const dirs = cgroupRoots().map((root) => join(root, name));
+  return dirs.filter((dir) => existsSync(dir));
 }
 
 /**

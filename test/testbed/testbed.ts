@@ -1,14 +1,14 @@
 /**
  * Runs several Docker hosts on this machine for end-to-end tests and benchmarks. The hosts and the network switch are
- * implemented in bootstrap/local-cluster. The testbed adds images, request loops and guaranteed cleanup.
+ * implemented in bootstrap/local-cluster. The testbed adds network faults, images, request loops and guaranteed cleanup.
  *
  *   const bed = await Testbed.create({ hosts: 3, engines: true });
  *   try { ... } finally { await bed.destroy(); }
  */
 import { randomBytes } from 'node:crypto';
 import { LocalLan } from '../../bootstrap/local-cluster/local-lan.ts';
-import type { LanSwitch } from '../../bootstrap/local-cluster/lan-switch.ts';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
+import { FaultySwitch } from './faulty-switch.ts';
 
 export interface TestbedOptions {
   readonly hosts: number;
@@ -48,6 +48,7 @@ export class Testbed {
       hasSharedDisk: options.hasSharedDisk ?? false,
       ...(options.lower === undefined ? {} : { lower: options.lower }),
       ...(options.hostClass === undefined ? {} : { hostClass: options.hostClass }),
+      switchClass: FaultySwitch,
       diesWithParent: true,
     });
     open.add(lan);
@@ -66,12 +67,14 @@ export class Testbed {
     return this.#lan.hosts;
   }
 
-  get switch(): LanSwitch {
-    return this.#lan.switch;
+  get switch(): FaultySwitch {
+    return this.#lan.switch as FaultySwitch;
   }
 
   host(index: number): LocalHost {
-    return this.#lan.host(index);
+    const host = this.hosts[index];
+    if (host === undefined) throw new Error(`the testbed has no host ${index}`);
+    return host;
   }
 
   grow(options: { readonly engine: boolean; readonly hasTrellis?: boolean }): Promise<LocalHost> {
