@@ -20,7 +20,8 @@ const orderMsMax = 5_000;
 export class CallInput implements AsyncIterable<ClientLine> {
   readonly #clock: Clock;
   readonly #lines: { readonly line: ClientLine; readonly chars: number }[] = [];
-  readonly #wakes = new Set<() => void>();
+  /** Resolved and replaced whenever the state changes. */
+  #change = Promise.withResolvers<void>();
   #chars = 0;
   /** The sequence number of the next expected request. */
   #next = 0;
@@ -43,7 +44,7 @@ export class CallInput implements AsyncIterable<ClientLine> {
       await this.#waitForSequence(seq);
       // A lower sequence number is a retry of input that was already accepted, so ignore it.
       if (seq === this.#next) this.#add(lines);
-      while (this.#chars > heldCharsMax && !this.#isOver) await this.#change();
+      while (this.#chars > heldCharsMax && !this.#isOver) await this.#change.promise;
     } finally {
       this.#waiting--;
     }
@@ -59,7 +60,7 @@ export class CallInput implements AsyncIterable<ClientLine> {
     while (!this.#isOver) {
       const first = this.#lines.shift();
       if (first === undefined) {
-        await this.#change();
+        await this.#change.promise;
         continue;
       }
       this.#chars -= first.chars;
@@ -84,7 +85,7 @@ export class CallInput implements AsyncIterable<ClientLine> {
       isLate = true;
       this.#wake();
     });
-    while (seq > this.#next && !isLate && !this.#isOver) await this.#change();
+    while (seq > this.#next && !isLate && !this.#isOver) await this.#change.promise;
     timer.cancel();
     if (seq <= this.#next || this.#isOver) return;
     throw new ClusterError('CONFLICT', {
@@ -94,13 +95,8 @@ export class CallInput implements AsyncIterable<ClientLine> {
     });
   }
 
-  #change(): Promise<void> {
-    return new Promise((resolve) => this.#wakes.add(resolve));
-  }
-
   #wake(): void {
-    const wakes = [...this.#wakes];
-    this.#wakes.clear();
-    for (const wake of wakes) wake();
+    this.#change.resolve();
+    this.#change = Promise.withResolvers();
   }
 }

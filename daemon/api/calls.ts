@@ -7,14 +7,13 @@
  * A call belongs to the login that started it. It ends when the operation finishes, when that login ends, or after
  * `callMsMax`.
  */
-import type { ServerResponse } from 'node:http';
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { ClusterError } from '../errors.ts';
-import type { Call, CallControl } from '../operations/bus.ts';
+import type { CallControl, Watched } from '../operations/bus.ts';
 import type { Caller } from '../operations/operation.ts';
 import { valueAt, formatIssue } from '../operations/param-errors.ts';
-import type { CallInputBody, CallLine, ClientLine } from '../operations/wire.ts';
+import type { CallInputBody, ClientLine } from '../operations/wire.ts';
 import { streamResponse } from './stream-response.ts';
 import { CallInput } from './call-input.ts';
 import type { ApiContext } from './context.ts';
@@ -59,12 +58,11 @@ interface OpenCall {
   readonly input: CallInput;
 }
 
-export interface CallsOptions {
-  readonly context: Pick<ApiContext, 'bus' | 'clock' | 'session'>;
-  readonly callerOf: (request: FastifyRequest) => Caller;
-}
-
-export function addCalls(app: FastifyInstance, { context, callerOf }: CallsOptions): void {
+export function addCalls(
+  app: FastifyInstance,
+  context: ApiContext,
+  callerOf: (request: FastifyRequest) => Caller,
+): void {
   const open = new Map<string, OpenCall>();
   app.post('/api/v1/calls', async (request, reply) => {
     const caller = callerOf(request);
@@ -79,11 +77,20 @@ export function addCalls(app: FastifyInstance, { context, callerOf }: CallsOptio
     const number = randomToken(numberBytes);
     const input = new CallInput(context.clock);
     open.set(number, { owner, input });
-    const onEnd = (): void => {
-      open.delete(number);
-      input.end();
+    const limit = limitCall(context, caller);
+    const run = (control: CallControl): Promise<unknown> => {
+      const signals = control.signal === undefined ? [] : [control.signal];
+      const signal = AbortSignal.any([limit.signal, ...signals]);
+      // The call ends with the operation, even if its last lines are still waiting for a slow client.
+      return context.bus.run(call, caller, { ...control, signal }).finally(() => {
+        open.delete(number);
+        input.end();
+      });
     };
-    return streamCall(context, reply, { call, caller, number, input, onEnd });
+    const taking = { input, first: { type: 'call', call: number } } as const;
+    return streamResponse(reply, run, { beats: context.clock, taking }).finally(() =>
+      limit.release(),
+    );
   });
   app.post<{ Params: { number: string } }>(
     '/api/v1/calls/:number/input',
@@ -104,52 +111,26 @@ export function addCalls(app: FastifyInstance, { context, callerOf }: CallsOptio
   );
 }
 
-async function streamCall(
-  context: CallsOptions['context'],
-  reply: FastifyReply,
-  started: {
-    readonly call: Call;
-    readonly caller: Caller;
-    readonly number: string;
-    readonly input: CallInput;
-    /** Called when the operation finishes, even if its last lines are still waiting for a slow client. */
-    readonly onEnd: () => void;
-  },
-): Promise<FastifyReply> {
-  const { call, caller, number, input, onEnd } = started;
-  const { bus, clock } = context;
+/**
+ * Returns a signal that aborts when a call has run for too long or its login has ended. Calls over the unix socket need
+ * no login.
+ */
+function limitCall(context: ApiContext, { via, session }: Caller): Watched {
   const limit = new AbortController();
-  const timer = clock.setTimer(callMsMax, () => {
+  const timer = context.clock.setTimer(callMsMax, () => {
     const seconds = callMsMax / 1_000;
     const todo = 'start a new call';
     limit.abort(new ClusterError('TIMED_OUT', { what: 'the call', seconds, todo }));
   });
-  const stopChecking = every(clock, loginCheckMs, () => endWithLogin(context, caller, limit));
-  const onBegin = (response: ServerResponse): void => {
-    response.write(`${JSON.stringify({ type: 'call', call: number } satisfies CallLine)}\n`);
-  };
-  const run = (control: CallControl): Promise<unknown> => {
-    const signals = control.signal === undefined ? [] : [control.signal];
-    const signal = AbortSignal.any([limit.signal, ...signals]);
-    return bus.run(call, caller, { ...control, signal }).finally(onEnd);
-  };
-  try {
-    return await streamResponse(reply, run, { beats: clock, taking: { input, onBegin } });
-  } finally {
+  const stopChecking = every(context.clock, loginCheckMs, () => {
+    if (via === 'socket' || session === null || context.session(session.id) !== null) return;
+    limit.abort(new ClusterError('LOGIN_REQUIRED', { action: 'continuing this call' }));
+  });
+  const release = (): void => {
     timer.cancel();
     stopChecking();
-  }
-}
-
-/** Aborts a call if its login has ended. Calls over the unix socket need no login and are never aborted. */
-function endWithLogin(
-  context: CallsOptions['context'],
-  { via, session }: Caller,
-  limit: AbortController,
-): void {
-  if (via === 'socket' || session === null || context.session(session.id) !== null) return;
-  const action = 'continuing this call';
-  limit.abort(new ClusterError('LOGIN_REQUIRED', { action }));
+  };
+  return { signal: limit.signal, release };
 }
 
 /**

@@ -15,7 +15,6 @@ import type { Certificate } from '../trust/certificates.ts';
 import { isCode } from '../trust/secret-file.ts';
 import type { ApiContext } from './context.ts';
 import { EventFollowers } from './events.ts';
-import { answerPlainHttp } from './plain-http.ts';
 import { addRoutes, type RouteOptions } from './routes.ts';
 import { listenOnSocket } from './unix-socket.ts';
 import { serveUpgrades } from './upgrade.ts';
@@ -80,10 +79,11 @@ export function createApi(context: ApiContext, changes: Partial<ApiLimits> = {})
   const limits = { ...defaultLimits, ...changes };
   const serverLimits = serverOptions(limits);
   const followers = new EventFollowers(context.clock);
-  const counts = { refused: 0, handshakesFailed: 0, requestsRefused: 0 };
+  const counts = { connectionsRefused: 0, handshakesFailed: 0, requestsRefused: 0 };
   let socket: Listener | null = null;
   let https: Listener | null = null;
   const closeHttps = async (): Promise<void> => {
+    followers.closeAll();
     const closing = https;
     https = null;
     await closing?.close();
@@ -109,30 +109,22 @@ export function createApi(context: ApiContext, changes: Partial<ApiLimits> = {})
         ),
       );
       boundConnections(made.server, limits, counts);
-      made.server.on('tlsClientError', (error, failed) =>
-        answerPlainHttp(error, failed, made.connections, limits.handshakeMsMax),
-      );
+      answerPlainHttp(made, limits.handshakeMsMax);
       await listenOnPort(made, address, port);
       https = made;
       return (made.server.address() as AddressInfo).port;
     },
     setCertificate: (certificate) =>
       (https?.server as HttpsServer | undefined)?.setSecureContext(tlsOptions(certificate)),
-    closeHttps: async () => {
-      followers.closeAll();
-      await closeHttps();
-    },
+    closeHttps,
     close: async () => {
-      followers.closeAll();
       await Promise.all([closeHttps(), socket?.close()]);
       socket = null;
     },
     counters: () => ({
       socketConnections: socket?.connections.size ?? 0,
       httpsConnections: https?.connections.size ?? 0,
-      connectionsRefused: counts.refused,
-      handshakesFailed: counts.handshakesFailed,
-      requestsRefused: counts.requestsRefused,
+      ...counts,
       eventFollowers: followers.count,
     }),
   };
@@ -192,11 +184,11 @@ async function makeListener(
 function boundConnections(
   server: Server,
   limits: ApiLimits,
-  counts: { refused: number; handshakesFailed: number },
+  counts: { connectionsRefused: number; handshakesFailed: number },
 ): void {
   server.maxConnections = limits.httpsConnectionsMax;
   const perAddress = new Map<string, number>();
-  server.on('drop', () => counts.refused++);
+  server.on('drop', () => counts.connectionsRefused++);
   server.on('tlsClientError', () => counts.handshakesFailed++);
   server.on('connection', (connection: Socket) => {
     const address = addressGroup(connection.remoteAddress ?? '');
@@ -208,8 +200,36 @@ function boundConnections(
       else perAddress.set(address, left);
     });
     if (count <= limits.connectionsPerAddressMax) return;
-    counts.refused++;
+    counts.connectionsRefused++;
     connection.destroy();
+  });
+}
+
+const plainText = 'This server requires HTTPS: add https:// to the start of the address.\n';
+const plainAnswer = [
+  'HTTP/1.1 400 Bad Request',
+  'Content-Type: text/plain; charset=utf-8',
+  `Content-Length: ${Buffer.byteLength(plainText)}`,
+  'Connection: close',
+  '',
+  plainText,
+].join('\r\n');
+
+/**
+ * Sends a readable error to plain HTTP requests on the HTTPS port. Users often omit 'https://', and their browser would
+ * otherwise show nothing.
+ */
+function answerPlainHttp({ server, connections }: Listener, limitMs: number): void {
+  server.on('tlsClientError', (error: Error, { remoteAddress, remotePort }: Socket) => {
+    if (!isCode(error, 'ERR_SSL_HTTP_REQUEST')) return;
+    // The event carries the TLS socket, but the answer must be written to the raw connection.
+    const raw = [...connections].find(
+      (one) => one.remotePort === remotePort && one.remoteAddress === remoteAddress,
+    );
+    if (raw === undefined) return;
+    raw.setTimeout(limitMs, () => raw.destroy());
+    raw.on('error', () => raw.destroy());
+    raw.resume().end(plainAnswer);
   });
 }
 

@@ -5,9 +5,14 @@
 import type { Writable } from 'node:stream';
 import { ClusterError } from '../errors.ts';
 import type { StreamIo } from '../operations/operation.ts';
-import type { PlanRows, ServerLine } from '../operations/wire.ts';
-import { progressCodeOf, wireLineBytesMax } from '../operations/wire.ts';
+import {
+  progressCodeOf,
+  wireLineBytesMax,
+  type PlanRows,
+  type ServerLine,
+} from '../operations/wire.ts';
 import { splitLines } from '../operations/wire-lines.ts';
+import { toWireError } from '../operations/wire-error.ts';
 
 /**
  * Progress lines are dropped once a slow client has this many unread bytes. Data lines are never dropped; the writer
@@ -27,16 +32,21 @@ export class LineWriter {
     this.#begin = begin;
   }
 
-  get isBegun(): boolean {
-    return this.#isBegun;
-  }
-
   /**
-   * Discards all further output. Called when the operation's error is sent as a normal HTTP response instead of a
-   * stream, since the operation may still write briefly afterward.
+   * Sends the result or the error of a call as the last line, and ends the stream. Rejects if the call fails before the
+   * first line, so that the caller can send a normal HTTP error. Further output is then discarded, since the operation
+   * may still write briefly afterward.
    */
-  refuse(): void {
-    this.#isRefused = true;
+  async finish(run: () => Promise<unknown>): Promise<void> {
+    try {
+      await this.write({ type: 'result', data: (await run()) ?? null });
+    } catch (error) {
+      this.#isRefused = !this.#isBegun;
+      if (this.#isRefused) throw error;
+      await this.write({ type: 'error', error: toWireError(error) });
+    }
+    this.begin();
+    this.#out.end();
   }
 
   begin(): void {
@@ -72,16 +82,13 @@ export class LineWriter {
     if (!this.#out.writableNeedDrain) this.#out.write('\n');
   }
 
-  end(): void {
-    this.begin();
-    this.#out.end();
-  }
-
-  io(input: AsyncIterable<unknown>): StreamIo {
+  /** Returns the operation's side of the stream. `input` is omitted for calls that only stream their response. */
+  io(input?: AsyncIterable<unknown>): StreamIo {
     const begin = (): void => this.begin();
     return {
       send: (data) => this.write({ type: 'data', data }),
       get input() {
+        if (input === undefined) return noInput;
         // Send the response headers now. The client sends no input until it receives them, so an operation that reads
         // before it writes would wait forever.
         begin();
@@ -99,8 +106,7 @@ export async function* readJsonLines(source: AsyncIterable<unknown>): AsyncGener
     yield parseLine(line);
 }
 
-/** An empty input stream, for calls that only stream their response. */
-export const noInput: AsyncIterable<unknown> = {
+const noInput: AsyncIterable<unknown> = {
   [Symbol.asyncIterator]: () => ({ next: () => Promise.resolve({ done: true, value: undefined }) }),
 };
 

@@ -6,10 +6,10 @@
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
+import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { addressGroup } from '../address-group.ts';
 import { asClusterError, ClusterError, errorTable } from '../errors.ts';
-import type { EditSession } from '../node-api.ts';
 import type { Caller } from '../operations/operation.ts';
 import { toWireError } from '../operations/wire-error.ts';
 import { introduceBodyBytesMax, introducePath } from '../trust/introduce.ts';
@@ -23,7 +23,7 @@ import type { EventFollowers } from './events.ts';
 import { isInvalidToken, loginRequired, displayTokenError } from './login-required.ts';
 import { metricsContentType, renderMetrics } from './metrics.ts';
 import { addWebUi, pagePath } from './web-ui.ts';
-import { ServedMethods } from './served-methods.ts';
+import { trackMethods, type WrongMethod } from './served-methods.ts';
 
 /**
  * Maximum request body size for authenticated callers. `trellis apply` uploads large files separately, in requests that
@@ -78,19 +78,19 @@ const displayRoute = 'POST /api/v1/cluster/live';
 const logins = ['login', 'enter', 'redeem'];
 
 export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
-  const served = new ServedMethods(app, options.context.bus);
+  const wrongMethod = trackMethods(app, options.context.bus);
   addParser(app);
-  addErrors(app, options, served);
+  addErrors(app, options, wrongMethod);
   app.addHook('onRequest', async (request, reply) => {
     reply.headers(securityHeaders);
     const path = pathOf(request.url);
     // Return 405 (wrong method) before authentication only if the path is public.
     if (request.is404 && ['GET', 'POST'].some((method) => isPublicRoute(method, path))) {
-      const wrong = served.refusal(request.method, path);
+      const wrong = wrongMethod(request.method, path);
       if (wrong !== null) throw wrong;
     }
     // Authenticate before the body is read. This throws LOGIN_REQUIRED.
-    callerOf(options, request.raw, request.method, path, request.ip);
+    callerOf(options, request.raw);
   });
   addPublicRoutes(app, options);
   addBundle(app, options);
@@ -100,9 +100,8 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
   );
   app.get('/api/v1/events', (request, reply) => {
     const { context, via } = options;
-    const node = context.node();
-    if (node === null) throw new ClusterError('NOT_INITIALISED');
-    const { session } = callerOf(options, request.raw, 'GET', '/api/v1/events', request.ip);
+    const node = inCluster(context.node());
+    const { session } = callerOf(options, request.raw);
     // On the unix socket, file permissions control access, so the event stream stays open when a login ends.
     const watched = via === 'socket' || session === null ? null : context.bus.watch(session);
     const lastId = request.headers['last-event-id'];
@@ -117,10 +116,7 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
     { bodyLimit: bodyBytesMax },
     (request, reply) => runOperation(options, request, reply),
   );
-  addCalls(app, {
-    context: options.context,
-    callerOf: ({ raw, method, url, ip }) => callerOf(options, raw, method, pathOf(url), ip),
-  });
+  addCalls(app, options.context, ({ raw }) => callerOf(options, raw));
   const limits = new JoinRateLimits(() => options.context.clock.monotonicMs());
   const login = {
     bodyLimit: joinBodyBytesMax,
@@ -139,13 +135,7 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
  * Identifies the caller of a request. Over HTTPS, throws LOGIN_REQUIRED if the token is missing or invalid, unless the
  * route is public. On the unix socket, the `trellis-operator` header selects one of the logged-in operators.
  */
-export function callerOf(
-  { context, via }: RouteOptions,
-  request: { headers: Record<string, string | string[] | undefined> },
-  method: string,
-  path: string,
-  address: string,
-): Caller {
+export function callerOf({ context, via }: RouteOptions, request: IncomingMessage): Caller {
   if (via === 'socket') {
     const operator = request.headers['trellis-operator'];
     return {
@@ -153,27 +143,19 @@ export function callerOf(
       session: context.socketSession(typeof operator === 'string' ? operator : undefined),
     };
   }
-  const token = bearerOf(request.headers['authorization']);
-  const display = token === null ? null : context.tokens.displays.find(token);
+  const { method = 'GET', headers } = request;
+  const path = pathOf(request.url);
+  const address = addressOf(request);
+  const token = /^Bearer ([\w-]{20,200})$/i.exec(headers.authorization ?? '')?.[1];
+  const display = token === undefined ? null : context.tokens.displays.find(token);
   if (display !== null && `${method} ${path}` === displayRoute)
     return { via, session: null, display, address };
-  const session = token === null ? null : sessionOf(context, token);
-  if (session === null && !isPublicRoute(method, path)) {
-    if (display !== null) throw displayTokenError(display.name, `${method} ${path.slice(0, 100)}`);
-    throw loginRequired(`${method} ${path.slice(0, 100)}`, request.headers['authorization']);
-  }
-  return { via, session, address };
-}
-
-function bearerOf(header: string | string[] | undefined): string | null {
-  return typeof header === 'string'
-    ? (/^Bearer ([\w-]{20,200})$/i.exec(header)?.[1] ?? null)
-    : null;
-}
-
-function sessionOf(context: ApiContext, token: string): EditSession | null {
-  const session = context.tokens.find(token);
-  return session === null ? null : context.session(session.id);
+  const issued = token === undefined ? null : context.tokens.find(token);
+  const session = issued === null ? null : context.session(issued.id);
+  if (session !== null || isPublicRoute(method, path)) return { via, session, address };
+  const action = `${method} ${path.slice(0, 100)}`;
+  if (display !== null) throw displayTokenError(display.name, action);
+  throw loginRequired(action, headers.authorization);
 }
 
 function isPublicRoute(method: string, path: string): boolean {
@@ -204,21 +186,19 @@ function addParser(app: FastifyInstance): void {
       if (!isUtf8(bytes)) throw new Error('not UTF-8');
       done(null, bytes.length === 0 ? {} : (JSON.parse(bytes.toString('utf8')) as unknown));
     } catch (error) {
-      done(
-        new ClusterError('INVALID', { reason: 'the request body is not valid UTF-8 JSON' }, error),
-        undefined,
-      );
+      const reason = 'the request body is not valid UTF-8 JSON';
+      done(new ClusterError('INVALID', { reason }, error), undefined);
     }
   });
 }
 
-function addErrors(app: FastifyInstance, options: RouteOptions, served: ServedMethods): void {
+function addErrors(app: FastifyInstance, options: RouteOptions, wrongMethod: WrongMethod): void {
   const { context } = options;
   app.setNotFoundHandler((request) => {
     const path = pathOf(request.url);
     const name = `${request.method} ${path}`.slice(0, 200);
     throw (
-      served.refusal(request.method, path) ??
+      wrongMethod(request.method, path) ??
       new ClusterError('NOT_FOUND', { kind: 'route', name, list: 'GET /openapi.json' })
     );
   });
@@ -274,36 +254,32 @@ function addPublicRoutes(app: FastifyInstance, { context }: RouteOptions): void 
     return reply.type('text/x-shellscript; charset=utf-8').send(context.pinnedScript());
   });
   app.get('/join', async (_request, reply) => {
-    const script = context.joinScript();
-    if (script === null) throw new ClusterError('NOT_INITIALISED');
+    const script = inCluster(context.joinScript());
     return reply.type('text/x-shellscript; charset=utf-8').send(script);
   });
-  const admission = (): NonNullable<ReturnType<ApiContext['admission']>> => {
-    const found = context.admission();
-    if (found === null) throw new ClusterError('NOT_INITIALISED');
-    return found;
-  };
-  const limit = { bodyLimit: joinBodyBytesMax };
-  app.post('/api/v1/join', limit, async (request) =>
-    admission().join(request.body, addressOf(request)),
-  );
-  app.post(introducePath, { bodyLimit: introduceBodyBytesMax }, async (request) =>
-    admission().introduce(request.body, addressOf(request)),
-  );
-  app.post('/api/v1/join/check', limit, async (request) =>
-    admission().check(request.body, addressOf(request)),
-  );
+  for (const [path, method, bodyLimit] of [
+    ['/api/v1/join', 'join', joinBodyBytesMax],
+    [introducePath, 'introduce', introduceBodyBytesMax],
+    ['/api/v1/join/check', 'check', joinBodyBytesMax],
+  ] as const)
+    app.post(path, { bodyLimit }, async (request) =>
+      inCluster(context.admission())[method](request.body, addressOf(request)),
+    );
 }
 
-function addressOf(request: FastifyRequest): string {
-  // `request.ip` is undefined on the unix socket, despite its type.
-  return (request.ip as string | undefined) ?? 'socket';
+/** Requires something that exists only while the host is in a cluster. */
+function inCluster<T>(value: T | null): T {
+  if (value === null) throw new ClusterError('NOT_INITIALISED');
+  return value;
+}
+
+function addressOf({ socket }: Pick<IncomingMessage, 'socket'>): string {
+  return socket.remoteAddress ?? 'socket';
 }
 
 function addBundle(app: FastifyInstance, { context }: RouteOptions): void {
-  /** Number of downloads in progress, by client address or address range. */
-  const sending = new Map<string, number>();
-  const countOf = (from: string): number => sending.get(from) ?? 0;
+  /** The client address or address range of each download in progress. */
+  const sending = new Map<FastifyReply, string>();
   app.get<{ Params: { '*': string } }>('/bundle/*', async (request, reply) => {
     const path = request.params['*'];
     const isPlain = path.split('/').every((part) => /^[\w.+-]+$/.test(part) && !/^\.+$/.test(part));
@@ -315,14 +291,11 @@ function addBundle(app: FastifyInstance, { context }: RouteOptions): void {
         list: 'GET /join',
       });
     const from = addressGroup(addressOf(request));
-    const all = [...sending.values()].reduce((sum, count) => sum + count, 0);
-    if (all >= bundlesMax || countOf(from) >= bundlesPerAddressMax)
+    const own = [...sending.values()].filter((address) => address === from).length;
+    if (sending.size >= bundlesMax || own >= bundlesPerAddressMax)
       throw new ClusterError('BUSY', { max: bundlesPerAddressMax, what: 'downloads' });
-    sending.set(from, countOf(from) + 1);
-    reply.raw.once('close', () => {
-      if (countOf(from) > 1) sending.set(from, countOf(from) - 1);
-      else sending.delete(from);
-    });
+    sending.set(reply, from);
+    reply.raw.once('close', () => sending.delete(reply));
     // Time out stalled downloads, which would otherwise count toward the download limit forever and block other hosts
     // from joining.
     reply.raw.setTimeout(bundleSilenceMsMax, () => reply.raw.destroy());
@@ -355,7 +328,7 @@ async function runOperation(
   name = request.params as OperationRoute['Params'],
 ): Promise<unknown> {
   const { bus } = options.context;
-  const caller = callerOf(options, request.raw, request.method, pathOf(request.url), request.ip);
+  const caller = callerOf(options, request.raw);
   const call = { ...name, params: request.body ?? {} };
   const operation = bus.find(name.group, name.command);
   const isLines =

@@ -3,37 +3,26 @@ import type { FastifyInstance } from 'fastify';
 import { ClusterError } from '../errors.ts';
 import type { Bus } from '../operations/bus.ts';
 
-interface Served {
-  readonly path: RegExp;
-  readonly methods: readonly string[];
-}
+/** Returns a WRONG_METHOD error that lists the allowed methods, or null if the path does not exist. */
+export type WrongMethod = (method: string, path: string) => ClusterError | null;
 
-export class ServedMethods {
-  readonly #bus: Pick<Bus, 'find'>;
-  readonly #served: Served[] = [];
-
-  /** Must be constructed before any route is added to `app`. */
-  constructor(app: FastifyInstance, bus: Pick<Bus, 'find'>) {
-    this.#bus = bus;
-    app.addHook('onRoute', ({ url, method }) => {
-      this.#served.push({ path: patternOf(url), methods: [method].flat() });
+/** Must be called before any route is added to `app`. */
+export function trackMethods(app: FastifyInstance, bus: Pick<Bus, 'find'>): WrongMethod {
+  const served: { readonly pattern: RegExp; readonly methods: readonly string[] }[] = [];
+  app.addHook('onRoute', ({ url, method }) => {
+    served.push({ pattern: patternOf(url), methods: [method].flat() });
+  });
+  return (method, path) => {
+    const fitting = served.filter(({ pattern }) => {
+      const match = pattern.exec(path);
+      // All operations share one route, so also check that the matched operation exists.
+      const { group, command = '' } = match?.groups ?? {};
+      return match !== null && (group === undefined || bus.find(group, command) !== null);
     });
-  }
-
-  /** Returns a WRONG_METHOD error that lists the allowed methods, or null if the path does not exist. */
-  refusal(method: string, path: string): ClusterError | null {
-    const fitting = this.#served.filter((one) => this.#isThere(one.path.exec(path)));
     const allow = [...new Set(fitting.flatMap(({ methods }) => methods))].toSorted();
-    return allow.length === 0
-      ? null
-      : new ClusterError('WRONG_METHOD', { method, path: path.slice(0, 200), allow });
-  }
-
-  /** All operations share one route, so also check that the matched operation exists. */
-  #isThere(match: RegExpExecArray | null): boolean {
-    const { group, command = '' } = match?.groups ?? {};
-    return match !== null && (group === undefined || this.#bus.find(group, command) !== null);
-  }
+    if (allow.length === 0) return null;
+    return new ClusterError('WRONG_METHOD', { method, path: path.slice(0, 200), allow });
+  };
 }
 
 /**

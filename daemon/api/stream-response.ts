@@ -5,18 +5,10 @@
 import type { ServerResponse } from 'node:http';
 import type { FastifyReply } from 'fastify';
 import type { CallControl } from '../operations/bus.ts';
-import type { StreamIo } from '../operations/operation.ts';
-import { toWireError } from '../operations/wire-error.ts';
 import type { Clock } from '../ports.ts';
-import { LineWriter, noInput, disconnectedError } from './lines.ts';
+import { LineWriter, disconnectedError } from './lines.ts';
 import { every } from '../every.ts';
-
-/** The input side of a bidirectional call. See `calls.ts`. */
-export interface LinesInput {
-  readonly input: AsyncIterable<unknown>;
-  /** Called once, right after the response headers are written. */
-  onBegin(response: ServerResponse): void;
-}
+import type { CallLine } from '../operations/wire.ts';
 
 interface LinesOptions {
   /**
@@ -24,7 +16,8 @@ interface LinesOptions {
    * lines.
    */
   readonly beats: Clock | null;
-  readonly taking?: LinesInput;
+  /** The input of a bidirectional call, and the line that announces the call. See `calls.ts`. */
+  readonly taking?: { readonly input: AsyncIterable<unknown>; readonly first: CallLine };
 }
 
 /** Heartbeat interval. Heartbeats stop proxies from closing an idle stream and reveal clients that have disconnected. */
@@ -46,30 +39,15 @@ export async function streamResponse(
       'x-accel-buffering': 'no',
     };
     raw.writeHead(200, headers as Record<string, string>);
-    taking?.onBegin(raw);
+    if (taking !== undefined) raw.write(`${JSON.stringify(taking.first)}\n`);
   });
-  const io: StreamIo = {
-    send: (data) => lines.write({ type: 'data', data }),
-    input: noInput,
+  const control: CallControl = {
+    signal: disconnectSignal(raw),
+    io: lines.io(taking?.input),
+    progress: (text, plan) => lines.progress(text, plan),
   };
   const stopHeartbeat = beats === null ? null : every(beats, heartbeatMs, () => lines.beat());
-  try {
-    const data = await run({
-      signal: disconnectSignal(raw),
-      io: taking === undefined ? io : lines.io(taking.input),
-      progress: (text, plan) => lines.progress(text, plan),
-    });
-    await lines.write({ type: 'result', data: data ?? null });
-  } catch (error) {
-    if (!lines.isBegun) {
-      lines.refuse();
-      throw error;
-    }
-    await lines.write({ type: 'error', error: toWireError(error) });
-  } finally {
-    stopHeartbeat?.();
-  }
-  lines.end();
+  await lines.finish(() => run(control)).finally(stopHeartbeat);
   return reply;
 }
 

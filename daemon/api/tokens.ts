@@ -1,6 +1,6 @@
 /** Bearer tokens for the HTTPS API. Tokens are random, are stored only as hashes, and expire with their session. */
 import type { EditSession } from '../node-api.ts';
-import type { TokenIssuer } from '../operations/operators/operator-deps.ts';
+import type { TokenIssuer } from '../operations/operators/logins.ts';
 import type { Displays } from '../trust/displays.ts';
 import { randomToken, hashToken } from '../trust/text-forms.ts';
 
@@ -24,10 +24,10 @@ export class TokenTable implements TokenIssuer {
   }
 
   issue(session: EditSession): string {
-    this.#prune();
-    const oldest = this.#sessions.keys().next();
-    if (this.#sessions.size >= tokensMax && oldest.done !== true)
-      this.#sessions.delete(oldest.value);
+    for (const [hash, held] of this.#sessions)
+      if (held.expiresAtWallMs <= this.#wallMs()) this.#sessions.delete(hash);
+    const [oldest] = this.#sessions.keys();
+    if (this.#sessions.size >= tokensMax && oldest !== undefined) this.#sessions.delete(oldest);
     const token = prefix + randomToken(32);
     this.#sessions.set(hashToken(token), session);
     return token;
@@ -51,11 +51,5 @@ export class TokenTable implements TokenIssuer {
   find(token: string): EditSession | null {
     const session = this.#sessions.get(hashToken(token));
     return session !== undefined && session.expiresAtWallMs > this.#wallMs() ? session : null;
-  }
-
-  #prune(): void {
-    for (const [hash, held] of this.#sessions) {
-      if (held.expiresAtWallMs <= this.#wallMs()) this.#sessions.delete(hash);
-    }
   }
 }

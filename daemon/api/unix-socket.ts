@@ -3,6 +3,7 @@
  * 660, with group `trellis` if it exists. The socket is created under a restrictive umask so that it never has wider
  * permissions.
  */
+import { once } from 'node:events';
 import { chmodSync, chownSync, lstatSync, mkdirSync, unlinkSync } from 'node:fs';
 import type { Server } from 'node:http';
 import { createConnection } from 'node:net';
@@ -26,20 +27,16 @@ export async function listenOnSocket(server: Server, path: string): Promise<void
   // root.
   if (path === rootSocket && process.getuid?.() === 0) chmodSync(dirname(path), 0o711);
   await removeStale(path);
-  await new Promise<void>((resolve, reject) => {
-    const fail = (error: unknown): void =>
-      reject(new ClusterError('SOCKET_IN_USE', { socket: path, reason: reasonOf(error) }, error));
-    server.once('error', fail);
-    // `listen` creates the socket file synchronously, so the temporary umask affects nothing else in the process.
-    const umask = process.umask(0o117);
-    try {
-      server.listen(path, () => {
-        server.off('error', fail);
-        resolve();
-      });
-    } finally {
-      process.umask(umask);
-    }
+  const listening = once(server, 'listening');
+  // `listen` creates the socket file synchronously, so the temporary umask affects nothing else in the process.
+  const umask = process.umask(0o117);
+  try {
+    server.listen(path);
+  } finally {
+    process.umask(umask);
+  }
+  await listening.catch((error: unknown) => {
+    throw new ClusterError('SOCKET_IN_USE', { socket: path, reason: reasonOf(error) }, error);
   });
   giveToGroup(path);
 }
@@ -47,14 +44,9 @@ export async function listenOnSocket(server: Server, path: string): Promise<void
 async function removeStale(path: string): Promise<void> {
   const inUse = (reason: string): ClusterError =>
     new ClusterError('SOCKET_IN_USE', { socket: path, reason });
-  let isSocket: boolean;
-  try {
-    isSocket = lstatSync(path).isSocket();
-  } catch (error) {
-    if (isCode(error, 'ENOENT')) return;
-    throw error;
-  }
-  if (!isSocket) throw inUse('the path exists and is not a socket');
+  const stats = lstatSync(path, { throwIfNoEntry: false });
+  if (stats === undefined) return;
+  if (!stats.isSocket()) throw inUse('the path exists and is not a socket');
   if (await isListening(path)) throw inUse('another daemon is listening on it');
   unlinkSync(path);
 }
@@ -77,13 +69,7 @@ function isListening(path: string): Promise<boolean> {
 }
 
 function giveToGroup(path: string): void {
-  const gid = groupId();
-  if (gid === null || process.getuid?.() !== 0) return;
-  chownSync(path, 0, gid);
-}
-
-function groupId(): number | null {
   const groups = readIfExists('/etc/group')?.toString() ?? '';
   const id = new RegExp(`^${group}:[^:]*:(\\d+):`, 'm').exec(groups)?.[1];
-  return id === undefined ? null : Number(id);
+  if (id !== undefined && process.getuid?.() === 0) chownSync(path, 0, Number(id));
 }

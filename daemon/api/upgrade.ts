@@ -6,11 +6,11 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { asClusterError, ClusterError, errorTable } from '../errors.ts';
-import type { Call } from '../operations/bus.ts';
-import type { Caller } from '../operations/operation.ts';
+import type { Call } from '../operations/operation.ts';
 import { toWireError } from '../operations/wire-error.ts';
 import { LineWriter, readJsonLines, disconnectedError } from './lines.ts';
 import { callerOf, pathOf, securityHeaders, type RouteOptions } from './routes.ts';
+import type { CallControl } from '../operations/bus.ts';
 
 const protocol = 'trellis-stream';
 /** Maximum number of concurrent upgraded connections per listener. */
@@ -51,31 +51,22 @@ async function serve(
   const gone = new AbortController();
   connection.once('close', () => gone.abort(disconnectedError()));
   try {
-    const { call, caller } = parseRequest(request, options);
-    const data = await options.context.bus.run(call, caller, {
+    const caller = callerOf(options, request);
+    const call = callOf(request, options);
+    const control: CallControl = {
       signal: gone.signal,
       // Keep the connection open when the operation stops reading, so that it can still send its result.
       io: lines.io(readJsonLines(connection.iterator({ destroyOnReturn: false }))),
       progress: (text) => lines.progress(text),
-    });
-    await lines.write({ type: 'result', data: data ?? null });
+    };
+    await lines.finish(() => options.context.bus.run(call, caller, control));
   } catch (error) {
-    if (!lines.isBegun) {
-      refuse(connection, asClusterError(error));
-      return;
-    }
-    await lines.write({ type: 'error', error: toWireError(error) });
+    refuse(connection, asClusterError(error));
   }
-  lines.end();
 }
 
-function parseRequest(
-  request: IncomingMessage,
-  options: RouteOptions,
-): { call: Call; caller: Caller } {
+function callOf(request: IncomingMessage, options: RouteOptions): Call {
   const path = pathOf(request.url);
-  const address = request.socket.remoteAddress ?? 'socket';
-  const caller = callerOf(options, request, request.method ?? 'GET', path, address);
   const [, group, command] = /^\/api\/v1\/([\w-]{1,40})\/([\w-]{1,40})$/.exec(path) ?? [];
   if (
     group === undefined ||
@@ -93,10 +84,7 @@ function parseRequest(
       reason: `${group} ${command} is not a streaming operation`,
     });
   }
-  return {
-    call: { group, command, params: parseParams(request.headers['trellis-params']) },
-    caller,
-  };
+  return { group, command, params: parseParams(request.headers['trellis-params']) };
 }
 
 function parseParams(header: string | string[] | undefined): unknown {

@@ -1,6 +1,5 @@
 /** Builds all rows of the live stream from this host's local state, without contacting other hosts. */
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { ServiceChange } from '../../crdt/plan.ts';
 import { addressPort } from '../net/format-address.ts';
 import type { NodeApi } from '../node-api.ts';
@@ -9,7 +8,6 @@ import type { HostRow } from '../operations/hosts/host-answers.ts';
 import type { InstanceRow } from '../operations/services/service-answers.ts';
 import { hostFactOf, instancesOf } from '../operations/hosts/host-rows.ts';
 import type { DrainedHost } from '../operations/hosts/remaining-instances.ts';
-import type { LeaseRow } from '../operations/leases/lease-answers.ts';
 import { leaseRows } from '../operations/leases/lease-rows.ts';
 import { isExclusive } from '../operations/services/service-rows.ts';
 import type { ServiceStatus } from '../operations/services/service-status.ts';
@@ -39,31 +37,21 @@ export function snapshotOf(node: NodeApi, seen: Situation, memory = new RowCache
   // Informational findings are left out, because the rows of the affected objects already show them.
   const findings = findingsIn(seen).filter((finding) => !isInformational(finding));
   const events = seen.events.slice(-eventsMax);
+  const serviceRow = (one: ServiceStatus): LiveService => {
+    const service = services.get(one.row.name);
+    const last = service === undefined ? undefined : changes.get(service.id);
+    return memory.keep(one, [service, storage, last], () => serviceOf(node, one, last));
+  };
   return {
     cluster: new Map([['cluster', clusterOf(node, seen)]]),
-    findings: mapOf(findings, ({ id }) => id, same),
-    services: mapOf(
-      seen.services,
-      ({ row }) => row.name,
-      (one) => {
-        const service = services.get(one.row.name);
-        const last = service === undefined ? undefined : changes.get(service.id);
-        return memory.keep(one, [service, storage, last], () => serviceOf(node, one, last));
-      },
-    ),
-    hosts: mapOf(
-      seen.hosts,
-      ({ id }) => id,
-      (one) => hostOf(node, one, seen),
-    ),
-    leases: mapOf(held, ({ name }) => name, leaseOf),
-    conflicts: mapOf(seen.conflicts, ({ id }) => id, same),
-    events: mapOf(events, ({ host, seq, at }) => `${host}/${seq}/${at}`, same),
+    findings: new Map(findings.map((row) => [row.id, row])),
+    services: new Map(seen.services.map((one) => [one.row.name, serviceRow(one)])),
+    hosts: new Map(seen.hosts.map((row) => [row.id, hostOf(node, row, seen)])),
+    // The expiry countdown is left out, because it would change the row on every poll.
+    leases: new Map(held.map(({ expiresInMs: _expires, ...row }) => [row.name, row])),
+    conflicts: new Map(seen.conflicts.map((row) => [row.id, row])),
+    events: new Map(events.map((row) => [`${row.host}/${row.seq}/${row.at}`, row])),
   };
-}
-
-function same<Row>(row: Row): Row {
-  return row;
 }
 
 /**
@@ -76,24 +64,8 @@ export function instancesIn(
 ): ReadonlyMap<string, InstanceRow> {
   const isMeant = ({ service, host }: InstanceRow): boolean =>
     (of.service ?? service) === service && (of.host ?? host) === host;
-  return mapOf(
-    everywhere.filter(isMeant),
-    ({ instance, host }) => `${instance}/${host}`,
-    (row) => ({ ...row, ageMs: 0, steadyMs: 0 }),
-  );
-}
-
-function mapOf<One, Row>(
-  items: readonly One[],
-  idOf: (item: One) => string,
-  rowOf: (item: One) => Row,
-): Map<string, Row> {
-  return new Map(items.map((item) => [idOf(item), rowOf(item)]));
-}
-
-/** Omits the expiry countdown, which would change the row on every poll. */
-function leaseOf({ expiresInMs: _expires, ...row }: LeaseRow): LiveRows['leases'] {
-  return row;
+  const rows = everywhere.filter(isMeant).map((row) => ({ ...row, ageMs: 0, steadyMs: 0 }));
+  return new Map(rows.map((row) => [`${row.instance}/${row.host}`, row]));
 }
 
 function clusterOf(node: NodeApi, seen: Situation): LiveCluster {
@@ -122,7 +94,7 @@ function peersOf(node: NodeApi): LiveCluster['peers'] {
     .hosts()
     .filter(({ id, liveness }) => id !== node.self.host && liveness === 'alive')
     .flatMap((host) => {
-      const fact: HostFact | null = hostFactOf(node, host);
+      const fact = hostFactOf(node, host);
       if (fact === null || fact.apiPort === 0 || fact.advertise === '') return [];
       const address = addressPort(fact.advertise, fact.apiPort);
       return [{ host: host.name, address, env: host.env }];

@@ -26,12 +26,6 @@ const knownMax = 1_000;
 /** If a container's cgroup was not found, skip this many readings of its usage before searching again. */
 const hiddenReads = 20;
 
-interface Files {
-  readonly cpu: string;
-  readonly memory: string;
-  readonly isV2: boolean;
-}
-
 export class ContainerUsages {
   readonly #root: string;
   /** Cgroup path templates with an '{id}' placeholder, most recently successful first. */
@@ -51,26 +45,18 @@ export class ContainerUsages {
    * runs in a container.
    */
   async read(id: string): Promise<ContainerUsage | null> {
-    const files = this.#files();
+    const isV2 = existsSync(join(this.#root, 'cgroup.controllers'));
+    const cpu = isV2 ? this.#root : join(this.#root, 'cpuacct');
+    const memory = isV2 ? this.#root : join(this.#root, 'memory');
     const known = this.#known.get(id) ?? 0;
     if (typeof known === 'number' && known > 0) {
       this.#known.set(id, known - 1);
       return null;
     }
-    const path = typeof known === 'string' ? known : await this.#find(files.cpu, id);
+    const path = typeof known === 'string' ? known : await this.#find(cpu, id);
     if (path !== known) this.#remember(id, path);
     if (path === null) return null;
-    return unlessGone(
-      () => usageOf(join(files.cpu, path), join(files.memory, path), files.isV2),
-      null,
-    );
-  }
-
-  #files(): Files {
-    const root = this.#root;
-    const isV2 = existsSync(join(root, 'cgroup.controllers'));
-    if (isV2) return { cpu: root, memory: root, isV2 };
-    return { cpu: join(root, 'cpuacct'), memory: join(root, 'memory'), isV2 };
+    return unlessGone(() => usageOf(join(cpu, path), join(memory, path), isV2), null);
   }
 
   #remember(id: string, path: string | null): void {

@@ -20,7 +20,7 @@ import {
 import type { Lane } from './lanes.ts';
 import { compareNames } from './order.ts';
 import { nameFont, iconWidth, textFont, textWidth } from './sizes.ts';
-import { listed, visibleText, wrapped } from './text.ts';
+import { listed, visibleText, wrapped, namesMax } from './text.ts';
 import {
   hostCounts,
   hostStatusText,
@@ -43,8 +43,6 @@ export interface BoxText extends Omit<MapBox, keyof MapBounds | 'lane'> {
  */
 const listLinesMax = 3;
 const runsLinesMax = 5;
-/** An upper bound on the number of names that fit in a box on the map. */
-const namesMax = 64;
 
 /** One item of text in a box on the map, such as a host's address, with the number of lines reserved for it. */
 interface Detail {
@@ -107,24 +105,26 @@ export class BoxTexts {
   ofLane({ name, members }: Lane<MapItem>): BoxText {
     const hosts = members.filter(isHost);
     const work = members.filter((member): member is KnownWorkload => !isHost(member));
-    const [kind, state, before] =
-      work.length === 0
-        ? (['hosts', this.#hostCounts(hosts), 'not ready: '] as const)
-        : (['services', this.#workCounts(work), 'failing: '] as const);
     const calm = new Set(['ready', 'drained']);
-    const failing = members.filter((one) =>
-      isHost(one) ? !calm.has(one.state) : needsAttention(toneOf(one)),
-    );
+    const failing = members
+      .filter((one) => (isHost(one) ? !calm.has(one.state) : needsAttention(toneOf(one))))
+      .map((one) => one.name);
+    const ready = hosts.filter(({ state }) => state === 'ready').length;
+    const isHosts = work.length === 0;
+    const state = isHosts
+      ? this.#counts(hostCounts(hosts), `${ready} of ${hosts.length} ready`)
+      : this.#counts(workCounts(work), `${failing.length} of ${work.length} failing`);
+    const before = isHosts ? 'not ready: ' : 'failing: ';
     return {
       id: `lane/${name}`,
-      kind,
+      kind: isHosts ? 'hosts' : 'services',
       name,
       count: members.length,
       state,
       tone: worstOf(members.map(toneOf)),
       isAbsent: false,
       title: this.#lines(name, textWidth, nameFont),
-      facts: failing.length === 0 ? [] : [this.#list(before, namesOf(failing), listLinesMax)],
+      facts: failing.length === 0 ? [] : [this.#list(before, failing, listLinesMax)],
       linesMax: listLinesMax,
     };
   }
@@ -168,24 +168,17 @@ export class BoxTexts {
     const roleHosts = this.#roleHosts.get(storage.role) ?? noHosts;
     const isCopied = kind === 'copied';
     const before = isCopied ? 'in sync on ' : 'files also on ';
-    const having = others.filter(({ hasFiles, isInSync }) => (isCopied ? isInSync : hasFiles));
-    const user = activeOn === null ? [] : [activeOn];
+    const having = others
+      .filter((one) => (isCopied ? one.isInSync : one.hasFiles))
+      .map(({ host }) => host);
     const havingMax = this.#linesForHosts(before, roleHosts, roleHosts.count - 1);
+    const user = activeOn === null ? [] : [activeOn];
+    const userMax = this.#linesForHosts('in use on ', roleHosts, 1);
     return {
       head: { kind: 'storage', state: storageStatusText(storage) } as const,
       body: [
-        this.#changing(
-          'in use on ',
-          user,
-          this.#linesForHosts('in use on ', roleHosts, 1),
-          'not in use',
-        ),
-        this.#changing(
-          before,
-          having.map(({ host }) => host),
-          havingMax,
-          '',
-        ),
+        this.#changing('in use on ', user, userMax, 'not in use'),
+        this.#changing(before, having, havingMax, ''),
         ...this.#next(lease, roleHosts),
       ],
     };
@@ -198,19 +191,9 @@ export class BoxTexts {
     return [this.#changing('failover to ', lease.next, linesMax, none)];
   }
 
-  /** Formats the host count for each state if that fits on one line, and otherwise only the number of ready hosts. */
-  #hostCounts(hosts: readonly KnownHost[]): string {
-    const counts = hostCounts(hosts);
-    const ready = hosts.filter(({ state }) => state === 'ready').length;
-    const isShort = this.#lines(counts, textWidth - iconWidth).length === 1;
-    return isShort ? counts : `${ready} of ${hosts.length} ready`;
-  }
-
-  #workCounts(work: readonly KnownWorkload[]): string {
-    const counts = workCounts(work);
-    const failing = work.filter((one) => needsAttention(toneOf(one))).length;
-    const isShort = this.#lines(counts, textWidth - iconWidth).length === 1;
-    return isShort ? counts : `${failing} of ${work.length} failing`;
+  /** Returns the count for each state if that fits on one line, and otherwise the brief text. */
+  #counts(counts: string, brief: string): string {
+    return this.#lines(counts, textWidth - iconWidth).length === 1 ? counts : brief;
   }
 
   #fixed(text: string): Detail {
@@ -243,9 +226,7 @@ export class BoxTexts {
 
   /** Returns the number of lines needed to list up to `most` hosts of a role, assuming the widest name for each. */
   #linesForHosts(before: string, { widest, count }: RoleHosts, most: number): number {
-    const names = Array<string>(Math.min(namesMax, Math.max(0, Math.min(count, most)))).fill(
-      widest,
-    );
+    const names = Array<string>(Math.max(0, Math.min(namesMax, count, most))).fill(widest);
     return Math.min(listLinesMax, this.#linesOf(before, names));
   }
 
@@ -267,10 +248,6 @@ export class BoxTexts {
     const room = { width: textWidth, font: textFont, measure: this.#measure, linesMax };
     return listed(before, names, room);
   }
-}
-
-function namesOf(things: readonly { readonly name: string }[]): readonly string[] {
-  return things.map(({ name }) => name);
 }
 
 /** Groups the names of items by key. An item may have several keys. */

@@ -17,6 +17,7 @@ import {
   rowGap,
   stateLine,
   textLine,
+  laneWidth,
 } from './sizes.ts';
 
 /** A lane (a titled group of boxes on the map) that has not been positioned yet. */
@@ -108,10 +109,6 @@ function boxHeight({ title, linesMax }: BoxText): number {
   return 2 * padding + title.length * nameLine + stateLine + linesMax * textLine;
 }
 
-function laneWidth(columns: number): number {
-  return (columns - 1) * columnStep + boxWidth + 2 * laneEdge;
-}
-
 interface Cut {
   readonly now: Shelf | null;
   readonly later: Shelf | null;
@@ -159,35 +156,23 @@ function placed(shelves: readonly Shelf[]): Sheet {
   for (const shelf of shelves) {
     const height = heightOf(shelf);
     let x = margin;
-    for (const framed of shelf) {
-      const { block, columns, title } = framed;
+    for (const { block, columns, title, rows } of shelf) {
       // Lanes (groups of boxes) that stand side by side have one row each. Stretch that row so that they all have the
       // same height.
       const whole = height - titleHeight(title) - laneEdge;
-      const rows =
-        shelf.length === 1 ? framed.rows : framed.rows.map((row) => ({ ...row, height: whole }));
       lanes.push({ name: block.name, title, x, y, width: laneWidth(columns), height });
-      const place = { lane: block.name, left: x + laneEdge, top: y + titleHeight(title) };
-      boxes.push(...placedBoxes(rows, place));
+      let top = y + titleHeight(title);
+      for (const row of rows) {
+        const size = { width: boxWidth, height: shelf.length === 1 ? row.height : whole };
+        for (const [column, { linesMax: _, ...box }] of row.boxes.entries()) {
+          const left = x + laneEdge + column * columnStep;
+          boxes.push({ ...box, lane: block.name, x: left, y: top, ...size });
+        }
+        top += size.height + rowGap;
+      }
       x += columns * columnStep;
     }
     y += height + laneGap;
   }
   return { lanes, boxes, height: y - laneGap + margin };
-}
-
-function placedBoxes(
-  rows: readonly Row[],
-  { lane, left, top }: { readonly lane: string; readonly left: number; readonly top: number },
-): MapBox[] {
-  let y = top;
-  return rows.flatMap((row) => {
-    const here = y;
-    y += row.height + rowGap;
-    return row.boxes.map((text, column) => {
-      const { linesMax: _, ...box } = text;
-      const x = left + column * columnStep;
-      return { ...box, lane, x, y: here, width: boxWidth, height: row.height };
-    });
-  });
 }

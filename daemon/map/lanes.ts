@@ -3,7 +3,7 @@
  * Whether a host is online does not affect its lane.
  */
 import type { KnownHost } from './input.ts';
-import { compareNames } from './order.ts';
+import { byName } from './order.ts';
 import { readNetwork } from '../../crdt/addresses/networks.ts';
 
 export interface Lane<T> {
@@ -73,9 +73,7 @@ function lanesOf<T extends { readonly name: string }>(
   const own = [...groups].filter(([, group]) => group.length >= least);
   const small = [...groups.values()].filter((group) => group.length < least).flat();
   return [
-    ...own
-      .map(([name, group]) => ({ name: name ?? '', members: group }))
-      .toSorted((a, b) => compareNames(a.name, b.name)),
+    ...own.map(([name, group]) => ({ name: name ?? '', members: group })).toSorted(byName),
     { name: labels.small, members: small },
     { name: labels.none, members: nowhere },
   ]
@@ -91,10 +89,6 @@ function minLaneSize(sizes: readonly number[]): number {
   let least = 0;
   while (sizes.filter((size) => size >= least).length > lanesMax) least++;
   return least;
-}
-
-function byName(a: { readonly name: string }, b: { readonly name: string }): number {
-  return compareNames(a.name, b.name);
 }
 
 /** Returns the conventional subnet of an IP address (/24 for IPv4, /64 for IPv6), or null if the address is invalid. */

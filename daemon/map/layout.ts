@@ -14,7 +14,7 @@ import {
   type KnownLease,
 } from './input.ts';
 import { hostLanes, roleLanes, type Lane } from './lanes.ts';
-import { compareNames } from './order.ts';
+import { compareNames, byName } from './order.ts';
 import { sheetsOf, type Block, type Sheet } from './grid.ts';
 import { laneFont, margin, widthOf } from './sizes.ts';
 import { visibleText, wrapped } from './text.ts';
@@ -138,20 +138,20 @@ function inOrder(known: MapInput): MapInput {
     ...known,
     hosts: known.hosts
       .map((host) => ({ ...host, roles: host.roles.toSorted(compareNames) }))
-      .toSorted((a, b) => compareNames(a.name, b.name) || compareText(a.env, b.env)),
+      .toSorted((a, b) => byName(a, b) || compareText(a.env, b.env)),
     services: known.services
       .map((service) => ({
         ...service,
         on: service.on.toSorted(compareNames),
         uses: service.uses.toSorted(compareNames),
       }))
-      .toSorted((a, b) => compareNames(a.name, b.name)),
+      .toSorted(byName),
     storage: known.storage
       .map((storage) => ({
         ...storage,
         others: storage.others.toSorted((a, b) => compareNames(a.host, b.host)),
       }))
-      .toSorted((a, b) => compareNames(a.name, b.name)),
+      .toSorted(byName),
   };
 }
 

@@ -14,6 +14,10 @@ export function compareNames(a: string, b: string): number {
   return ours.length - others.length || compareText(a, b);
 }
 
+export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
+  return compareNames(a.name, b.name);
+}
+
 function partsOf(name: string): readonly string[] {
   return name.match(/[0-9]+|[^0-9]+/g) ?? [];
 }

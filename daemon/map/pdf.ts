@@ -145,8 +145,5 @@ function winAnsiString(text: string): string {
 }
 
 function utf16String(text: string): string {
-  const codes = Array.from({ length: text.length }, (_, i) =>
-    text.charCodeAt(i).toString(16).padStart(4, '0'),
-  );
-  return `<feff${codes.join('')}>`;
+  return `<feff${Buffer.from(text, 'utf16le').swap16().toString('hex')}>`;
 }

@@ -35,14 +35,8 @@ function textShape(
   font: Font,
   colour: Color,
 ): TextShape {
-  return {
-    kind: 'text',
-    ...place,
-    y: place.y + place.lineHeight * baselineRatio,
-    ...font,
-    colour,
-    lines,
-  };
+  const baseline = place.y + place.lineHeight * baselineRatio;
+  return { kind: 'text', ...place, y: baseline, ...font, colour, lines };
 }
 
 /** Builds the map's header. `note` is appended to the last line, for example 'page 2 of 5'. */

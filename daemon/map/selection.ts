@@ -4,7 +4,7 @@
  */
 import type { MapAnswer, MapBox, MapBounds, MapRelation } from './response.ts';
 import { widthOnScreen } from './helvetica.ts';
-import { outlineOf, rectangle, type Shape } from './shapes.ts';
+import { outlineOf, rectangle, type Shape, type Outline } from './shapes.ts';
 import { labelFont } from './sizes.ts';
 
 /**
@@ -54,13 +54,12 @@ export function selectionOf(map: MapAnswer, id: string): Selection | null {
   };
 }
 
+function highlight(outline: Outline): Shape {
+  return { kind: 'path', outline, stroke: 'accent', width: 2 };
+}
+
 function frame({ x, y, width, height }: MapBounds): Shape {
-  return {
-    kind: 'path',
-    outline: rectangle(x, y, width, height, 6),
-    stroke: 'accent',
-    width: 2,
-  };
+  return highlight(rectangle(x, y, width, height, 6));
 }
 
 /**
@@ -74,8 +73,7 @@ function curve(from: MapBounds, to: MapBounds): Shape {
   const y1 = isAbove ? from.y : from.y + from.height;
   const y2 = isBelow ? to.y : to.y + to.height;
   const turn = isAbove || isBelow ? (y1 + y2) / 2 : Math.max(y1, y2) + 36;
-  const outline = outlineOf(['M', x1, y1], ['C', x1, turn, x2, turn, x2, y2]);
-  return { kind: 'path', outline, stroke: 'accent', width: 2 };
+  return highlight(outlineOf(['M', x1, y1], ['C', x1, turn, x2, turn, x2, y2]));
 }
 
 /** Draws a label on the top right edge of a box. */

@@ -30,7 +30,11 @@ export const laneGap = 12;
 export const margin = 24;
 export const headHeight = 92;
 
+export function laneWidth(columns: number): number {
+  return (columns - 1) * columnStep + boxWidth + 2 * laneEdge;
+}
+
 /** Returns the width of a map with the given number of columns. */
 export function widthOf(columns: number): number {
-  return (columns - 1) * columnStep + boxWidth + 2 * laneEdge + 2 * margin;
+  return laneWidth(columns) + 2 * margin;
 }

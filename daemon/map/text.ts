@@ -58,7 +58,7 @@ export function wrapped(text: string, { width, font, measure }: TextBounds): str
 }
 
 /** An upper bound on the number of names that fit in a box on the map. */
-const namesTriedMax = 64;
+export const namesMax = 64;
 
 /** Lists as many complete names as fit, as in 'on h1, h2 and 7 more'. If none fits, only the count is shown. */
 export function listed(
@@ -66,16 +66,16 @@ export function listed(
   names: readonly string[],
   bounds: TextBounds & { readonly linesMax: number },
 ): string[] {
-  const tried = names.slice(0, namesTriedMax).map((name) => visibleText(name));
+  const tried = names.slice(0, namesMax).map((name) => visibleText(name));
   const linesWith = (count: number): string[] => {
     const rest = names.length - count;
     const more = rest === 0 ? '' : count === 0 ? `${rest} with long names` : ` and ${rest} more`;
     return wrapped(`${before}${tried.slice(0, count).join(', ')}${more}`, bounds);
   };
   const fits = (count: number): boolean => linesWith(count).length <= bounds.linesMax;
-  if (names.length <= namesTriedMax && fits(names.length)) return linesWith(names.length);
+  if (names.length <= namesMax && fits(names.length)) return linesWith(names.length);
   let least = 0;
-  let most = Math.min(names.length - 1, namesTriedMax);
+  let most = Math.min(names.length - 1, namesMax);
   while (least < most) {
     const middle = Math.ceil((least + most) / 2);
     if (fits(middle)) least = middle;

@@ -11,7 +11,14 @@ import { hex, type Hash } from '../../crdt/ids.ts';
 import { startSha256 } from '../crypto.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { Log } from '../ports.ts';
-import { isNotFound, privateDirMode, privateFileMode, syncDirectory, writeAll } from './durable.ts';
+import {
+  isNotFound,
+  privateDirMode,
+  privateFileMode,
+  syncDirectory,
+  writeAll,
+  withFile,
+} from './durable.ts';
 
 const hashPattern = /^[0-9a-f]{64}$/;
 /** Free disk space is checked again each time this many bytes have been written. */
@@ -36,13 +43,17 @@ export interface Collected {
 
 export class BlobStore {
   readonly #options: BlobStoreOptions;
+  readonly #temporaryDir: string;
+  readonly #partsDir: string;
   readonly #sizes = new Map<Hash, number>();
 
   /** Indexes the stored files and removes temporary files left by a crash. Runs synchronously at startup. */
   constructor(options: BlobStoreOptions) {
     this.#options = options;
-    rmSync(this.#temporary(), { recursive: true, force: true });
-    for (const dir of [this.#temporary(), this.#parts(), join(options.dir, 'sha256')]) {
+    this.#temporaryDir = join(options.dir, 'tmp');
+    this.#partsDir = join(options.dir, 'parts');
+    rmSync(this.#temporaryDir, { recursive: true, force: true });
+    for (const dir of [this.#temporaryDir, this.#partsDir, join(options.dir, 'sha256')]) {
       mkdirSync(dir, { recursive: true, mode: privateDirMode });
     }
     for (const prefix of readdirSync(join(options.dir, 'sha256'))) {
@@ -108,13 +119,12 @@ export class BlobStore {
   async put(
     bytes: AsyncIterable<Uint8Array> | Uint8Array,
   ): Promise<{ hash: Hash; sizeBytes: number }> {
-    const temporary = join(this.#temporary(), randomUUID());
+    const temporary = join(this.#temporaryDir, randomUUID());
     const chunks = bytes instanceof Uint8Array ? [bytes] : bytes;
     const sum = startSha256();
     let sizeBytes = 0;
     try {
-      const file = await open(temporary, 'wx', privateFileMode);
-      try {
+      await withFile(temporary, 'wx', async (file) => {
         for await (const chunk of chunks) {
           await this.checkFloor(sizeBytes, chunk.length);
           await writeAll(file, chunk, sizeBytes);
@@ -122,14 +132,12 @@ export class BlobStore {
           sizeBytes += chunk.length;
         }
         await file.datasync();
-      } finally {
-        await file.close();
-      }
+      });
       const hash = hex(sum.digest()) as Hash;
-      await this.#adopt(temporary, hash, sizeBytes);
+      await this.adopt(temporary, hash, sizeBytes);
       return { hash, sizeBytes };
     } catch (error) {
-      throw this.#diskError(error);
+      throw this.diskError(error);
     } finally {
       await rm(temporary, { force: true });
     }
@@ -140,15 +148,10 @@ export class BlobStore {
    * disk is full.
    */
   async openPart(hash: Hash): Promise<BlobPart> {
-    const path = join(this.#parts(), `${hash}.part`);
     try {
-      return await BlobPart.open(path, hash, {
-        adopt: (size) => this.#adopt(path, hash, size),
-        checkFloor: (doneBytes, moreBytes) => this.checkFloor(doneBytes, moreBytes),
-        diskError: (error) => this.#diskError(error),
-      });
+      return await BlobPart.open(join(this.#partsDir, `${hash}.part`), hash, this);
     } catch (error) {
-      throw this.#diskError(error);
+      throw this.diskError(error);
     }
   }
 
@@ -167,8 +170,8 @@ export class BlobStore {
       removed++;
       freedBytes += sizeBytes;
     }
-    for (const name of readdirSync(this.#parts())) {
-      const path = join(this.#parts(), name);
+    for (const name of readdirSync(this.#partsDir)) {
+      const path = join(this.#partsDir, name);
       if (isReferenced(name.replace('.part', '') as Hash) || isYounger(path, graceMs)) continue;
       await rm(path, { force: true });
       removed++;
@@ -199,7 +202,8 @@ export class BlobStore {
     throw new ClusterError('DISK_FULL', { dir, reason });
   }
 
-  async #adopt(from: string, hash: Hash, sizeBytes: number): Promise<void> {
+  /** Moves a complete, synced file into the store. */
+  async adopt(from: string, hash: Hash, sizeBytes: number): Promise<void> {
     const path = this.#file(hash);
     if (this.#sizes.has(hash)) {
       const now = new Date();
@@ -219,33 +223,17 @@ export class BlobStore {
     this.#sizes.set(hash, sizeBytes);
   }
 
-  #diskError(error: unknown): unknown {
+  /** Converts the error of a full disk to DISK_FULL, and returns any other error unchanged. */
+  diskError(error: unknown): unknown {
     const code = error instanceof Error && 'code' in error ? error.code : '';
     if (code !== 'ENOSPC' && code !== 'EDQUOT') return error;
-    return new ClusterError(
-      'DISK_FULL',
-      { dir: this.#options.dir, reason: reasonOf(error) },
-      error,
-    );
+    const { dir } = this.#options;
+    return new ClusterError('DISK_FULL', { dir, reason: reasonOf(error) }, error);
   }
 
   #file(hash: Hash): string {
     return join(this.#options.dir, 'sha256', hash.slice(0, 2), hash);
   }
-
-  #temporary(): string {
-    return join(this.#options.dir, 'tmp');
-  }
-
-  #parts(): string {
-    return join(this.#options.dir, 'parts');
-  }
-}
-
-interface PartHost {
-  adopt(sizeBytes: number): Promise<void>;
-  checkFloor(doneBytes: number, moreBytes: number): Promise<void>;
-  diskError(error: unknown): unknown;
 }
 
 /**
@@ -255,21 +243,21 @@ interface PartHost {
 export class BlobPart {
   readonly #path: string;
   readonly #hash: Hash;
-  readonly #host: PartHost;
+  readonly #store: BlobStore;
   readonly #file: FileHandle;
   #sum = startSha256();
   #size = 0;
 
-  private constructor(path: string, hash: Hash, host: PartHost, file: FileHandle) {
+  private constructor(path: string, hash: Hash, store: BlobStore, file: FileHandle) {
     this.#path = path;
     this.#hash = hash;
-    this.#host = host;
+    this.#store = store;
     this.#file = file;
   }
 
-  static async open(path: string, hash: Hash, host: PartHost): Promise<BlobPart> {
+  static async open(path: string, hash: Hash, store: BlobStore): Promise<BlobPart> {
     const file = await open(path, 'a+', privateFileMode);
-    const part = new BlobPart(path, hash, host, file);
+    const part = new BlobPart(path, hash, store, file);
     for await (const chunk of createReadStream(path, { highWaterMark: 1 << 20 })) {
       part.#sum.update(chunk as Uint8Array);
       part.#size += (chunk as Uint8Array).length;
@@ -283,16 +271,16 @@ export class BlobPart {
 
   /** Checks that there is enough disk space for the rest of the download, and rejects with DISK_FULL if not. */
   async reserve(totalBytes: number): Promise<void> {
-    await this.#host.checkFloor(0, Math.max(0, totalBytes - this.#size));
+    await this.#store.checkFloor(0, Math.max(0, totalBytes - this.#size));
   }
 
   async append(chunk: Uint8Array): Promise<void> {
     try {
-      await this.#host.checkFloor(this.#size, chunk.length);
+      await this.#store.checkFloor(this.#size, chunk.length);
       await writeAll(this.#file, chunk, null);
     } catch (error) {
       await this.#file.truncate(this.#size);
-      throw this.#host.diskError(error);
+      throw this.#store.diskError(error);
     }
     this.#sum.update(chunk);
     this.#size += chunk.length;
@@ -310,12 +298,12 @@ export class BlobPart {
     }
     try {
       await this.#file.datasync();
-      await this.#host.adopt(this.#size);
+      await this.#store.adopt(this.#path, this.#hash, this.#size);
       return true;
     } catch (error) {
       this.#sum = startSha256();
       await this.reset();
-      throw this.#host.diskError(error);
+      throw this.#store.diskError(error);
     }
   }
 

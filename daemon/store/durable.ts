@@ -28,13 +28,10 @@ const damagedFilesMax = 4;
 export function writeFileDurablySync(path: string, bytes: Uint8Array): void {
   const temporary = `${path}.tmp`;
   try {
-    const fd = openSync(temporary, 'w', privateFileMode);
-    try {
+    withFileSync(temporary, 'w', (fd) => {
       writeAllSync(fd, bytes);
       fsyncSync(fd);
-    } finally {
-      closeSync(fd);
-    }
+    });
     renameSync(temporary, path);
     syncDirectorySync(dirname(path));
   } catch (error) {
@@ -48,27 +45,28 @@ export function writeFileDurablySync(path: string, bytes: Uint8Array): void {
  * nor synced, so use it only for short, existing files that are reread soon. Throws file system errors unchanged.
  */
 export function overwriteSync(path: string, text: string): void {
-  const fd = openSync(path, 'r+');
-  try {
-    const bytes = Buffer.from(text);
+  const bytes = Buffer.from(text);
+  withFileSync(path, 'r+', (fd) => {
     writeAllSync(fd, bytes);
     ftruncateSync(fd, bytes.length);
-  } finally {
-    closeSync(fd);
-  }
+  });
+}
+
+export function truncateDurablySync(path: string, sizeBytes: number): void {
+  withFileSync(path, 'r+', (fd) => {
+    ftruncateSync(fd, sizeBytes);
+    fsyncSync(fd);
+  });
 }
 
 /** The asynchronous version of `writeFileDurablySync`. Calls for the same path must not overlap. */
 export async function writeFileDurably(path: string, chunks: readonly Uint8Array[]): Promise<void> {
   const temporary = `${path}.tmp`;
   try {
-    const file = await open(temporary, 'w', privateFileMode);
-    try {
+    await withFile(temporary, 'w', async (file) => {
       for (const chunk of chunks) await file.writeFile(chunk);
       await file.sync();
-    } finally {
-      await file.close();
-    }
+    });
     await rename(temporary, path);
     await syncDirectory(dirname(path));
   } catch (error) {
@@ -78,19 +76,28 @@ export async function writeFileDurably(path: string, chunks: readonly Uint8Array
 }
 
 /** Makes a rename, creation or removal in `directory` durable. */
-export async function syncDirectory(directory: string): Promise<void> {
-  const handle = await open(directory, 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+export function syncDirectory(directory: string): Promise<void> {
+  return withFile(directory, 'r', (handle) => handle.sync());
 }
 
 export function syncDirectorySync(directory: string): void {
-  const fd = openSync(directory, 'r');
+  withFileSync(directory, 'r', fsyncSync);
+}
+
+/** Opens a file for the duration of `use`. If the file is created, only its owner can access it. */
+export async function withFile(
+  path: string,
+  flags: string,
+  use: (file: FileHandle) => Promise<void>,
+): Promise<void> {
+  const file = await open(path, flags, privateFileMode);
+  await use(file).finally(() => file.close());
+}
+
+function withFileSync(path: string, flags: string, use: (fd: number) => void): void {
+  const fd = openSync(path, flags, privateFileMode);
   try {
-    fsyncSync(fd);
+    use(fd);
   } finally {
     closeSync(fd);
   }

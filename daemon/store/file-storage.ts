@@ -13,14 +13,12 @@ import {
   writeFileDurably,
   readIfExists,
 } from './durable.ts';
-import { LogFile } from './log-file.ts';
+import { LogFile, type Synced } from './log-file.ts';
 import { systemCrypto } from '../crypto.ts';
 
 const fileMagic = Buffer.from('TRLSFIL1', 'latin1');
 const sumBytes = 32;
 const fileHeaderBytes = fileMagic.length + sumBytes;
-
-type Synced = (error?: Error) => void;
 
 interface FileWrites {
   /** The latest content that has not been written yet, and the callbacks waiting for it. */
@@ -140,19 +138,13 @@ export class FileStorage implements Storage {
   }
 }
 
-function sealFile(bytes: Uint8Array): Uint8Array {
+function sealFile(bytes: Uint8Array): Buffer {
   return Buffer.concat([fileMagic, systemCrypto.sha256(bytes), bytes]);
 }
 
 function openFile(stored: Uint8Array): Uint8Array | null {
-  if (stored.length < fileHeaderBytes || !fileMagic.equals(stored.subarray(0, fileMagic.length)))
-    return null;
   const bytes = new Uint8Array(stored.subarray(fileHeaderBytes));
-  return Buffer.from(stored.subarray(fileMagic.length, fileHeaderBytes)).equals(
-    systemCrypto.sha256(bytes),
-  )
-    ? bytes
-    : null;
+  return sealFile(bytes).equals(stored) ? bytes : null;
 }
 
 function missing(name: string): Damage {

@@ -41,14 +41,8 @@ export function openIdentity(
   const keyPair = keyPairFromSeed(seed);
   const nodeId = hex(keyPair.publicKey) as NodeId;
   const lostCounter = isFirstRun ? 1 : Math.floor(clock.wallMs() / 1000);
-  return {
-    seed,
-    keyPair,
-    nodeId,
-    hostId,
-    incarnation: nextIncarnation(stateDir, lostCounter),
-    repaired,
-  };
+  const incarnation = nextIncarnation(stateDir, lostCounter);
+  return { seed, keyPair, nodeId, hostId, incarnation, repaired };
 }
 
 function loadOrCreate(
@@ -57,15 +51,12 @@ function loadOrCreate(
   random: Random,
   repaired: string[],
 ): Uint8Array {
-  const found = readMirrored(
-    path,
-    (text) => {
-      const [value, check] = text.toString('utf8').trim().split(' ');
-      const bytes = unhex(value ?? '');
-      return bytes?.length === length && check === checksumOf(bytes) ? bytes : null;
-    },
-    repaired,
-  );
+  const parse = (text: Buffer): Uint8Array | null => {
+    const [value, check] = text.toString('utf8').trim().split(' ');
+    const bytes = unhex(value ?? '');
+    return bytes?.length === length && check === checksumOf(bytes) ? bytes : null;
+  };
+  const found = readMirrored(path, parse, repaired);
   if (found.kind === 'damaged') throw new ClusterError('IDENTITY_DAMAGED', { file: path });
   if (found.kind !== 'absent') return found.value;
   const made = random.bytes(length);

@@ -5,7 +5,7 @@
  * batch gets the error. The same happens after a failed fdatasync, because the kernel may have dropped the pages. If
  * truncating also fails, the log rejects all appends until it is rewritten.
  */
-import { closeSync, existsSync, ftruncateSync, fsyncSync, openSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { open, unlink, type FileHandle } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { ClusterError } from '../errors.ts';
@@ -18,6 +18,7 @@ import {
   writeFileDurably,
   writeFileDurablySync,
   writeAll,
+  truncateDurablySync,
 } from './durable.ts';
 import { encodeFrame, encodeHeader, headerBytes, logVersion, scanLog } from './framing.ts';
 import type { Scan } from './framing.ts';
@@ -27,7 +28,7 @@ const queuedBytesMax = 256 << 20;
 /** The maximum size of one write call. */
 const batchBytesMax = 8 << 20;
 
-type Synced = (error?: Error) => void;
+export type Synced = (error?: Error) => void;
 type Operation =
   | { readonly kind: 'append'; readonly frame: Uint8Array; readonly synced: Synced }
   | { readonly kind: 'rewrite'; readonly frames: readonly Uint8Array[]; readonly synced: Synced }
@@ -68,10 +69,7 @@ export class LogFile {
   append(record: Uint8Array, synced: Synced): void {
     const frame = encodeFrame(record);
     if (this.#queuedBytes + frame.length > queuedBytesMax) {
-      const error = diskError(
-        this.#path,
-        new Error(`the write queue is full (${this.#queuedBytes} bytes pending)`),
-      );
+      const error = new Error(`the write queue is full (${this.#queuedBytes} bytes pending)`);
       this.#enqueue({ kind: 'refuse', error, synced });
       return;
     }
@@ -211,13 +209,7 @@ export class LogFile {
   }
 
   #truncateTail(scan: Scan): Damage {
-    const fd = openSync(this.#path, 'r+');
-    try {
-      ftruncateSync(fd, scan.goodBytes);
-      fsyncSync(fd);
-    } finally {
-      closeSync(fd);
-    }
+    truncateDurablySync(this.#path, scan.goodBytes);
     this.#durableBytes = scan.goodBytes;
     const detail = `truncated ${scan.badBytes} bytes left by an incomplete write`;
     return { name: this.#name, kind: 'torn-tail', setAside: null, detail };
@@ -229,19 +221,12 @@ export class LogFile {
    */
   #rebuild(scan: Scan): Damage | null {
     const isCorrupt = scan.kind === 'corrupt';
-    const quarantined = isCorrupt ? quarantineFile(this.#path) : null;
-    const chunks = [encodeHeader(), ...scan.records.map(encodeFrame)];
-    const whole = Buffer.concat(chunks);
+    const setAside = isCorrupt ? basename(quarantineFile(this.#path)) : null;
+    const whole = Buffer.concat([encodeHeader(), ...scan.records.map(encodeFrame)]);
     writeFileDurablySync(this.#path, whole);
     this.#durableBytes = whole.length;
     if (!isCorrupt && scan.badBytes === 0) return null;
     const detail = `${scan.badBytes} bytes are unreadable, ${scan.records.length} records are intact`;
-    const kind = isCorrupt ? 'corrupt' : 'torn-tail';
-    return {
-      name: this.#name,
-      kind,
-      setAside: quarantined === null ? null : basename(quarantined),
-      detail,
-    };
+    return { name: this.#name, kind: isCorrupt ? 'corrupt' : 'torn-tail', setAside, detail };
   }
 }

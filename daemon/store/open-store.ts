@@ -45,18 +45,12 @@ export function openStore(
     checkFormat(stateDir);
     const storage = new FileStorage(stateDir, log);
     const identity = openIdentity(stateDir, { random, clock });
-    const blobsDir = join(stateDir, 'blobs');
-    makePrivate(blobsDir);
     return {
       stateDir,
       storage,
       identity,
-      blobsDir,
-      pluginDir: (plugin) => {
-        const dir = join(stateDir, 'plugins', plugin);
-        makePrivate(dir);
-        return dir;
-      },
+      blobsDir: makePrivate(join(stateDir, 'blobs')),
+      pluginDir: (plugin) => makePrivate(join(stateDir, 'plugins', plugin)),
       close: async () => {
         await storage.close();
         lock.release();
@@ -68,9 +62,10 @@ export function openStore(
   }
 }
 
-function makePrivate(dir: string): void {
+function makePrivate(dir: string): string {
   mkdirSync(dir, { recursive: true, mode: privateDirMode });
   chmodSync(dir, privateDirMode);
+  return dir;
 }
 
 function checkFormat(stateDir: string): void {

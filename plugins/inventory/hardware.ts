@@ -1,6 +1,5 @@
 /** Reads the host's CPUs, memory, disks and file systems. */
 import os from 'node:os';
-import path from 'node:path';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import { emulatedArchitectures } from '../shared/emulators.ts';
 import {
@@ -9,6 +8,7 @@ import {
   readDiskSpace,
   readSourceFile,
   withinMs,
+  readValue,
   type Source,
 } from './source.ts';
 
@@ -81,14 +81,12 @@ export async function readDisks(source: Source): Promise<InventoryFact['disks']>
     .filter((name) => !/^(loop|ram|zram|dm-|md|sr|fd|nbd)/.test(name))
     .slice(0, disksMax)
     .map(async (name) => {
-      const dir = path.join('sys/block', name);
-      const sectors = Number((await readSourceFile(source, path.join(dir, 'size'))) ?? 0);
+      const read = (file: string) => readValue(source, `sys/block/${name}/${file}`);
       return {
         name,
-        sizeBytes: sectors * sectorBytes,
-        model: ((await readSourceFile(source, path.join(dir, 'device/model'))) ?? '').trim(),
-        isRotational:
-          (await readSourceFile(source, path.join(dir, 'queue/rotational')))?.trim() === '1',
+        sizeBytes: Number(await read('size')) * sectorBytes,
+        model: await read('device/model'),
+        isRotational: (await read('queue/rotational')) === '1',
       };
     });
   return (await Promise.all(disks)).filter(({ sizeBytes }) => sizeBytes > 0);

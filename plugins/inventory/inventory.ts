@@ -9,13 +9,12 @@ import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import type { Plugin, PluginContext, RunningPlugin, PluginKey } from '../api.ts';
 import { readCpu, readDisks, readFilesystems, readMemory, readStateDisk } from './hardware.ts';
 import { readInterfaces } from './network.ts';
-import type { Source } from './source.ts';
+import { readValue, type Source } from './source.ts';
 import {
   readBootId,
   readHostname,
   readKernel,
   readLoad,
-  readMachineId,
   readOs,
   readPrivileges,
 } from './system.ts';
@@ -33,20 +32,13 @@ export interface InventoryConfig {
   readonly stateDir: string;
 }
 
-export interface RunningInventory extends RunningPlugin {
-  /** Returns the latest inventory, or null until the first one is complete. */
-  current(): InventoryFact | null;
-  /** Collects and publishes the inventory now. Concurrent calls share one scan. */
-  rescan(): Promise<InventoryFact>;
-}
-
 export const inventoryKey: PluginKey<RunningInventory> = 'inventory';
 
 export function inventoryPlugin(settings: Partial<InventoryConfig> = {}): Plugin<RunningInventory> {
   return {
     name: inventoryKey,
     async start(context) {
-      const running = new Inventory(context, {
+      const running = new RunningInventory(context, {
         sysroot: '/',
         intervalMs: 300_000,
         bootIdPath: process.env['TRELLIS_BOOT_ID_PATH'] ?? null,
@@ -60,10 +52,10 @@ export function inventoryPlugin(settings: Partial<InventoryConfig> = {}): Plugin
   };
 }
 
-class Inventory implements RunningInventory {
+export class RunningInventory implements RunningPlugin {
   readonly #context: PluginContext;
   readonly #config: InventoryConfig;
-  readonly #tools: ToolVersions;
+  readonly #tools = new ToolVersions(toolDirs(process.env['PATH'] ?? ''));
   #current: InventoryFact | null = null;
   #takenAtMs = Number.NEGATIVE_INFINITY;
   #running: Promise<InventoryFact> | null = null;
@@ -71,13 +63,14 @@ class Inventory implements RunningInventory {
   constructor(context: PluginContext, config: InventoryConfig) {
     this.#context = context;
     this.#config = config;
-    this.#tools = new ToolVersions(toolDirs(process.env['PATH'] ?? ''));
   }
 
+  /** Returns the latest inventory, or null until the first one is complete. */
   current(): InventoryFact | null {
     return this.#current;
   }
 
+  /** Collects and publishes the inventory now. Concurrent calls share one scan. */
   rescan(): Promise<InventoryFact> {
     this.#running ??= this.#take().finally(() => (this.#running = null));
     return this.#running;
@@ -122,46 +115,31 @@ async function takeInventory(
   clock: PluginContext['clock'],
 ): Promise<InventoryFact> {
   const source: Source = { root: config.sysroot, gaps: [] };
-  const isLive = config.sysroot === '/';
-  const [cpu, memory, stateDisk, filesystems, disks, kernel, osName] = await Promise.all([
-    readCpu(source),
-    readMemory(source),
-    readStateDisk(source, config.stateDir),
-    readFilesystems(source),
-    readDisks(source),
-    readKernel(source),
-    readOs(source),
-  ]);
-  const [hostname, bootId, machineId, privileges, interfaces, load, tools, engine] =
-    await Promise.all([
-      readHostname(source),
-      readBootId(source, config.bootIdPath),
-      readMachineId(source),
-      readPrivileges(source, socketOf(config.engineEndpoint)),
-      readInterfaces(source),
-      readLoad(source),
-      isLive ? versions.read() : {},
-      queryEngine(config.engineEndpoint),
-    ]);
-  return {
-    v: 1,
-    // Take the timestamp last, because it is used to compare clocks and a scan can take seconds on a busy host.
-    takenAtWallMs: clock.wallMs(),
-    hostname,
-    cpu,
-    memory,
-    stateDisk,
-    filesystems,
-    disks,
-    kernel,
-    os: osName,
-    bootId,
-    machineId,
-    engine,
-    tools,
-    privileges,
-    interfaces,
-    load,
-    gaps: source.gaps,
-  };
+  const machine = await allFields({
+    hostname: readHostname(source),
+    cpu: readCpu(source),
+    memory: readMemory(source),
+    stateDisk: readStateDisk(source, config.stateDir),
+    filesystems: readFilesystems(source),
+    disks: readDisks(source),
+    kernel: readKernel(source),
+    os: readOs(source),
+  });
+  const state = await allFields({
+    bootId: readBootId(source, config.bootIdPath),
+    machineId: readValue(source, 'etc/machine-id').then((id) => id || null),
+    engine: queryEngine(config.engineEndpoint),
+    tools: config.sysroot === '/' ? versions.read() : {},
+    privileges: readPrivileges(source, socketOf(config.engineEndpoint)),
+    interfaces: readInterfaces(source),
+    load: readLoad(source),
+  });
+  // Take the timestamp last, because it is used to compare clocks and a scan can take seconds on a busy host.
+  return { v: 1, takenAtWallMs: clock.wallMs(), ...machine, ...state, gaps: source.gaps };
+}
+
+/** Like `Promise.all`, for the fields of an object. */
+async function allFields<T extends object>(fields: T): Promise<{ [K in keyof T]: Awaited<T[K]> }> {
+  const entries = Object.entries(fields).map(async ([name, value]) => [name, await value]);
+  return Object.fromEntries(await Promise.all(entries));
 }

@@ -1,7 +1,7 @@
 /** Reads the host's network interfaces, with their addresses and each address's scope. */
-import type { NetworkInterfaceInfo } from 'node:os';
+import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
-import { liveInterfaces, namesIn, readSourceFile, type Source } from './source.ts';
+import { namesIn, readValue, type Source } from './source.ts';
 
 const interfacesMax = 32;
 const addressesPerInterfaceMax = 16;
@@ -10,12 +10,11 @@ type Interface = InventoryFact['interfaces'][number];
 type Scope = Interface['addresses'][number]['scope'];
 
 export async function readInterfaces(source: Source): Promise<readonly Interface[]> {
-  const addresses = liveInterfaces(source);
+  const addresses = source.root === '/' ? networkInterfaces() : {};
   // Skip veth interfaces, which come and go with containers and do not describe the host.
   const names = (await namesIn(source, 'sys/class/net')).filter((name) => !name.startsWith('veth'));
   const interfaces = names.slice(0, interfacesMax).map(async (name): Promise<Interface> => {
-    const read = async (file: string): Promise<string> =>
-      ((await readSourceFile(source, `sys/class/net/${name}/${file}`)) ?? '').trim();
+    const read = (file: string) => readValue(source, `sys/class/net/${name}/${file}`);
     const mac = await read('address');
     // Use IFF_UP, bit 0 of the flags, because `operstate` is 'unknown' for loopback and tunnels.
     const flags = Number((await read('flags')) || 0);

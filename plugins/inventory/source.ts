@@ -4,8 +4,6 @@
  * inventory is better than none.
  */
 import { readFile, readdir, statfs } from 'node:fs/promises';
-import type { NetworkInterfaceInfo } from 'node:os';
-import os from 'node:os';
 import path from 'node:path';
 import { reasonOf } from '../shared/reason.ts';
 
@@ -41,6 +39,11 @@ export async function readSourceFile(
   }
 }
 
+/** Reads a file that holds a single value, which is empty if the file is missing. */
+export async function readValue(source: Source, file: string, expected = false): Promise<string> {
+  return ((await readSourceFile(source, file, expected)) ?? '').trim();
+}
+
 /** Returns the sorted names in a directory below the root, or an empty list if it is missing. */
 export async function namesIn(source: Source, dir: string): Promise<string[]> {
   try {
@@ -70,13 +73,6 @@ export async function readDiskSpace(source: Source, mount: string): Promise<Disk
     noteGap(source, mount, error);
     return null;
   }
-}
-
-/** Returns the addresses of this machine's interfaces, or none when reading a test fixture. */
-export function liveInterfaces(
-  source: Source,
-): Readonly<Record<string, NetworkInterfaceInfo[] | undefined>> {
-  return source.root === '/' ? os.networkInterfaces() : {};
 }
 
 /**

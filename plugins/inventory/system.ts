@@ -4,7 +4,7 @@ import { access } from 'node:fs/promises';
 import os from 'node:os';
 import { bootIdFile } from '../../crdt/facts/boot-id.ts';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
-import { readSourceFile, type Source } from './source.ts';
+import { readSourceFile, readValue, type Source } from './source.ts';
 
 export async function readKernel(source: Source): Promise<InventoryFact['kernel']> {
   const release = (await readSourceFile(source, 'proc/sys/kernel/osrelease')) ?? os.release();
@@ -30,25 +30,21 @@ export async function readOs(source: Source): Promise<InventoryFact['os']> {
   return { id, version, name: value('PRETTY_NAME') ?? `${id} ${version}`.trim() };
 }
 
-export async function readHostname(source: Source): Promise<string> {
-  if (source.root === '/') return os.hostname();
-  return ((await readSourceFile(source, 'etc/hostname')) ?? '').trim() || 'unknown';
-}
-
 /**
  * Reads the boot ID. Tests use `bootIdPath` to override the kernel's file, because their simulated hosts share one
  * kernel and would otherwise never appear to reboot.
  */
 export async function readBootId(source: Source, bootIdPath: string | null): Promise<string> {
-  const text =
+  const id =
     bootIdPath === null
-      ? await readSourceFile(source, bootIdFile.slice(1), true)
-      : await readSourceFile({ root: '/', gaps: source.gaps }, bootIdPath, true);
-  return (text ?? '').trim() || 'unknown';
+      ? await readValue(source, bootIdFile.slice(1), true)
+      : await readValue({ root: '/', gaps: source.gaps }, bootIdPath, true);
+  return id || 'unknown';
 }
 
-export async function readMachineId(source: Source): Promise<string | null> {
-  return ((await readSourceFile(source, 'etc/machine-id')) ?? '').trim() || null;
+export async function readHostname(source: Source): Promise<string> {
+  if (source.root === '/') return os.hostname();
+  return (await readValue(source, 'etc/hostname')) || 'unknown';
 }
 
 const capNetAdminBit = 12n;
@@ -76,8 +72,7 @@ async function isWritable(file: string): Promise<boolean> {
 }
 
 export async function readLoad(source: Source): Promise<InventoryFact['load']> {
-  const [one = 0, five = 0, fifteen = 0] = ((await readSourceFile(source, 'proc/loadavg')) ?? '')
-    .split(' ')
-    .map(Number);
+  const text = await readValue(source, 'proc/loadavg');
+  const [one, five, fifteen] = text.split(' ').map(Number);
   return [one || 0, five || 0, fifteen || 0];
 }

@@ -144,12 +144,8 @@ function parseEngine(endpoint: string, text: string): InventoryFact['engine'] {
   try {
     const { Version, ApiVersion } = JSON.parse(text) as { Version?: unknown; ApiVersion?: unknown };
     if (typeof Version !== 'string') throw new Error('the response contains no version');
-    return {
-      state: 'ok',
-      endpoint,
-      version: Version,
-      apiVersion: typeof ApiVersion === 'string' ? ApiVersion : null,
-    };
+    const apiVersion = typeof ApiVersion === 'string' ? ApiVersion : null;
+    return { state: 'ok', endpoint, version: Version, apiVersion };
   } catch {
     // Something responded, but it is not a usable container engine.
     return { state: 'hung', endpoint, version: null, apiVersion: null };

@@ -137,11 +137,7 @@ describe('inventory refresh', () => {
   test('rescans on reconcile only after the interval has elapsed', async () => {
     const { published, now, running } = start({ intervalMs: 1_000 });
     const inventory = await running;
-    const reconcile = (): Promise<unknown> =>
-      inventory.reconcile(
-        {} as Parameters<typeof inventory.reconcile>[0],
-        new AbortController().signal,
-      );
+    const reconcile = (): Promise<unknown> => inventory.reconcile();
     now.ms = 999;
     await reconcile();
     expect(published).toHaveLength(1);
@@ -191,11 +187,7 @@ describe('container engine detection', () => {
   test('detects an engine as soon as it starts responding, without waiting for the next scan', async () => {
     const { published, running } = start({ engineEndpoint: `unix://${root}/engine.sock` });
     const inventory = await running;
-    const reconcile = (): Promise<unknown> =>
-      inventory.reconcile(
-        {} as Parameters<typeof inventory.reconcile>[0],
-        new AbortController().signal,
-      );
+    const reconcile = (): Promise<unknown> => inventory.reconcile();
     await reconcile();
     expect(published).toMatchObject([{ engine: { state: 'absent' } }]);
     const { close } = await serve((_, response) =>
