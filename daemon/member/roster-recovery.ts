@@ -11,13 +11,13 @@ import { openAs, type SignedBytes } from '../../crdt/records.ts';
 import type { Config } from '../config.ts';
 import { systemCrypto } from '../crypto.ts';
 import { ClusterError } from '../errors.ts';
-import { createNetwork } from '../net/create-network.ts';
 import { tcpMultiaddr } from '../net/format-address.ts';
 import type { Clock, Log, Random } from '../ports.ts';
 import { Roster } from '../replication/access/roster.ts';
 import { decodeMessage, encodeMessage } from '../replication/wire.ts';
 import type { Store } from '../store/open-store.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
+import { createNetwork } from '../net/peer-network.ts';
 
 export interface RosterRecoveryOptions {
   readonly clusterId: ClusterId;

@@ -4,7 +4,7 @@
  * runs its timers late. With a higher score, the node probes less often and waits longer before suspecting other
  * members.
  */
-export const healthScoreMax = 8;
+const healthScoreMax = 8;
 
 export class LocalHealth {
   #score = 0;

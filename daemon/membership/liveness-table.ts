@@ -99,7 +99,7 @@ export class LivenessTable {
    */
   leave(): Rumor {
     this.#incarnation++;
-    return { node: this.#options.self, status: 'left', incarnation: this.#incarnation, from: null };
+    return this.#claimAboutSelf('left');
   }
 
   // ---- Incoming rumors ----
@@ -154,12 +154,11 @@ export class LivenessTable {
       status: rumor.status,
       incarnation: this.#incarnation,
     });
-    this.rumours.add({
-      node: this.#options.self,
-      status: 'alive',
-      incarnation: this.#incarnation,
-      from: null,
-    });
+    this.rumours.add(this.#claimAboutSelf('alive'));
+  }
+
+  #claimAboutSelf(status: Liveness): Rumor {
+    return { node: this.#options.self, status, incarnation: this.#incarnation, from: null };
   }
 
   #onSuspect(member: Member, claim: { incarnation: number; by: NodeId; nowMs: number }): void {
@@ -266,12 +265,7 @@ export class LivenessTable {
     if (next === null) return;
     member.suspicion = next;
     // Gossip the confirmation so that other nodes count it too.
-    this.rumours.add({
-      node: member.id,
-      status: 'suspect',
-      incarnation: member.incarnation,
-      from: by,
-    });
+    this.rumours.add({ ...claimAbout(member), from: by });
   }
 
   #setStatus(member: Member, status: Liveness, incarnation: number, by: NodeId | null): void {

@@ -40,14 +40,7 @@ export type { StatusChange };
 
 export interface MembershipOptions {
   readonly self: NodeId;
-  readonly config: Pick<
-    Config,
-    | 'probeIntervalMs'
-    | 'probeTimeoutMs'
-    | 'indirectProbes'
-    | 'suspicionTimeoutMsMin'
-    | 'suspicionTimeoutMsMax'
-  >;
+  readonly config: Config;
   readonly random: Random;
   readonly log: Log;
   /**
@@ -117,14 +110,6 @@ export class Membership {
   /** This node's SWIM incarnation number, which increases each time it refutes a report that it is down. */
   get incarnation(): number {
     return this.#table.incarnation;
-  }
-
-  /**
-   * The local health score, from 0 (healthy) to 8 (worst). A higher score means that this node trusts its own probe
-   * results less.
-   */
-  get healthScore(): number {
-    return this.#health.score;
   }
 
   /** Sets the list of members, which may include this node. The first call starts the probe and sync timers. */
@@ -240,13 +225,8 @@ export class Membership {
     if (this.#hasLeft) return;
     this.#noticeStarvation(nowMs);
     const farewell = this.#table.leave();
-    for (const member of sample(
-      this.#table.reachable(),
-      rumorsPerMessageMax,
-      this.#options.random,
-    )) {
-      this.#send(member.id, { k: 'gossip', r: [farewell] });
-    }
+    for (const { id } of this.#someReachable(rumorsPerMessageMax))
+      this.#send(id, { k: 'gossip', r: [farewell] });
     this.#hasLeft = true;
     this.#prober.clear();
     this.#nextDeadlineMs = Number.POSITIVE_INFINITY;
@@ -329,7 +309,7 @@ export class Membership {
 
   #probe(member: Member, nowMs: number): void {
     member.lastProbedMs = nowMs;
-    this.#prober.start(member.id, nowMs, { affectsLocalHealth: member.status === 'alive' });
+    this.#prober.start(member.id, nowMs, member.status === 'alive');
   }
 
   #onProbeFailed(target: NodeId, nowMs: number): void {
@@ -356,7 +336,7 @@ export class Membership {
   #gossip(nowMs: number): void {
     this.#gossipedMs = nowMs;
     this.#gossipDueMs = Number.POSITIVE_INFINITY;
-    for (const member of sample(this.#table.reachable(), gossipFanout, this.#options.random)) {
+    for (const member of this.#someReachable(gossipFanout)) {
       const r = this.#piggyback(member);
       if (r.length > 0) this.#send(member.id, { k: 'gossip', r });
     }
@@ -364,8 +344,11 @@ export class Membership {
 
   #startSync(nowMs: number): void {
     this.#syncDueMs = nowMs + syncIntervalMs;
-    for (const member of sample(this.#table.reachable(), 1, this.#options.random))
-      this.#sendSync(member);
+    for (const member of this.#someReachable(1)) this.#sendSync(member);
+  }
+
+  #someReachable(count: number): readonly Member[] {
+    return sample(this.#table.reachable(), count, this.#options.random);
   }
 
   // ---- Sending ----
@@ -375,11 +358,7 @@ export class Membership {
       (member) => member !== to && !isUnknown(member),
     );
     const sampled = sample(known, rumorsPerMessageMax, this.#options.random);
-    this.#send(to.id, {
-      k: 'sync',
-      i: this.incarnation,
-      r: sampled.map((member) => claimAbout(member)),
-    });
+    this.#send(to.id, { k: 'sync', i: this.incarnation, r: sampled.map(claimAbout) });
   }
 
   #sendProbe(to: NodeId, message: ProbeMessage): void {

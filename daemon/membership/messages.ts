@@ -15,27 +15,24 @@ export interface Rumor {
   readonly from: NodeId | null;
 }
 
-export type Message =
+/** Every message also carries rumors, in `r`. */
+export type Message = { readonly r: readonly Rumor[] } &
   /** Requests an acknowledgment with the sequence number `q`. `i` is the sender's SWIM incarnation number. */
-  | { readonly k: 'ping'; readonly q: number; readonly i: number; readonly r: readonly Rumor[] }
-  /** Responds to a ping. For an indirect probe, `n` is the probed member and `i` is that member's incarnation. */
-  | {
-      readonly k: 'ack';
-      readonly q: number;
-      readonly i: number;
-      readonly n: NodeId | null;
-      readonly r: readonly Rumor[];
-    }
-  /** Asks the receiver to probe member `n` on the sender's behalf. */
-  | { readonly k: 'ask'; readonly q: number; readonly n: NodeId; readonly r: readonly Rumor[] }
-  /**
-   * Sent by a node that was asked to probe a member on another node's behalf, to report that the member did not
-   * respond.
-   */
-  | { readonly k: 'nack'; readonly q: number; readonly r: readonly Rumor[] }
-  | { readonly k: 'gossip'; readonly r: readonly Rumor[] }
-  /** The sender's view of all members, or a sample of them. Sent on connect and then periodically. */
-  | { readonly k: 'sync'; readonly i: number; readonly r: readonly Rumor[] };
+  (
+    | { readonly k: 'ping'; readonly q: number; readonly i: number }
+    /** Responds to a ping. For an indirect probe, `n` is the probed member and `i` is that member's incarnation. */
+    | { readonly k: 'ack'; readonly q: number; readonly i: number; readonly n: NodeId | null }
+    /** Asks the receiver to probe member `n` on the sender's behalf. */
+    | { readonly k: 'ask'; readonly q: number; readonly n: NodeId }
+    /**
+     * Sent by a node that was asked to probe a member on another node's behalf, to report that the member did not
+     * respond.
+     */
+    | { readonly k: 'nack'; readonly q: number }
+    | { readonly k: 'gossip' }
+    /** The sender's view of all members, or a sample of them. Sent on connect and then periodically. */
+    | { readonly k: 'sync'; readonly i: number }
+  );
 
 /** A message in the form in which it is encoded as CBOR. */
 export type SwimBody = Readonly<Record<string, unknown>>;
@@ -115,12 +112,8 @@ function parseNode(value: unknown): NodeId | null {
 }
 
 function parseCount(value: unknown): number | null {
-  return typeof value === 'number' &&
-    Number.isInteger(value) &&
-    value >= 0 &&
-    value <= incarnationMax
-    ? value
-    : null;
+  if (typeof value !== 'number' || !Number.isInteger(value)) return null;
+  return value >= 0 && value <= incarnationMax ? value : null;
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

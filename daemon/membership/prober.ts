@@ -74,9 +74,8 @@ export class Prober {
     return this.#probes.has(target);
   }
 
-  start(target: NodeId, nowMs: number, options: { affectsLocalHealth: boolean }): void {
+  start(target: NodeId, nowMs: number, affectsLocalHealth: boolean): void {
     if (this.#probes.has(target) || this.#probes.size >= probesMax) return;
-    const { affectsLocalHealth: isJudgingUs } = options;
     const probe: Probe = {
       target,
       q: ++this.#q,
@@ -84,7 +83,7 @@ export class Prober {
       dueMs: 0,
       asked: 0,
       nacks: 0,
-      affectsLocalHealth: isJudgingUs,
+      affectsLocalHealth,
     };
     this.#probes.set(target, probe);
     if (this.#options.isConnected(target)) this.#ping(probe, nowMs);
@@ -138,14 +137,9 @@ export class Prober {
     for (const probe of this.#probes.values()) if (probe.q === q) probe.nacks++;
   }
 
-  /**
-   * Handles a member's response that was forwarded by a node that probed it on this node's behalf. Returns true if it
-   * completed a probe in flight.
-   */
-  onRelayedAck(target: NodeId, q: number): boolean {
-    if (this.#probes.get(target)?.q !== q) return false;
-    this.heard(target);
-    return true;
+  /** Handles a member's response that was forwarded by a node that probed it on this node's behalf. */
+  onRelayedAck(target: NodeId, q: number): void {
+    if (this.#probes.get(target)?.q === q) this.heard(target);
   }
 
   tick(nowMs: number): void {

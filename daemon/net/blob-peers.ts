@@ -10,15 +10,22 @@ import type { Log } from '../ports.ts';
 import type { Bulk } from './bulk.ts';
 import { FramedStream } from './framed-stream.ts';
 import type { Pacer } from './pacer.ts';
-import type { BlobPeers, BlobSource, NetworkLimits } from './peer-network.ts';
 import type { Stream } from '@libp2p/interface';
 import { timeoutOr } from './timeout-signal.ts';
+import type { NetworkLimits } from './limits.ts';
 
 /** The maximum size of a request, and of the response that lists which of the requested files a peer has. */
 const headBytesMax = 256 << 10;
 const responseTimeoutMs = 10_000;
 /** The maximum wait between two chunks. A slower source is abandoned in favor of another one. */
 const chunkTimeoutMs = 15_000;
+
+export interface BlobSource {
+  /** Returns the size in bytes of the data with the given hash, or null if it is not stored on this host. */
+  size(hash: Hash): number | null;
+  /** Streams the data with the given hash, from `offset` to the end. */
+  read(hash: Hash, offset: number): AsyncIterable<Uint8Array>;
+}
 
 export interface BlobPeersOptions {
   readonly bulk: Bulk;
@@ -30,7 +37,7 @@ export interface BlobPeersOptions {
   readonly connected: () => readonly NodeId[];
 }
 
-export class StreamBlobPeers implements BlobPeers {
+export class BlobPeers {
   readonly #options: BlobPeersOptions;
   #sourceFor: (node: NodeId) => BlobSource | null = () => null;
 
@@ -42,17 +49,19 @@ export class StreamBlobPeers implements BlobPeers {
     return this.#options.connected();
   }
 
+  /** Starts serving stored images and files. A host that `mayRead` rejects is told that the data does not exist. */
   serve(source: BlobSource, mayRead: (node: NodeId) => boolean): void {
     this.#sourceFor = (node) => (mayRead(node) ? source : null);
   }
 
+  /** Returns the sizes of those blobs (at most `blobHashesMax`) that a node stores. Throws HOST_UNREACHABLE. */
   async have(
     node: NodeId,
     hashes: readonly Hash[],
     signal?: AbortSignal,
   ): Promise<ReadonlyMap<Hash, number>> {
     const asked = hashes.slice(0, this.#options.limits.blobHashesMax);
-    const { stream, framed } = await this.#open(node, { op: 'have', hashes: asked }, signal);
+    const framed = await this.#open(node, { op: 'have', hashes: asked }, signal);
     try {
       const answer = await this.#readResponse(framed, signal);
       const sizes = Array.isArray(answer['sizes']) ? (answer['sizes'] as unknown[]) : [];
@@ -65,12 +74,13 @@ export class StreamBlobPeers implements BlobPeers {
       await framed.close(AbortSignal.timeout(responseTimeoutMs));
       return found;
     } catch (error) {
-      stream.abort(new Error('request aborted'));
+      framed.abort(new Error('request aborted'));
       if (signal?.aborted === true) throw signal.reason;
       throw this.#options.bulk.unreachable(node, error);
     }
   }
 
+  /** Downloads a blob from `offset` on, without verifying it. Throws HOST_UNREACHABLE or BLOB_UNAVAILABLE. */
   async *read(
     node: NodeId,
     hash: Hash,
@@ -78,7 +88,7 @@ export class StreamBlobPeers implements BlobPeers {
     signal?: AbortSignal,
   ): AsyncIterable<Uint8Array> {
     const { bulk } = this.#options;
-    const { stream, framed } = await this.#open(node, { op: 'get', hash, offset }, signal);
+    const framed = await this.#open(node, { op: 'get', hash, offset }, signal);
     try {
       const { size } = await this.#readResponse(framed, signal);
       if (typeof size !== 'number') throw new ClusterError('BLOB_UNAVAILABLE', { hash });
@@ -95,7 +105,7 @@ export class StreamBlobPeers implements BlobPeers {
       throw bulk.unreachable(node, error);
     } finally {
       // Stop the sender even if the consumer quit early. This has no effect on a closed stream.
-      stream.abort(new Error('transfer aborted'));
+      framed.abort(new Error('transfer aborted'));
     }
   }
 
@@ -106,24 +116,20 @@ export class StreamBlobPeers implements BlobPeers {
       const frame = await framed.next(AbortSignal.timeout(responseTimeoutMs));
       const request = (frame === null ? null : decode(frame)) as Record<string, unknown> | null;
       const source = this.#sourceFor(from);
-      if (request?.['op'] === 'have') await this.#handleHave(framed, source, request['hashes']);
-      else if (request?.['op'] === 'get') await this.#handleGet(framed, source, request);
+      if (request?.['op'] === 'have') {
+        const { hashes } = request;
+        const list = Array.isArray(hashes)
+          ? hashes.slice(0, this.#options.limits.blobHashesMax)
+          : [];
+        const sizes = list.map((hash) => (isHash(hash) ? (source?.size(hash) ?? null) : null));
+        await framed.send([encode({ sizes })], responseTimeoutMs);
+      } else if (request?.['op'] === 'get') await this.#handleGet(framed, source, request);
       else throw new Error('unknown request type');
       await framed.close(AbortSignal.timeout(responseTimeoutMs));
     } catch (error) {
       this.#options.log.debug('net.blob-request-failed', { from, error });
-      stream.abort(error instanceof Error ? error : new Error(String(error)));
+      framed.abort(error instanceof Error ? error : new Error(String(error)));
     }
-  }
-
-  async #handleHave(
-    framed: FramedStream,
-    source: BlobSource | null,
-    hashes: unknown,
-  ): Promise<void> {
-    const list = Array.isArray(hashes) ? hashes.slice(0, this.#options.limits.blobHashesMax) : [];
-    const sizes = list.map((hash) => (isHash(hash) ? (source?.size(hash) ?? null) : null));
-    await framed.send([encode({ sizes })], responseTimeoutMs);
   }
 
   async #handleGet(
@@ -149,7 +155,7 @@ export class StreamBlobPeers implements BlobPeers {
     node: NodeId,
     request: { readonly op: 'have' | 'get' } & Record<string, unknown>,
     signal: AbortSignal | undefined,
-  ): Promise<{ stream: Stream; framed: FramedStream }> {
+  ): Promise<FramedStream> {
     const { bulk, protocol, limits } = this.#options;
     const stream = await bulk.openStream(node, protocol, {
       signal,
@@ -159,10 +165,10 @@ export class StreamBlobPeers implements BlobPeers {
     try {
       await framed.send([encode(request)], responseTimeoutMs);
     } catch (error) {
-      stream.abort(new Error('request aborted'));
+      framed.abort(new Error('request aborted'));
       throw bulk.unreachable(node, error);
     }
-    return { stream, framed };
+    return framed;
   }
 
   async #readResponse(

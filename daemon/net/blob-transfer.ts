@@ -10,9 +10,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Hash, NodeId } from '../../crdt/ids.ts';
 import { ClusterError, invariant, reasonOf } from '../errors.ts';
 import type { Log, Random } from '../ports.ts';
-import type { BlobPeers } from './peer-network.ts';
+import type { BlobPeers } from './blob-peers.ts';
 import type { Blobs } from '../../plugins/api.ts';
 import type { BlobPart, BlobStore, Collected } from '../store/blobs.ts';
+import { settledOrAborted } from './timeout-signal.ts';
 
 /** The maximum number of concurrent transfers. Others wait in a queue. */
 const transfersMax = 3;
@@ -100,23 +101,16 @@ export class BlobTransfer implements Blobs {
     signal?.throwIfAborted();
     // If a canceled download of the same data is still shutting down, wait for it, because it has the partial file
     // open.
-    for (
-      let old = this.#transfers.get(hash);
-      old?.stop.signal.aborted === true;
-      old = this.#transfers.get(hash)
-    ) {
-      await Promise.allSettled([old.done]);
-    }
+    while (this.#transfers.get(hash)?.stop.signal.aborted === true)
+      await Promise.allSettled([this.#transfers.get(hash)?.done]);
     const transfer = this.#transfers.get(hash) ?? this.#startTransfer(hash);
     transfer.waiters++;
     if (onProgress !== undefined) transfer.listeners.add(onProgress);
-    const aborted = Promise.withResolvers<never>();
-    const onAbort = (): void => aborted.reject(signal?.reason as Error);
-    signal?.addEventListener('abort', onAbort, { once: true });
+    const result = Promise.withResolvers<string>();
+    transfer.done.then(result.resolve, result.reject);
     try {
-      return await Promise.race([transfer.done, aborted.promise]);
+      return await settledOrAborted(result, signal);
     } finally {
-      signal?.removeEventListener('abort', onAbort);
       if (onProgress !== undefined) transfer.listeners.delete(onProgress);
       if (--transfer.waiters === 0)
         transfer.stop.abort(new Error('the transfer is no longer needed'));
@@ -239,13 +233,15 @@ export class BlobTransfer implements Blobs {
    * corrupt copy.
    */
   async #sources(hash: Hash, signal: AbortSignal): Promise<Source[]> {
-    const peers = this.#shuffled(
-      this.#options.peers.connected().filter((node) => !this.#bad.has(`${hash} ${node}`)),
-    );
+    const peers = this.#options.peers
+      .connected()
+      .filter((node) => !this.#bad.has(`${hash} ${node}`))
+      .map((node) => ({ node, at: this.#options.random.next() }))
+      .toSorted((a, b) => a.at - b.at);
     const found: Source[] = [];
     for (let i = 0; i < peers.length && found.length < 2; i += askedTogetherMax) {
       const asked = peers.slice(i, i + askedTogetherMax);
-      const answers = await Promise.all(asked.map((node) => this.#ask(node, hash, signal)));
+      const answers = await Promise.all(asked.map(({ node }) => this.#ask(node, hash, signal)));
       for (const answer of answers) if (answer !== null) found.push(answer);
     }
     signal.throwIfAborted();
@@ -273,31 +269,16 @@ export class BlobTransfer implements Blobs {
     this.#bad.add(`${hash} ${only}`);
   }
 
-  #shuffled(nodes: readonly NodeId[]): NodeId[] {
-    return nodes
-      .map((node) => ({ node, at: this.#options.random.next() }))
-      .toSorted((a, b) => a.at - b.at)
-      .map(({ node }) => node);
-  }
-
   async #acquireSlot(signal: AbortSignal): Promise<void> {
     while (this.#running >= transfersMax) {
       signal.throwIfAborted();
       const slot = Promise.withResolvers<void>();
-      const onAbort = (): void => {
-        // Remove the canceled transfer from the queue, so that the next free turn goes to a transfer that is still
-        // waiting.
+      this.#queue.push(slot.resolve);
+      // A canceled transfer leaves the queue, so that the next free turn goes to a transfer that is still waiting.
+      await settledOrAborted(slot, signal, () => {
         const at = this.#queue.indexOf(slot.resolve);
         if (at !== -1) this.#queue.splice(at, 1);
-        slot.reject(signal.reason as Error);
-      };
-      this.#queue.push(slot.resolve);
-      signal.addEventListener('abort', onAbort, { once: true });
-      try {
-        await slot.promise;
-      } finally {
-        signal.removeEventListener('abort', onAbort);
-      }
+      });
     }
     this.#running++;
   }

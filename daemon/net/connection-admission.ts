@@ -8,7 +8,7 @@
 import type { ConnectionGater, MultiaddrConnection } from '@libp2p/interface';
 import type { NodeId } from '../../crdt/ids.ts';
 import { hostOf, nodeIdOf } from './peer-ids.ts';
-import type { NetworkLimits, MutableCounters } from './peer-network.ts';
+import type { NetworkLimits, MutableCounters } from './limits.ts';
 
 /**
  * The maximum number of addresses whose connection rate is tracked. When the table is full, unknown addresses are

@@ -6,8 +6,8 @@ import type { Connection } from '@libp2p/interface';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { NodeId } from '../../crdt/ids.ts';
 import { dialAddress } from './peer-ids.ts';
-import type { NetworkLimits, MutableCounters } from './peer-network.ts';
 import { abortConnection } from './abort-connection.ts';
+import type { NetworkLimits, MutableCounters } from './limits.ts';
 
 /** The maximum number of addresses tried per member. Any others are ignored. */
 const addressesMax = 8;
@@ -39,10 +39,8 @@ export class Dialer {
     isStillWanted: () => boolean = () => true,
   ): Promise<T> {
     const before = this.#pendingDials.get(node) ?? Promise.resolve();
-    const pending = before.then(
-      () => this.#dialAddresses(node, use, isStillWanted),
-      () => this.#dialAddresses(node, use, isStillWanted),
-    );
+    const run = (): Promise<T> => this.#dialAddresses(node, use, isStillWanted);
+    const pending = before.then(run, run);
     this.#pendingDials.set(node, pending);
     try {
       return await pending;
@@ -66,30 +64,20 @@ export class Dialer {
       const target = dialAddress(node, address);
       if (target === null) continue;
       this.#options.counters.dials++;
+      const signal = AbortSignal.timeout(this.#options.limits.dialTimeoutMs);
+      let connection: Connection | undefined;
       try {
-        const result = await this.#try(target, use);
+        connection = await this.#options.connect(target, signal);
+        const result = await use(connection, signal);
         this.#lastGood.set(node, address);
         return result;
       } catch (error) {
+        if (connection !== undefined) abortConnection(connection, error);
         this.#options.counters.dialsFailed++;
         failure = error;
       }
     }
     throw failure;
-  }
-
-  async #try<T>(
-    target: Multiaddr,
-    use: (connection: Connection, signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    const signal = AbortSignal.timeout(this.#options.limits.dialTimeoutMs);
-    const connection = await this.#options.connect(target, signal);
-    try {
-      return await use(connection, signal);
-    } catch (error) {
-      abortConnection(connection, error);
-      throw error;
-    }
   }
 
   #addresses(node: NodeId): string[] {

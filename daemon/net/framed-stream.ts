@@ -7,6 +7,7 @@
  * window.
  */
 import type { Stream } from '@libp2p/interface';
+import { settledOrAborted } from './timeout-signal.ts';
 
 /** The stream is paused when unread messages exceed this size. */
 const bufferedBytesMax = 1 << 20;
@@ -76,18 +77,8 @@ export class FramedStream {
     if (this.#error !== null) throw this.#error;
     if (this.#isAtEnd) return null;
     signal?.throwIfAborted();
-    const waiting = Promise.withResolvers<Uint8Array | null>();
-    this.#waiting = waiting;
-    const onAbort = (): void => {
-      this.#waiting = null;
-      waiting.reject(signal?.reason as Error);
-    };
-    signal?.addEventListener('abort', onAbort, { once: true });
-    try {
-      return await waiting.promise;
-    } finally {
-      signal?.removeEventListener('abort', onAbort);
-    }
+    this.#waiting = Promise.withResolvers<Uint8Array | null>();
+    return await settledOrAborted(this.#waiting, signal, () => (this.#waiting = null));
   }
 
   /** Sends frames and resolves when the stream can accept more. Throws if the stream closes or stalls for `stallMs`. */
@@ -230,4 +221,12 @@ function encodeFrames(frames: readonly Uint8Array[]): Uint8Array {
     at += frame.length;
   }
   return out.subarray(0, at);
+}
+
+/** Returns a copy of the bytes with `tag` as an additional first byte. */
+export function tagged(tag: number, bytes: Uint8Array): Uint8Array {
+  const out = new Uint8Array(1 + bytes.length);
+  out[0] = tag;
+  out.set(bytes, 1);
+  return out;
 }

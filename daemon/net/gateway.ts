@@ -42,8 +42,7 @@ export class Gateway {
    */
   answers(): boolean {
     if (this.#timer === null) {
-      this.#timer = setInterval(() => this.#poll(), pollIntervalMs);
-      this.#timer.unref();
+      this.#timer = setInterval(() => this.#poll(), pollIntervalMs).unref();
       this.#poll();
     }
     return this.#isAnswering;
@@ -56,10 +55,8 @@ export class Gateway {
 
   #poll(): void {
     const address = defaultGateway();
-    if (address === null || this.#isAsking) {
-      if (address === null) this.#isAnswering = false;
-      return;
-    }
+    if (address === null) this.#isAnswering = false;
+    if (address === null || this.#isAsking) return;
     this.#isAsking = true;
     void this.#probe(address).then((isAnswering) => {
       this.#isAsking = false;

@@ -10,9 +10,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Log } from '../ports.ts';
 import { Outbox } from './outbox.ts';
-import type { NetworkLimits, MutableCounters } from './peer-network.ts';
 import type { Session } from './session.ts';
 import { abortConnection } from './abort-connection.ts';
+import { tagged } from './framed-stream.ts';
+import type { NetworkLimits, MutableCounters } from './limits.ts';
 
 /**
  * If two peers each open a connection to the other within this interval, they are considered to have dialed
@@ -90,11 +91,8 @@ export class Link {
   }
 
   send(frame: Uint8Array): void {
-    if (this.#session === null) {
-      this.#options.counters.framesDroppedUnconnected++;
-      return;
-    }
-    this.#queue(kindFrame, frame);
+    if (this.#session === null) this.#options.counters.framesDroppedUnconnected++;
+    else this.#queue(kindFrame, frame);
   }
 
   /**
@@ -116,7 +114,7 @@ export class Link {
     if ((heardMs > silentMs && !isLate) || waitingMs > unansweredMs) {
       abortConnection(session.connection, 'silent');
     } else if (heardMs > quietMs || waitingMs > unansweredMs / 3) {
-      this.#queue(kindPing, new Uint8Array(0));
+      this.#queue(kindPing);
     }
   }
 
@@ -139,7 +137,7 @@ export class Link {
     const session = this.#session;
     if (session === null) return;
     const askedMs = performance.now();
-    this.#queue(kindPing, new Uint8Array(0));
+    this.#queue(kindPing);
     await pause(this.#options.limits.verifyMs, undefined, { ref: false });
     if (this.#session !== session || (this.lastFrameMs ?? 0) >= askedMs) return;
     // This process was stalled, so the response may still be waiting unread in the socket.
@@ -160,12 +158,9 @@ export class Link {
   }
 
   /** Queues a copy of the frame, so that the caller can reuse its buffer. */
-  #queue(kind: number, frame: Uint8Array): void {
-    const message = new Uint8Array(1 + frame.length);
-    message[0] = kind;
-    message.set(frame, 1);
+  #queue(kind: number, frame: Uint8Array = new Uint8Array(0)): void {
     if (kind !== kindPong) this.#unansweredSinceMs ??= performance.now();
-    this.#options.counters.framesDroppedFull += this.#outbox.add(message);
+    this.#options.counters.framesDroppedFull += this.#outbox.add(tagged(kind, frame));
     this.#startPump();
   }
 
@@ -175,7 +170,7 @@ export class Link {
     counters.bytesReceived += message.length;
     this.lastFrameMs = performance.now();
     this.#unansweredSinceMs = null;
-    if (message[0] === kindPing) this.#queue(kindPong, new Uint8Array(0));
+    if (message[0] === kindPing) this.#queue(kindPong);
     if (message[0] !== kindFrame) return;
     counters.framesReceived++;
     onFrame(node, message.subarray(1));
@@ -211,11 +206,8 @@ export class Link {
   }
 
   async #pump(): Promise<void> {
-    for (
-      let session = this.#session;
-      session !== null && !this.#outbox.isEmpty;
-      session = this.#session
-    ) {
+    while (this.#session !== null && !this.#outbox.isEmpty) {
+      const session = this.#session;
       const frames = this.#outbox.take(batchBytesMax);
       try {
         await session.framed.send(frames, this.#options.limits.writeStallMs);

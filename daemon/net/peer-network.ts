@@ -1,11 +1,57 @@
 /**
- * The interface of the peer-to-peer network. It provides messaging for the replication and membership protocols, and
- * remote calls, streams and file transfers for the rest of the daemon. `createNetwork` in `create-network.ts`
- * implements it. Addresses are multiaddrs without a peer ID, such as '/ip4/10.0.0.2/tcp/7440'.
+ * The peer-to-peer network: messaging for the replication and membership protocols, and remote calls, streams and file
+ * transfers for the rest of the daemon. Addresses are multiaddrs without a peer ID, such as '/ip4/10.0.0.2/tcp/7440'.
+ *
+ * It uses libp2p with TCP, Noise and yamux only. The identify, ping and pubsub services are omitted: hosts publish
+ * their addresses through Trellis's own replication, and a protocol that is not registered needs no access control. See
+ * ADR 4.
  */
-import type { ClusterId, Hash, NodeId } from '../../crdt/ids.ts';
+import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
+import type { Connection, Libp2p, Stream } from '@libp2p/interface';
+import { tcp } from '@libp2p/tcp';
+import { yamux } from '@libp2p/yamux';
+import { createLibp2p } from 'libp2p';
+import { hex, type NodeId, type ClusterId } from '../../crdt/ids.ts';
+import { keyPairFromSeed } from '../crypto.ts';
+import { ClusterError, invariant, reasonOf } from '../errors.ts';
+import { BlobPeers } from './blob-peers.ts';
+import { Bulk } from './bulk.ts';
+import { Dialer } from './dialer.ts';
+import { ConnectionAdmission } from './connection-admission.ts';
+import { protocolMax, protocolMin, type Hello } from './hello.ts';
+import { Link } from './link.ts';
+import { watchLocalAddresses } from './local-addresses.ts';
+import { hostOf, nodeIdOf, peerIdOf, portOf } from './peer-ids.ts';
+import { Pacer } from './pacer.ts';
+import { defaultLimits, zeroCounters, type NetworkCounters, type NetworkLimits } from './limits.ts';
+import { Redial } from './redial.ts';
+import {
+  Rpc,
+  type CallHandler,
+  type CallOptions,
+  type MessageStream,
+  type StreamHandler,
+  type StreamPurpose,
+} from './rpc.ts';
+import { acceptSession, HandshakeError, openSession, type SessionOptions } from './session.ts';
+import { abortConnection } from './abort-connection.ts';
+import { noiseWithCoalescedWrites } from './coalesced-writes.ts';
 import type { Config } from '../config.ts';
 import type { Log, Network, Random } from '../ports.ts';
+
+/**
+ * The largest receive window of a stream. The read buffer is twice this size, so that it cannot overflow and abort the
+ * stream while reading is paused.
+ */
+const windowBytesMax = 4 << 20;
+const readBufferBytesMax = 2 * windowBytesMax;
+/**
+ * A value high enough to disable libp2p's connection limits. Trellis enforces its own, so that rejections can be
+ * counted.
+ */
+const effectivelyUnlimited = 1_000_000;
+
+type Serve = (node: NodeId, stream: Stream, connection: Connection) => Promise<void>;
 
 export interface NetworkOptions {
   /** The 32-byte secret seed of the key that identifies this daemon to its peers. */
@@ -29,213 +75,443 @@ export interface NetworkOptions {
   readonly limits?: Partial<NetworkLimits>;
 }
 
-export interface PeerNetwork extends Network {
+/** Creates the peer network. No sockets are opened until `start` is called. */
+export function createNetwork(options: NetworkOptions): PeerNetwork {
+  return new PeerNetwork(options);
+}
+
+export class PeerNetwork implements Network {
   readonly self: NodeId;
+  readonly blobs: BlobPeers;
+  readonly #options: NetworkOptions;
+  readonly #limits: NetworkLimits;
+  readonly #counters = { ...zeroCounters };
+  readonly #hello: Hello;
+  readonly #admission: ConnectionAdmission;
+  readonly #redial: Redial;
+  readonly #dialer: Dialer;
+  readonly #bulk: Bulk;
+  readonly #rpc: Rpc;
+  readonly #links = new Map<NodeId, Link>();
+  readonly #addresses = new Map<NodeId, string>();
+  /** The number of inbound streams being handled, per protocol and member. */
+  readonly #serving = new Map<string, number>();
+  readonly #idleSince = new WeakMap<Connection, number>();
+  #libp2p: Libp2p | null = null;
+  #port = 0;
+  #sweepTimer: NodeJS.Timeout | undefined;
+  #stopWatching: () => void = () => {};
+  #onFrame: (from: NodeId, frame: Uint8Array) => void = () => {};
+  #onPeer: (peer: NodeId, isConnected: boolean) => void = () => {};
+
+  constructor(options: NetworkOptions) {
+    this.#options = options;
+    this.#limits = { ...defaultLimits, ...options.limits };
+    this.self = hex(keyPairFromSeed(options.seed).publicKey) as NodeId;
+    const { clusterId, random } = options;
+    this.#hello = { clusterId, min: protocolMin, max: protocolMax, run: hex(random.bytes(8)) };
+    this.#admission = new ConnectionAdmission({
+      limits: this.#limits,
+      counters: this.#counters,
+      isMember: (node) => options.isMember(node),
+      connectionsOf: (node) => this.#connectionsOf(node).length,
+    });
+    this.#dialer = new Dialer({
+      limits: this.#limits,
+      counters: this.#counters,
+      addressesOf: (node) => options.addressesOf(node),
+      connect: (address, signal) => this.#running().dial(address, { force: true, signal }),
+    });
+    this.#redial = new Redial({
+      self: this.self,
+      limits: this.#limits,
+      random: options.random,
+      isConnected: (node) => this.#control(node) !== null,
+      dial: (node) => this.#dialControl(node),
+      onFailure: (node, error) => {
+        if (error instanceof HandshakeError) this.#refused(node, error);
+        else options.log.debug('net.dial-failed', { node, reason: reasonOf(error) });
+      },
+    });
+    this.#bulk = new Bulk({
+      dialer: this.#dialer,
+      controlConnection: (node) => this.#control(node),
+      lastSeen: (node) => this.#lastSeen(node),
+      nameOf: (node) => options.nameOf(node) ?? node.slice(0, 12),
+      streamsPerPeerMax: this.#limits.streamsPerPeerMax,
+    });
+    const { blobBytesPerSecondMax, blobChunkBytes } = this.#limits;
+    const pacer = new Pacer(blobBytesPerSecondMax, 2 * blobChunkBytes);
+    this.#rpc = new Rpc({
+      bulk: this.#bulk,
+      protocol: (name) => this.#protocol(name),
+      pacer,
+      frameBytesMax: options.config.frameBytesMax,
+      log: options.log,
+    });
+    this.blobs = new BlobPeers({
+      bulk: this.#bulk,
+      protocol: this.#protocol('blob'),
+      pacer,
+      limits: this.#limits,
+      log: options.log,
+      connected: () => this.connected(),
+    });
+  }
+
   /** Starts listening and dialing the members. Throws PORT_TAKEN if the port is in use. */
-  start(): Promise<void>;
+  async start(): Promise<void> {
+    invariant(this.#libp2p === null, 'the network must be started only once');
+    const libp2p = await this.#createLibp2p();
+    this.#libp2p = libp2p;
+    await this.#register(libp2p);
+    try {
+      await libp2p.start();
+    } catch (error) {
+      const port = portOf(this.#options.listen[0] ?? '');
+      if (!/EADDRINUSE/.test(deepReason(error))) throw error;
+      const details = { port, host: 'this host', owner: 'another process' };
+      throw new ClusterError('PORT_TAKEN', details, error);
+    }
+    this.#admission.open();
+    this.#sweepTimer = setInterval(() => this.#sweep(), this.#limits.sweepMs).unref();
+    this.#stopWatching = watchLocalAddresses(() => this.localAddressesChanged());
+    this.rosterChanged();
+  }
+
   /**
    * Closes every connection. Socket timers keep the process alive for about another second, so the caller should exit
    * explicitly.
    */
-  stop(): Promise<void>;
+  async stop(): Promise<void> {
+    this.#admission.close();
+    this.#redial.stop();
+    this.#stopWatching();
+    clearInterval(this.#sweepTimer);
+    // Flush the queued frames, and then abort the connections, because the library's graceful close takes half a second
+    // for each.
+    await Promise.allSettled([...this.#links.values()].map((link) => link.finish()));
+    for (const connection of this.#libp2p?.getConnections() ?? [])
+      abortConnection(connection, 'stopping');
+    await this.#libp2p?.stop();
+  }
+
+  send(to: NodeId, frame: Uint8Array): void {
+    if (frame.length > this.#options.config.frameBytesMax) {
+      this.#counters.framesDroppedTooLarge++;
+      this.#options.log.warn('net.frame-too-large', { to, bytes: frame.length });
+      return;
+    }
+    const link = this.#links.get(to);
+    if (link === undefined) this.#counters.framesDroppedUnconnected++;
+    else link.send(frame);
+  }
+
+  onFrame(handle: (from: NodeId, frame: Uint8Array) => void): void {
+    this.#onFrame = handle;
+  }
+
+  onPeer(handle: (peer: NodeId, isConnected: boolean) => void): void {
+    this.#onPeer = handle;
+  }
+
+  connected(): readonly NodeId[] {
+    return [...this.#links].flatMap(([node, link]) => (link.session === null ? [] : [node]));
+  }
+
+  /** Returns the source address of a member's inbound connection, or an empty list if this host dialed the member. */
+  seenAt(node: NodeId): readonly string[] {
+    const connection = this.#control(node);
+    return connection?.direction === 'inbound' ? [hostOf(connection.remoteAddr)] : [];
+  }
+
   /**
    * Call this when the member list or a member's address changes. It dials unconnected members and disconnects hosts
    * that are no longer members.
    */
-  rosterChanged(): void;
+  rosterChanged(): void {
+    const members = new Set(this.#options.roster().filter((node) => node !== this.self));
+    for (const node of this.#addresses.keys()) if (!members.has(node)) this.#forget(node);
+    const hosts = new Set<string>();
+    for (const node of members) {
+      const addresses = this.#options.addressesOf(node);
+      for (const address of addresses) hosts.add(hostOf(address));
+      const text = addresses.join(' ');
+      const before = this.#addresses.get(node);
+      this.#addresses.set(node, text);
+      if (this.#libp2p === null) continue;
+      this.#redial.want(node);
+      if (before !== undefined && before !== text) this.#redial.hurry(node);
+    }
+    this.#admission.setKnownHosts(hosts);
+    this.#closeNonMembers();
+  }
+
   /**
    * Drops all connections to a node and redials immediately. Used when the failure detector finds the node
    * unresponsive.
    */
-  disconnect(node: NodeId, reason: string): void;
+  disconnect(node: NodeId, reason: string): void {
+    this.#links.get(node)?.drop(reason);
+    this.#bulk.drop(node, reason);
+    for (const connection of this.#connectionsOf(node)) abortConnection(connection, reason);
+    this.#redial.hurry(node);
+  }
+
   /**
    * Handles a change of this host's addresses by closing unresponsive sessions and redialing all members. The network
    * already watches the interfaces, but extra calls are harmless.
    */
-  localAddressesChanged(): void;
+  localAddressesChanged(): void {
+    for (const [node, link] of this.#links) {
+      this.#bulk.drop(node, "this host's addresses changed");
+      void link.verify();
+    }
+    for (const node of this.#addresses.keys()) this.#redial.hurry(node);
+  }
+
   /** Returns the listening addresses with their actual ports. A wildcard is expanded to one address per interface. */
-  listening(): readonly string[];
-  /** Returns the source address of a member's inbound connection, or an empty list if this host dialed the member. */
-  seenAt(node: NodeId): readonly string[];
-  /** Returns the TCP port of the first listener, or 0 before the network has started. */
-  port(): number;
-  counters(): NetworkCounters;
+  listening(): readonly string[] {
+    const manager = this.#libp2p?.getMultiaddrs() ?? [];
+    return manager.map((address) => address.toString().replace(/\/p2p\/.*/, ''));
+  }
+
+  /**
+   * Returns the TCP port of the first listener, or 0 before the network has started. It is cached because every status
+   * update needs it, and the library would scan all interfaces each time.
+   */
+  port(): number {
+    if (this.#port === 0) this.#port = portOf(this.listening()[0] ?? '');
+    return this.#port;
+  }
+
+  counters(): NetworkCounters {
+    return { ...this.#counters, connections: this.#libp2p?.getConnections().length ?? 0 };
+  }
 
   /**
    * Sends a request and returns the reply. Throws HOST_UNREACHABLE if there is no connection or it is lost, TIMED_OUT,
    * or the peer's ClusterError.
    */
-  call(node: NodeId, request: Uint8Array, options?: CallOptions): Promise<Uint8Array>;
+  call(node: NodeId, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
+    return this.#rpc.call(node, request, options);
+  }
+
   /** Sets the single handler for incoming calls. If it throws, the error's code and details are sent to the caller. */
-  onCall(handle: CallHandler): void;
+  onCall(handle: CallHandler): void {
+    this.#rpc.onCall(handle);
+  }
+
   /** Opens a bidirectional message stream to a node. Throws HOST_UNREACHABLE. */
   openStream(
     node: NodeId,
-    options?: { readonly signal?: AbortSignal; readonly purpose?: StreamPurpose },
-  ): Promise<MessageStream>;
+    options: { readonly signal?: AbortSignal; readonly purpose?: StreamPurpose } = {},
+  ): Promise<MessageStream> {
+    return this.#rpc.openStream(node, options.purpose ?? 'calls', options.signal);
+  }
+
   /**
    * Sets the handler for incoming streams with the given purpose. The stream is closed when the handler returns, and
    * aborted if it throws.
    */
-  onStream(handle: StreamHandler, purpose?: StreamPurpose): void;
+  onStream(handle: StreamHandler, purpose: StreamPurpose = 'calls'): void {
+    this.#rpc.onStream(handle, purpose);
+  }
 
-  readonly blobs: BlobPeers;
+  async #createLibp2p(): Promise<Libp2p> {
+    const { seed, listen } = this.#options;
+    const limits = this.#limits;
+    return createLibp2p({
+      start: false,
+      privateKey: await generateKeyPairFromSeed('Ed25519', seed),
+      addresses: { listen: [...listen] },
+      transports: [tcp({ maxConnections: limits.connectionsMax + limits.unprovenMax })],
+      connectionEncrypters: [noiseWithCoalescedWrites()],
+      streamMuxers: [
+        yamux({
+          enableKeepAlive: false,
+          maxInboundStreams: 4 * limits.streamsPerPeerMax,
+          streamOptions: {
+            maxStreamWindowSize: windowBytesMax,
+            maxReadBufferLength: readBufferBytesMax,
+          },
+        }),
+      ],
+      connectionGater: this.#admission.gater,
+      connectionManager: {
+        maxConnections: limits.connectionsMax,
+        maxIncomingPendingConnections: effectivelyUnlimited,
+        inboundConnectionThreshold: effectivelyUnlimited,
+        inboundUpgradeTimeout: limits.handshakeMsMax,
+        maxParallelDials: 2 * limits.dialsParallelMax,
+      },
+      // Disable libp2p's connection monitor, because Trellis detects dead connections itself (see `Link.tick`).
+      connectionMonitor: { enabled: false },
+    });
+  }
+
+  /**
+   * Registers the protocol handlers. This must happen before listening starts, so that the first connection finds all
+   * of them.
+   */
+  async #register(libp2p: Libp2p): Promise<void> {
+    const few = 4;
+    const many = this.#limits.streamsPerPeerMax;
+    const protocols: [name: string, streamsMax: number, serve: Serve][] = [
+      ['ctl', few, (node, stream, connection) => this.#accept(node, stream, connection)],
+      ['rpc', many, (node, stream) => this.#rpc.serveCall(node, stream)],
+      ['stream', many, (node, stream) => this.#rpc.serveStream(node, stream, 'calls')],
+      ['copy', many, (node, stream) => this.#rpc.serveStream(node, stream, 'copies')],
+      ['keys', few, (node, stream) => this.#rpc.serveStream(node, stream, 'keys')],
+      ['blob', many, (node, stream) => this.blobs.answer(node, stream)],
+    ];
+    for (const [name, streamsMax, serve] of protocols) {
+      const handle = (stream: Stream, connection: Connection): void => {
+        const node = this.#memberOn(connection);
+        // The peer may have been removed from the cluster since it connected.
+        if (node === null) stream.abort(new Error('not a member'));
+        else
+          void this.#serveCounted(`${name} ${node}`, stream, () => serve(node, stream, connection));
+      };
+      const limits = { maxInboundStreams: streamsMax, maxOutboundStreams: streamsMax };
+      await libp2p.handle(this.#protocol(name), handle, limits);
+    }
+  }
+
+  #memberOn(connection: Connection): NodeId | null {
+    const node = nodeIdOf(connection.remotePeer);
+    return node !== null && this.#options.isMember(node) ? node : null;
+  }
+
+  /**
+   * Enforces the stream limit per member. The library only limits streams per connection, and a member may have several
+   * connections.
+   */
+  async #serveCounted(key: string, stream: Stream, serve: () => Promise<void>): Promise<void> {
+    const serving = this.#serving.get(key) ?? 0;
+    if (serving >= this.#limits.streamsPerPeerMax) {
+      this.#counters.streamsRefused++;
+      stream.abort(new Error('too many streams'));
+      return;
+    }
+    this.#serving.set(key, serving + 1);
+    try {
+      await serve();
+    } finally {
+      const left = (this.#serving.get(key) ?? 1) - 1;
+      if (left > 0) this.#serving.set(key, left);
+      else this.#serving.delete(key);
+    }
+  }
+
+  async #dialControl(node: NodeId): Promise<void> {
+    const open = async (connection: Connection, signal: AbortSignal): Promise<void> => {
+      const options = this.#sessionOptions(signal);
+      this.#link(node).add(await openSession(connection, this.#protocol('ctl'), options));
+    };
+    await this.#dialer.dial(node, open, () => this.#control(node) === null);
+  }
+
+  async #accept(node: NodeId, stream: Stream, connection: Connection): Promise<void> {
+    const signal = AbortSignal.timeout(this.#limits.handshakeMsMax);
+    const options = this.#sessionOptions(signal);
+    try {
+      this.#link(node).add(await acceptSession(stream, connection, options));
+    } catch (error) {
+      this.#refused(node, error);
+      abortConnection(connection, 'handshake on the control stream failed');
+    }
+  }
+
+  /** The frame size limit includes one extra byte for the frame type. */
+  #sessionOptions(signal: AbortSignal): SessionOptions {
+    return { hello: this.#hello, frameBytesMax: this.#options.config.frameBytesMax + 1, signal };
+  }
+
+  #refused(node: NodeId, error: unknown): void {
+    this.#counters.protocolErrors++;
+    this.#options.log.warn('net.handshake-refused', { node, reason: reasonOf(error) });
+  }
+
+  #link(node: NodeId): Link {
+    let link = this.#links.get(node);
+    if (link !== undefined) return link;
+    link = new Link({
+      self: this.self,
+      node,
+      limits: this.#limits,
+      counters: this.#counters,
+      log: this.#options.log,
+      onFrame: (from, frame) => this.#onFrame(from, frame),
+      onPeer: (peer, isConnected) => {
+        this.#options.log.debug('net.peer', { peer, isConnected });
+        if (isConnected) this.#redial.connected(peer);
+        this.#onPeer(peer, isConnected);
+      },
+      onLost: (livedMs) => this.#redial.lost(node, livedMs),
+    });
+    this.#links.set(node, link);
+    return link;
+  }
+
+  #forget(node: NodeId): void {
+    this.#addresses.delete(node);
+    this.#redial.forget(node);
+    this.#dialer.forget(node);
+    this.disconnect(node, 'no longer a member');
+    this.#links.delete(node);
+  }
+
+  #closeNonMembers(): void {
+    for (const connection of this.#libp2p?.getConnections() ?? [])
+      if (this.#memberOn(connection) === null) abortConnection(connection, 'not a member');
+  }
+
+  /**
+   * Closes unused connections: idle ones that were opened for large transfers, and those that never completed the
+   * handshake.
+   */
+  #sweep(): void {
+    const nowMs = performance.now();
+    const inUse = new Set([...this.#links.values()].map((link) => link.session?.connection));
+    for (const connection of this.#libp2p?.getConnections() ?? []) {
+      if (inUse.has(connection) || connection.streams.length > 0) {
+        this.#idleSince.delete(connection);
+        continue;
+      }
+      const since = this.#idleSince.get(connection);
+      if (since === undefined) this.#idleSince.set(connection, nowMs);
+      else if (nowMs - since > this.#limits.idleConnectionMs) abortConnection(connection, 'idle');
+    }
+    for (const link of this.#links.values()) link.tick();
+    this.#closeNonMembers();
+  }
+
+  #control(node: NodeId): Connection | null {
+    return this.#links.get(node)?.session?.connection ?? null;
+  }
+
+  #connectionsOf(node: NodeId): readonly Connection[] {
+    return this.#libp2p?.getConnections(peerIdOf(node)) ?? [];
+  }
+
+  #lastSeen(node: NodeId): string {
+    const lastMs = this.#links.get(node)?.lastFrameMs ?? null;
+    return lastMs === null ? 'never' : `${Math.round((performance.now() - lastMs) / 1_000)} s ago`;
+  }
+
+  #protocol(name: string): string {
+    return `/trellis/${this.#options.clusterId}/${name}/1`;
+  }
+
+  #running(): Libp2p {
+    invariant(this.#libp2p !== null, 'the network must have been started');
+    return this.#libp2p;
+  }
 }
 
-/**
- * What a stream is used for: `calls` (the default) for remote logs and exec, `copies` for storage replication, which is
- * rate limited, and `keys` for the keys of site certificates.
- */
-export type StreamPurpose = 'calls' | 'copies' | 'keys';
-
-export type CallHandler = (
-  from: NodeId,
-  request: Uint8Array,
-  signal: AbortSignal,
-) => Promise<Uint8Array>;
-export type StreamHandler = (from: NodeId, stream: MessageStream) => Promise<void>;
-
-export interface CallOptions {
-  readonly signal?: AbortSignal;
-  /** The call's timeout. Defaults to 30 seconds. */
-  readonly timeoutMs?: number;
+function deepReason(error: unknown): string {
+  const inner = error instanceof AggregateError ? error.errors.map(deepReason).join(' ') : '';
+  const cause = error instanceof Error && error.cause !== undefined ? deepReason(error.cause) : '';
+  return `${reasonOf(error)} ${inner} ${cause}`;
 }
-
-export interface MessageStream {
-  readonly peer: NodeId;
-  /**
-   * Sends a message of at most `frameBytesMax` bytes. Await the result for backpressure. Throws HOST_UNREACHABLE if the
-   * stream is lost or stalls for `patienceMs` (one minute by default).
-   */
-  send(message: Uint8Array, patienceMs?: number): Promise<void>;
-  /**
-   * The incoming messages, for a single reader. Iteration ends when the peer closes the stream, and throws
-   * HOST_UNREACHABLE if the stream is lost.
-   */
-  readonly messages: AsyncIterable<Uint8Array>;
-  /** Closes the sending side. Messages that were already sent are still delivered. */
-  close(): Promise<void>;
-  abort(reason: string): void;
-  /** A signal that is aborted when the stream ends for any reason. */
-  readonly ended: AbortSignal;
-}
-
-/**
- * Access to the blobs (data identified by its hash, such as image layers) of other hosts. Transfers use separate
- * connections so that they do not delay cluster protocol messages.
- */
-export interface BlobPeers {
-  /**
-   * Asks a node for which of the given hashes (at most `blobHashesMax`) it stores the data, and returns the sizes.
-   * Throws HOST_UNREACHABLE.
-   */
-  have(
-    node: NodeId,
-    hashes: readonly Hash[],
-    signal?: AbortSignal,
-  ): Promise<ReadonlyMap<Hash, number>>;
-  /**
-   * Downloads the data with the given hash from a node, starting at `offset`, without verifying it. Throws
-   * HOST_UNREACHABLE or BLOB_UNAVAILABLE.
-   */
-  read(node: NodeId, hash: Hash, offset: number, signal?: AbortSignal): AsyncIterable<Uint8Array>;
-  /**
-   * Starts serving stored images and files to other hosts. A host that `mayRead` rejects is told that the data does not
-   * exist.
-   */
-  serve(source: BlobSource, mayRead: (node: NodeId) => boolean): void;
-  connected(): readonly NodeId[];
-}
-
-export interface BlobSource {
-  /** Returns the size in bytes of the data with the given hash, or null if it is not stored on this host. */
-  size(hash: Hash): number | null;
-  /** Streams the data with the given hash, from `offset` to the end. */
-  read(hash: Hash, offset: number): AsyncIterable<Uint8Array>;
-}
-
-/** The initial counters. Each network counts in its own copy. */
-export const zeroCounters = {
-  framesSent: 0,
-  framesReceived: 0,
-  bytesSent: 0,
-  bytesReceived: 0,
-  /** The number of frames dropped because a slow peer's queue was full. */
-  framesDroppedFull: 0,
-  /** The number of frames dropped because there was no connection to the recipient. */
-  framesDroppedUnconnected: 0,
-  framesDroppedTooLarge: 0,
-  /** The number of connections rejected because their key does not belong to a cluster member. */
-  strangersRefused: 0,
-  /** The number of connections rejected before authentication because of a concurrency or rate limit. */
-  connectionsLimited: 0,
-  /** The number of handshakes that failed or timed out, for example because of garbage input or port scans. */
-  handshakesFailed: 0,
-  /**
-   * The number of times that a member used another cluster's protocol or an incompatible version, or sent a malformed
-   * frame.
-   */
-  protocolErrors: 0,
-  /** The number of streams rejected because a member exceeded its limit of concurrent streams. */
-  streamsRefused: 0,
-  dials: 0,
-  dialsFailed: 0,
-  connections: 0,
-};
-
-export type MutableCounters = typeof zeroCounters;
-export type NetworkCounters = Readonly<MutableCounters>;
-
-export const defaultLimits = {
-  /** The maximum size of one peer's send queue. Beyond this, the oldest frames are dropped. */
-  queuedBytesPerPeerMax: 16 << 20,
-  /** The limits on inbound connections that have not authenticated yet, in total and per address. */
-  unprovenMax: 256,
-  unprovenPerAddressMax: 16,
-  handshakeMsMax: 5_000,
-  /**
-   * The limits on new inbound connections per second from one address, for unknown addresses and for known member
-   * addresses.
-   */
-  connectionsPerSecondMax: 10,
-  knownConnectionsPerSecondMax: 250,
-  connectionsPerMemberMax: 8,
-  connectionsMax: 2_000,
-  /**
-   * The timeout for dialing one address, from the first packet to the end of the handshake. This takes about six round
-   * trips.
-   */
-  dialTimeoutMs: 4_000,
-  dialsParallelMax: 16,
-  redialMsMin: 250,
-  redialMsMax: 15_000,
-  /** The peer is considered lost if the socket accepts no data for this long. */
-  writeStallMs: 10_000,
-  /** A session is closed if a sent frame gets no response for this long. The peer is pinged after a third of this time. */
-  unansweredMs: 9_000,
-  /**
-   * A session is pinged after `quietMs` without incoming traffic, and closed after `silentMs`. This is checked every
-   * `sweepMs`.
-   */
-  quietMs: 25_000,
-  silentMs: 45_000,
-  sweepMs: 1_500,
-  /** The timeout for the ping that is sent after a local address change. */
-  verifyMs: 2_000,
-  /** A connection is closed after being idle for this long, unless it is the main connection to a member. */
-  idleConnectionMs: 60_000,
-  /**
-   * The maximum number of concurrent streams from one peer, for each of remote calls, message streams and file
-   * transfers.
-   */
-  streamsPerPeerMax: 64,
-  blobHashesMax: 1_000,
-  blobChunkBytes: 128 << 10,
-  /**
-   * The bandwidth limit for images and files sent to all peers combined. The default leaves a fifth of a gigabit link
-   * for other traffic.
-   */
-  blobBytesPerSecondMax: 96 << 20,
-};
-
-export type NetworkLimits = Readonly<typeof defaultLimits>;

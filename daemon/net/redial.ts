@@ -5,7 +5,7 @@
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Random } from '../ports.ts';
-import type { NetworkLimits } from './peer-network.ts';
+import type { NetworkLimits } from './limits.ts';
 
 /** A connection must last at least this long to reset the reconnection backoff. */
 const stableMs = 5_000;

@@ -8,15 +8,8 @@ import { asClusterError, ClusterError, errorTable, reasonOf } from '../errors.ts
 import type { ErrorCode, ErrorDetails } from '../errors.ts';
 import type { Log } from '../ports.ts';
 import type { Bulk } from './bulk.ts';
-import { FramedStream } from './framed-stream.ts';
+import { FramedStream, tagged } from './framed-stream.ts';
 import type { Pacer } from './pacer.ts';
-import type {
-  CallOptions,
-  MessageStream,
-  StreamPurpose,
-  CallHandler,
-  StreamHandler,
-} from './peer-network.ts';
 import type { Stream } from '@libp2p/interface';
 
 const callTimeoutMs = 30_000;
@@ -27,6 +20,44 @@ const sendStallMs = 60_000;
 const requestTimeoutMs = 10_000;
 
 const streamProtocols = { calls: 'stream', copies: 'copy', keys: 'keys' } as const;
+
+/**
+ * What a stream is used for: `calls` (the default) for remote logs and exec, `copies` for storage replication, which is
+ * rate limited, and `keys` for the keys of site certificates.
+ */
+export type StreamPurpose = 'calls' | 'copies' | 'keys';
+
+export type CallHandler = (
+  from: NodeId,
+  request: Uint8Array,
+  signal: AbortSignal,
+) => Promise<Uint8Array>;
+export type StreamHandler = (from: NodeId, stream: MessageStream) => Promise<void>;
+
+export interface CallOptions {
+  readonly signal?: AbortSignal;
+  /** The call's timeout. Defaults to 30 seconds. */
+  readonly timeoutMs?: number;
+}
+
+export interface MessageStream {
+  readonly peer: NodeId;
+  /**
+   * Sends a message of at most `frameBytesMax` bytes. Await the result for backpressure. Throws HOST_UNREACHABLE if the
+   * stream is lost or stalls for `patienceMs` (one minute by default).
+   */
+  send(message: Uint8Array, patienceMs?: number): Promise<void>;
+  /**
+   * The incoming messages, for a single reader. Iteration ends when the peer closes the stream, and throws
+   * HOST_UNREACHABLE if the stream is lost.
+   */
+  readonly messages: AsyncIterable<Uint8Array>;
+  /** Closes the sending side. Messages that were already sent are still delivered. */
+  close(): Promise<void>;
+  abort(reason: string): void;
+  /** A signal that is aborted when the stream ends for any reason. */
+  readonly ended: AbortSignal;
+}
 
 export interface RpcOptions {
   readonly bulk: Bulk;
@@ -141,13 +172,15 @@ class PeerMessages implements MessageStream {
   readonly peer: NodeId;
   readonly messages: AsyncIterable<Uint8Array>;
   readonly #framed: FramedStream;
-  readonly #bulk: Bulk;
+  readonly #lost: (error: unknown) => never;
   readonly #frameBytesMax: number;
   readonly #pacer: Pacer | null;
 
   constructor(peer: NodeId, stream: Stream, purpose: StreamPurpose, options: RpcOptions) {
     this.peer = peer;
-    this.#bulk = options.bulk;
+    this.#lost = (error) => {
+      throw options.bulk.unreachable(peer, error);
+    };
     this.#frameBytesMax = options.frameBytesMax;
     this.#pacer = purpose === 'copies' ? options.pacer : null;
     this.#framed = new FramedStream(stream, options.frameBytesMax);
@@ -164,20 +197,12 @@ class PeerMessages implements MessageStream {
         reason: `the message of ${message.length} bytes exceeds the limit of ${this.#frameBytesMax}`,
       });
     }
-    try {
-      await this.#pacer?.take(message.length, this.ended);
-      await this.#framed.send([message], patienceMs);
-    } catch (error) {
-      throw this.#bulk.unreachable(this.peer, error);
-    }
+    await this.#pacer?.take(message.length, this.ended).catch(this.#lost);
+    await this.#framed.send([message], patienceMs).catch(this.#lost);
   }
 
   async close(): Promise<void> {
-    try {
-      await this.#framed.close(AbortSignal.timeout(closeTimeoutMs));
-    } catch (error) {
-      throw this.#bulk.unreachable(this.peer, error);
-    }
+    await this.#framed.close(AbortSignal.timeout(closeTimeoutMs)).catch(this.#lost);
   }
 
   abort(reason: string): void {
@@ -186,23 +211,11 @@ class PeerMessages implements MessageStream {
 
   async *#read(): AsyncIterable<Uint8Array> {
     for (;;) {
-      let message: Uint8Array | null;
-      try {
-        message = await this.#framed.next();
-      } catch (error) {
-        throw this.#bulk.unreachable(this.peer, error);
-      }
+      const message = await this.#framed.next().catch(this.#lost);
       if (message === null) return;
       yield message;
     }
   }
-}
-
-function tagged(tag: number, bytes: Uint8Array): Uint8Array {
-  const out = new Uint8Array(1 + bytes.length);
-  out[0] = tag;
-  out.set(bytes, 1);
-  return out;
 }
 
 function openReply(reply: Uint8Array): Uint8Array {

@@ -4,13 +4,6 @@ import type { Hash } from '../../crdt/ids.ts';
 /** The chunk size for downloading a deployment plan from a peer. */
 export const planPartBytes = 256 << 10;
 
-export interface BlobPart {
-  readonly hash: Hash;
-  readonly offset: number;
-  readonly total: number;
-  readonly bytes: Uint8Array;
-}
-
 export class BlobParts {
   readonly #parts = new Map<Hash, Uint8Array[]>();
 
@@ -24,8 +17,8 @@ export class BlobParts {
   }
 
   /** Adds the next chunk. Returns the complete data after the last chunk, or null if more chunks are expected. */
-  add({ hash, offset, total, bytes }: BlobPart): Uint8Array | 'rejected' | null {
-    const length = offset + bytes.length;
+  add(hash: Hash, total: number, bytes: Uint8Array): Uint8Array | 'rejected' | null {
+    const length = this.length(hash) + bytes.length;
     if (length > total || (bytes.length === 0 && length < total)) {
       this.#parts.delete(hash);
       return 'rejected';

@@ -2,9 +2,9 @@
  * The state of one configuration document: the accepted edits of each login session, and the parked edits, which were
  * received but cannot be applied yet.
  */
-import type { ConflictIndex } from '../../crdt/document/conflicts.ts';
-import { genesisHash } from '../../crdt/document/document.ts';
-import type { DecodedChange, LeafRef, TrellisDocument } from '../../crdt/document/document.ts';
+import { ConflictIndex } from '../../crdt/document/conflicts.ts';
+import { genesisHash, TrellisDocument } from '../../crdt/document/document.ts';
+import type { DecodedChange, LeafRef } from '../../crdt/document/document.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
 import type { Opened } from '../../crdt/records.ts';
 import { invariant } from '../errors.ts';
@@ -20,9 +20,9 @@ const parkedBytesMax = 64 << 20;
 /** How many of a session's edits are resent to a peer that has different edits under the same sequence numbers. */
 const branchMax = 16;
 
-/** The total size of the edits that are waiting to be applied, across all documents. */
-export class ParkedBytes {
-  count = 0;
+export interface Snapshot {
+  readonly saved: Uint8Array;
+  readonly conflicts: unknown;
 }
 
 export interface Parked {
@@ -50,12 +50,13 @@ export class DocState {
   readonly byChange = new Map<Hash, Entry>();
   readonly byHash = new Map<Hash, Entry>();
   readonly parked = new Map<Hash, Parked>();
-  readonly #parkedBytes: ParkedBytes;
+  readonly #parkedBytes: { count: number };
 
-  /** The `parkedBytes` counter is shared by all documents. */
-  constructor(document: TrellisDocument, conflicts: ConflictIndex, parkedBytes: ParkedBytes) {
-    this.document = document;
-    this.conflicts = conflicts;
+  /** `parkedBytes` is shared by all documents, and counts the size of the edits that are waiting to be applied. */
+  constructor(snapshot: Snapshot | null, parkedBytes: { count: number }) {
+    this.document = new TrellisDocument(snapshot?.saved ?? null);
+    this.conflicts =
+      snapshot === null ? new ConflictIndex() : ConflictIndex.load(snapshot.conflicts);
     this.#parkedBytes = parkedBytes;
   }
 

@@ -9,15 +9,14 @@
  * are the source of truth; a saved document is only a faster way to load the same state.
  */
 import { compareText } from '../../crdt/codec.ts';
-import { ConflictIndex } from '../../crdt/document/conflicts.ts';
 import {
-  TrellisDocument,
   decodeChange,
   genesisHash,
   type ApplyOutcome,
   type Container,
   type DecodedChange,
   type LeafRef,
+  type TrellisDocument,
 } from '../../crdt/document/document.ts';
 import { hex, type ClusterId, type Hash, type SessionId } from '../../crdt/ids.ts';
 import type { Edit, LeafReader } from '../../crdt/document/leaves.ts';
@@ -33,7 +32,7 @@ import { invariant } from '../errors.ts';
 import type { DocName } from '../node-api.ts';
 import type { Log } from '../ports.ts';
 import { entryOf, indexOf, type ChainHeads, type Entry } from './chain-entry.ts';
-import { DocState, ParkedBytes, type Ready } from './doc-state.ts';
+import { DocState, type Ready, type Snapshot } from './doc-state.ts';
 import { EnvelopeValidator, type EnvelopeValidatorOptions } from './envelope-validator.ts';
 import { partitionValid } from './access/revoked-edits.ts';
 
@@ -73,7 +72,7 @@ export class Documents {
   readonly #suspended = new Set<SessionId>();
   /** The sequence number of the earliest reverted edit, by document and session. */
   readonly #revertedTo = new Map<string, number>();
-  readonly #parkedBytes = new ParkedBytes();
+  readonly #parkedBytes = { count: 0 };
   readonly #judge: EnvelopeValidator;
   /** The number of received configuration changes that were rejected as invalid, for metrics and tests. */
   rejected = 0;
@@ -111,18 +110,13 @@ export class Documents {
 
   /** Returns all edits of a document in the order in which this host received them. */
   entries(doc: DocName): readonly Entry[] {
-    const state = this.#docs.get(doc);
-    return state === undefined ? [] : [...state.byHash.values()];
+    return [...(this.#docs.get(doc)?.byHash.values() ?? [])];
   }
 
   parkedCount(): number {
     let count = 0;
     for (const state of this.#docs.values()) count += state.parked.size;
     return count;
-  }
-
-  suspended(): ReadonlySet<SessionId> {
-    return this.#suspended;
   }
 
   /**
@@ -183,10 +177,7 @@ export class Documents {
     const taken = this.#state(entry.doc).restingOn(entry);
     const gone = new Set(taken);
     const kept = this.entries(entry.doc).filter((other) => !gone.has(other));
-    const parked = [...(this.#docs.get(entry.doc)?.parked.values() ?? [])];
-    this.#drop(entry.doc);
-    this.restore(entry.doc, kept, null);
-    this.accept(parked.map(({ opened }) => opened.signed));
+    this.#rebuild(entry.doc, kept, []);
     return taken;
   }
 
@@ -208,13 +199,7 @@ export class Documents {
     for (const doc of this.names()) {
       const state = this.#state(doc);
       const ready = this.#judge.ready(state, doc);
-      if (ready.length === 0) continue;
-      const applied = applyEnvelopes(state, ready, {
-        log: this.#options.log,
-        reject: (reason) => this.#reject(reason),
-      });
-      added.push(...applied.added);
-      touched.set(doc, applied.touched);
+      if (ready.length > 0) touched.set(doc, this.#apply(state, ready, added));
     }
     if (added.length === 0) return;
     this.#options.onAdded(added, touched);
@@ -236,18 +221,19 @@ export class Documents {
         this.#judge.counts(entry),
       );
       if (left.length === 0) return false;
-      const parked = [...state.parked.values()].map(({ opened }) => opened.signed);
-      this.#drop(doc);
-      this.restore(doc, kept, null);
-      this.accept([...left.map(({ signed }) => signed), ...parked]);
+      this.#rebuild(doc, kept, left);
       return true;
     });
   }
 
-  #drop(doc: DocName): void {
-    const state = this.#docs.get(doc);
-    for (const hash of Array.from(state?.parked.keys() ?? [])) state?.unpark(hash);
+  /** Builds a document again from `kept`. The edits in `left` and the parked ones are then received anew. */
+  #rebuild(doc: DocName, kept: readonly Entry[], left: readonly Entry[]): void {
+    const state = this.#state(doc);
+    const parked = [...state.parked.values()].map(({ opened }) => opened);
+    for (const hash of Array.from(state.parked.keys())) state.unpark(hash);
     this.#docs.delete(doc);
+    this.restore(doc, kept, null);
+    this.accept([...left, ...parked].map(({ signed }) => signed));
   }
 
   chainHeads(doc: DocName): ChainHeads {
@@ -260,9 +246,16 @@ export class Documents {
   }
 
   /**
-   * Returns up to `max` edits that a peer is missing or has different versions of, oldest first. `theirs` is the peer's
-   * latest edit for each session.
+   * Whether this host has the given changes of each document, such as those that a plan was computed from. `heads` comes
+   * from another host, so looking up an unknown document name must not create that document.
    */
+  hasHeads(heads: Readonly<Record<string, readonly Hash[]>>): boolean {
+    return Object.entries(heads).every(([doc, known]) =>
+      known.every((head) => this.#docs.get(doc)?.document.hasChange(head) === true),
+    );
+  }
+
+  /** See `DocState.missingFrom`. */
   missingFrom(doc: DocName, theirs: ChainHeads, max: number): readonly Entry[] {
     return this.#docs.get(doc)?.missingFrom(theirs, max) ?? [];
   }
@@ -293,17 +286,6 @@ export class Documents {
     return this.#docs.get(doc)?.entryOfOp(id) ?? null;
   }
 
-  /**
-   * Looks up an Automerge operation by ID and returns it with the edit that contains it, or null if this host does not
-   * have it.
-   */
-  op(doc: DocName, id: string): { entry: Entry; op: DecodedChange['ops'][number] } | null {
-    const entry = this.entryOfOp(doc, id);
-    const change = entry === null ? null : this.change(entry);
-    const op = change?.ops.find((candidate) => candidate.id === id);
-    return entry === null || op === undefined ? null : { entry, op };
-  }
-
   change(entry: Entry): DecodedChange | null {
     const opened = openAs('envelope', entry.signed);
     return opened === null ? null : decodeChange(opened.record.change);
@@ -318,7 +300,7 @@ export class Documents {
   // ---- Snapshots ----------------------------------------------------------------------------------------------
 
   /** Returns a snapshot of the document that is stored next to the log and can be passed to `restore`. */
-  snapshot(doc: DocName): { saved: Uint8Array; conflicts: unknown } {
+  snapshot(doc: DocName): Snapshot {
     const state = this.#state(doc);
     return { saved: state.document.save(), conflicts: state.conflicts.save() };
   }
@@ -327,17 +309,9 @@ export class Documents {
    * Rebuilds a document from this host's log, whose entries are already verified, and from its snapshot if that is
    * intact.
    */
-  restore(
-    doc: DocName,
-    entries: readonly Entry[],
-    snapshot: { saved: Uint8Array; conflicts: unknown } | null,
-  ): void {
+  restore(doc: DocName, entries: readonly Entry[], snapshot: Snapshot | null): void {
     invariant(!this.#docs.has(doc), 'a document must be restored only once');
-    const state = new DocState(
-      new TrellisDocument(snapshot?.saved ?? null),
-      snapshot === null ? new ConflictIndex() : ConflictIndex.load(snapshot.conflicts),
-      this.#parkedBytes,
-    );
+    const state = new DocState(snapshot, this.#parkedBytes);
     for (const entry of entries) state.add(entry);
     const behind = entries.filter((entry) => !state.document.hasChange(entry.changeHash));
     if (behind.length === 0) {
@@ -405,6 +379,55 @@ export class Documents {
     return 'rejected';
   }
 
+  /** Applies validated, signed changes to their document and appends them to `added`. Returns the changed objects. */
+  #apply(state: DocState, ready: readonly Ready[], added: Entry[]): ReadonlySet<Container> {
+    const touched = new Set<Container>();
+    const conflicted: LeafRef[] = [];
+    for (const { items, outcome } of this.#batches(state, ready)) {
+      for (const item of items) state.unpark(item.hash);
+      if (outcome === null) continue;
+      for (const container of outcome.touched) touched.add(container);
+      conflicted.push(...outcome.conflicted);
+      for (const item of items) {
+        const entry = entryOf(item.opened, item.hash, indexOf(item.change));
+        state.add(entry);
+        state.noteChange(item.change);
+        added.push(entry);
+      }
+    }
+    state.noteConflicts(conflicted);
+    return touched;
+  }
+
+  /**
+   * Applies all changes in one batch, which is four times faster than applying them individually. If that fails, applies
+   * them one at a time and skips those that fail.
+   */
+  *#batches(
+    state: DocState,
+    ready: readonly Ready[],
+  ): Generator<{ readonly items: readonly Ready[]; readonly outcome: ApplyOutcome | null }> {
+    try {
+      const outcome = state.document.apply(ready.map((item) => item.opened.record.change));
+      yield { items: ready, outcome };
+      return;
+    } catch (error) {
+      this.#options.log.warn('replication.batch-refused', {
+        count: ready.length,
+        error: String(error),
+      });
+    }
+    for (const item of ready) {
+      try {
+        yield { items: [item], outcome: state.document.apply([item.opened.record.change]) };
+      } catch (error) {
+        this.#options.log.error('replication.poison', { hash: item.hash, error: String(error) });
+        this.#reject('poison');
+        yield { items: [item], outcome: null };
+      }
+    }
+  }
+
   #clusterHeads(): Hash[] {
     return this.#state('cluster')
       .document.heads()
@@ -413,11 +436,7 @@ export class Documents {
 
   #state(doc: DocName): DocState {
     let state = this.#docs.get(doc);
-    if (state === undefined) {
-      const document = new TrellisDocument(null);
-      state = new DocState(document, new ConflictIndex(), this.#parkedBytes);
-      this.#docs.set(doc, state);
-    }
+    if (state === undefined) this.#docs.set(doc, (state = new DocState(null, this.#parkedBytes)));
     return state;
   }
 
@@ -434,61 +453,4 @@ export class Documents {
 
 function isDocName(text: string): boolean {
   return text === 'cluster' || /^env\/[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(text);
-}
-
-interface RejectionSink {
-  readonly log: Log;
-  reject(reason: string): void;
-}
-
-/** Applies validated, signed changes to their configuration document. */
-function applyEnvelopes(
-  state: DocState,
-  ready: readonly Ready[],
-  refusals: RejectionSink,
-): { readonly added: readonly Entry[]; readonly touched: ReadonlySet<Container> } {
-  const added: Entry[] = [];
-  const touched = new Set<Container>();
-  const conflicted: LeafRef[] = [];
-  for (const { items, outcome } of batches(state, ready, refusals)) {
-    for (const item of items) state.unpark(item.hash);
-    if (outcome === null) continue;
-    for (const container of outcome.touched) touched.add(container);
-    conflicted.push(...outcome.conflicted);
-    for (const item of items) {
-      const entry = entryOf(item.opened, item.hash, indexOf(item.change));
-      state.add(entry);
-      state.noteChange(item.change);
-      added.push(entry);
-    }
-  }
-  state.noteConflicts(conflicted);
-  return { added, touched };
-}
-
-/**
- * Applies all changes in one batch, which is four times faster than applying them individually. If that fails, applies
- * them one at a time and skips those that fail.
- */
-function* batches(
-  state: DocState,
-  ready: readonly Ready[],
-  refusals: RejectionSink,
-): Generator<{ readonly items: readonly Ready[]; readonly outcome: ApplyOutcome | null }> {
-  try {
-    const outcome = state.document.apply(ready.map((item) => item.opened.record.change));
-    yield { items: ready, outcome };
-    return;
-  } catch (error) {
-    refusals.log.warn('replication.batch-refused', { count: ready.length, error: String(error) });
-  }
-  for (const item of ready) {
-    try {
-      yield { items: [item], outcome: state.document.apply([item.opened.record.change]) };
-    } catch (error) {
-      refusals.log.error('replication.poison', { hash: item.hash, error: String(error) });
-      refusals.reject('poison');
-      yield { items: [item], outcome: null };
-    }
-  }
 }

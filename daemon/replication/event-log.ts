@@ -1,9 +1,13 @@
-/** Records this host's events, logging them immediately and publishing them to other hosts after a short delay. */
+/**
+ * Events shown to users. Each host logs its own immediately, keeps them in a small ring buffer and publishes them with
+ * its status after a short delay, so that any host can show the events of the whole cluster.
+ */
+import { compareText } from '../../crdt/codec.ts';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { EventEntry, FactEntry } from '../node-api.ts';
 import type { Clock, Damage, Log, Timer } from '../ports.ts';
-import { Events, eventsTopic } from './events.ts';
 
+export const eventsTopic = 'events';
 /** The minimum interval between event publications. */
 const flushMs = 500;
 
@@ -19,23 +23,27 @@ export interface EventLogOptions {
 
 export class EventLog {
   readonly #options: EventLogOptions;
-  readonly #events: Events;
+  #own: readonly EventEntry[] = [];
+  #seq: number;
   #timer: Timer | null = null;
   #isStopped = false;
 
   constructor(options: EventLogOptions) {
     this.#options = options;
-    this.#events = new Events(options.keptMax, options.incarnation * 1_000_000);
+    // Start above the numbers of earlier runs, so that readers never mistake a new event for an old one.
+    this.#seq = options.incarnation * 1_000_000;
   }
 
   emit(event: Omit<EventEntry, 'host' | 'seq' | 'atWallMs'>): void {
-    const { self, clock, log, publish } = this.#options;
-    this.#events.add(self.host, event, clock.wallMs());
+    const { keptMax, self, clock, log, publish } = this.#options;
+    const atWallMs = Math.round(clock.wallMs());
+    const entry: EventEntry = { host: self.host, seq: ++this.#seq, atWallMs, ...event };
+    this.#own = [...this.#own, entry].slice(-keptMax);
     log[event.severity === 'info' ? 'info' : 'warn'](event.kind, { text: event.text });
     if (this.#timer !== null || this.#isStopped) return;
     this.#timer = clock.setTimer(flushMs, () => {
       this.#timer = null;
-      publish(eventsTopic, this.#events.own());
+      publish(eventsTopic, this.#own);
     });
   }
 
@@ -51,16 +59,45 @@ export class EventLog {
     });
   }
 
-  /** Returns the events of all hosts; see `Events.all`. */
+  /**
+   * Returns the events of all hosts, oldest first by each host's own clock. An event is attributed to the host that
+   * signed it, regardless of which host it claims to be from. `hostOf` returns null for unknown signers.
+   */
   all(
     facts: readonly FactEntry[],
-    hostOf: (owner: NodeId) => HostId | null,
+    hostOf: (owner: NodeId) => string | null,
   ): readonly EventEntry[] {
-    return this.#events.all(facts, this.#options.self.node, hostOf);
+    const { self, keptMax } = this.#options;
+    const others = facts.flatMap(({ owner, value }) => {
+      const host = hostOf(owner);
+      if (owner === self.node || host === null || !Array.isArray(value)) return [];
+      return value
+        .filter(isEvent)
+        .slice(-keptMax)
+        .map((event): EventEntry => ({ ...event, host }));
+    });
+    return [...others, ...this.#own].toSorted(
+      (a, b) => a.atWallMs - b.atWallMs || compareText(a.host, b.host) || a.seq - b.seq,
+    );
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
   }
+}
+
+/** The largest timestamp that `Date` supports. Formatting a later one throws. */
+const wallMsMax = 8_640_000_000_000_000;
+
+function isEvent(value: unknown): value is EventEntry {
+  const event = value as Partial<EventEntry> | null;
+  return (
+    typeof event?.kind === 'string' &&
+    typeof event.text === 'string' &&
+    ['info', 'warn', 'alarm'].includes(event.severity ?? '') &&
+    Number.isSafeInteger(event.seq) &&
+    Number.isSafeInteger(event.atWallMs) &&
+    Math.abs(event.atWallMs ?? 0) <= wallMsMax
+  );
 }

@@ -19,6 +19,7 @@ import type { Config } from '../config.ts';
 import { invariant } from '../errors.ts';
 import type { FactEntry } from '../node-api.ts';
 import type { Crypto, KeyPair } from '../ports.ts';
+import { ownEntry } from './own-entry.ts';
 
 /** The maximum number of topics under which one host may publish status records. Further topics are rejected. */
 const topicsPerOwnerMax = 32;
@@ -135,7 +136,7 @@ export class Facts {
     if (!isMember(owner)) return 'stranger';
     const topics = this.#byOwner.get(owner);
     const known = topics?.get(record.topic);
-    if (known !== undefined && !isNewer(record, known.record)) return 'known';
+    if (known !== undefined && !isNewer(versionOf(record), versionOf(known.record))) return 'known';
     const age = Number.isFinite(ageMs) && ageMs > 0 ? ageMs : 0;
     // Ignore expired status records. Hosts drop them at slightly different times and must not keep sending them back to
     // each other.
@@ -154,9 +155,9 @@ export class Facts {
   #acceptOwn(record: FactRecord): FactOutcome {
     const mine = this.#byOwner.get(this.#options.self) ?? new Map<string, StoredFact>();
     const echo = this.#echoes.get(record.topic);
-    if (echo !== undefined && !isNewer(record, versionOf(echo))) return 'known';
+    if (echo !== undefined && !isNewer(versionOf(record), echo)) return 'known';
     if (!mine.has(record.topic) && mine.size + this.#echoes.size < topicsPerOwnerMax)
-      this.#echoes.set(record.topic, [record.incarnation, record.seq]);
+      this.#echoes.set(record.topic, versionOf(record));
     this.#digest = null;
     if (record.incarnation < this.#incarnation) return 'known';
     this.#incarnation = record.incarnation + 1;
@@ -167,16 +168,14 @@ export class Facts {
 
   get(topic: string, owner: NodeId, nowMs: number): FactEntry | null {
     const stored = this.#byOwner.get(owner)?.get(topic);
-    return stored === undefined || stored.value === null ? null : toEntry(stored, nowMs);
+    if (stored === undefined || stored.value === null) return null;
+    const { value, bornMs, record } = stored;
+    return { owner, topic, value, ageMs: Math.max(0, nowMs - bornMs), run: record.incarnation };
   }
 
   all(topic: string, nowMs: number): readonly FactEntry[] {
-    const out: FactEntry[] = [];
-    for (const topics of this.#byOwner.values()) {
-      const stored = topics.get(topic);
-      if (stored !== undefined && stored.value !== null) out.push(toEntry(stored, nowMs));
-    }
-    return out.toSorted((a, b) => compareText(a.owner, b.owner));
+    const owners = [...this.#byOwner.keys()].toSorted(compareText);
+    return owners.flatMap((owner) => this.get(topic, owner, nowMs) ?? []);
   }
 
   stored(owner: NodeId, topic: string): StoredFact | null {
@@ -202,14 +201,11 @@ export class Facts {
     const out: Record<string, Record<string, FactVersion>> = {};
     for (const [owner, topics] of this.#byOwner) {
       const mine: Record<string, FactVersion> = {};
-      for (const [topic, fact] of topics) mine[topic] = [fact.record.incarnation, fact.record.seq];
+      for (const [topic, fact] of topics) mine[topic] = versionOf(fact.record);
       out[owner] = mine;
     }
     if (this.#echoes.size > 0)
-      out[this.#options.self] = {
-        ...Object.fromEntries(this.#echoes),
-        ...out[this.#options.self],
-      };
+      out[this.self] = { ...Object.fromEntries(this.#echoes), ...out[this.self] };
     return out;
   }
 
@@ -219,11 +215,10 @@ export class Facts {
    * such a record will send it again.
    */
   forgetEchoes(theirs: Record<string, Record<string, FactVersion>>): void {
-    const { self } = this.#options;
-    const known = Object.hasOwn(theirs, self) ? (theirs[self] ?? {}) : {};
+    const known = ownEntry(theirs, this.self);
     for (const [topic, echo] of this.#echoes) {
-      const version = Object.hasOwn(known, topic) ? known[topic] : undefined;
-      if (version !== undefined && !isNewer(versionOf(echo), versionOf(version))) continue;
+      const version = ownEntry(known, topic);
+      if (version !== undefined && !isNewer(echo, version)) continue;
       this.#echoes.delete(topic);
       this.#digest = null;
     }
@@ -233,10 +228,10 @@ export class Facts {
   missingFrom(theirs: Record<string, Record<string, FactVersion>>): readonly StoredFact[] {
     const out: StoredFact[] = [];
     for (const [owner, topics] of this.#byOwner) {
-      const known = Object.hasOwn(theirs, owner) ? (theirs[owner] ?? {}) : {};
+      const known = ownEntry(theirs, owner);
       for (const [topic, fact] of topics) {
-        const version = Object.hasOwn(known, topic) ? known[topic] : undefined;
-        if (version === undefined || isNewer(fact.record, versionOf(version))) out.push(fact);
+        const version = ownEntry(known, topic);
+        if (version === undefined || isNewer(versionOf(fact.record), version)) out.push(fact);
       }
     }
     return out;
@@ -270,23 +265,10 @@ export interface FactsOptions {
   readonly config: Config;
 }
 
-function isNewer(
-  a: { incarnation: number; seq: number },
-  b: { incarnation: number; seq: number },
-): boolean {
-  return a.incarnation > b.incarnation || (a.incarnation === b.incarnation && a.seq > b.seq);
+function isNewer([run, seq]: FactVersion, [otherRun, otherSeq]: FactVersion): boolean {
+  return run > otherRun || (run === otherRun && seq > otherSeq);
 }
 
-function versionOf([incarnation, seq]: FactVersion): { incarnation: number; seq: number } {
-  return { incarnation, seq };
-}
-
-function toEntry(stored: StoredFact, nowMs: number): FactEntry {
-  return {
-    owner: stored.owner,
-    topic: stored.record.topic,
-    value: stored.value,
-    ageMs: Math.max(0, nowMs - stored.bornMs),
-    run: stored.record.incarnation,
-  };
+function versionOf({ incarnation, seq }: FactRecord): FactVersion {
+  return [incarnation, seq];
 }

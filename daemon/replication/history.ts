@@ -3,7 +3,7 @@
  * author of each change.
  */
 import { compareText } from '../../crdt/codec.ts';
-import type { LeafRef } from '../../crdt/document/document.ts';
+import type { LeafRef, TrellisDocument } from '../../crdt/document/document.ts';
 import type { HostId, ObjectId, SessionId } from '../../crdt/ids.ts';
 import type { ConflictEntry, DocName } from '../node-api.ts';
 import type { Replica } from './replica.ts';
@@ -12,12 +12,14 @@ export function listConflicts(
   replica: Replica,
   hostName: (host: HostId) => string,
 ): readonly ConflictEntry[] {
-  return replica.documents.names().flatMap((doc) =>
-    replica.documents.openConflicts(doc).flatMap(({ ref, ops }) => {
-      const entry = toConflict(replica, doc, ref, ops, hostName);
-      return entry === null ? [] : [entry];
-    }),
-  );
+  const { documents } = replica;
+  return documents
+    .names()
+    .flatMap((doc) =>
+      documents
+        .openConflicts(doc)
+        .flatMap(({ ref, ops }) => toConflict(replica, doc, ref, ops, hostName) ?? []),
+    );
 }
 
 /** Describes a conflict, or returns null if all sides wrote the same value and there is nothing to resolve. */
@@ -31,19 +33,12 @@ function toConflict(
   const { documents } = replica;
   const current = JSON.stringify(documents.document(doc).leaf(ref.container, ref.pointer));
   const values = ops.flatMap((id) => {
-    const found = documents.op(doc, id);
-    if (found === null) return [];
-    const { entry, op } = found;
-    const operator = operatorOf(replica, entry.session);
-    return [
-      {
-        value: op.value,
-        operator,
-        session: entry.session,
-        hash: entry.hash,
-        atWallMs: entry.atWallMs,
-      },
-    ];
+    const entry = documents.entryOfOp(doc, id);
+    if (entry === null) return [];
+    const op = documents.change(entry)?.ops.find((candidate) => candidate.id === id);
+    if (op === undefined) return [];
+    const { session, hash, atWallMs } = entry;
+    return [{ value: op.value, operator: operatorOf(replica, session), session, hash, atWallMs }];
   });
   if (new Set(values.map((value) => JSON.stringify(value.value))).size < 2) return null;
   values.sort(
@@ -51,15 +46,9 @@ function toConflict(
       Number(JSON.stringify(b.value) === current) - Number(JSON.stringify(a.value) === current) ||
       compareText(a.hash, b.hash),
   );
-  const subject = subjectOf(replica, doc, ref, hostName);
-  return {
-    id: documents.conflictId(doc, ref),
-    doc,
-    object: ref.container,
-    subject,
-    pointer: ref.pointer,
-    values,
-  };
+  const subject = subjectOf(documents.document(doc), ref, hostName);
+  const id = documents.conflictId(doc, ref);
+  return { id, doc, object: ref.container, subject, pointer: ref.pointer, values };
 }
 
 /** Returns the objects that were created each time `source` (such as a file) was applied. */
@@ -86,8 +75,7 @@ export function operatorOf({ roster }: Pick<Replica, 'roster'>, session: Session
 }
 
 function subjectOf(
-  replica: Replica,
-  doc: DocName,
+  document: TrellisDocument,
   ref: LeafRef,
   hostName: (host: HostId) => string,
 ): string {
@@ -98,7 +86,6 @@ function subjectOf(
       ? `setting ${ref.pointer.slice(1)}`
       : `host ${hostName(host as HostId)}`;
   }
-  const document = replica.documents.document(doc);
   const kind = document.leaf(ref.container, '/kind');
   const name = document.leaf(ref.container, '/name');
   return `${typeof kind === 'string' ? kind : 'object'} ${typeof name === 'string' ? name : ref.container}`;

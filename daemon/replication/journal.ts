@@ -13,11 +13,12 @@ import type { Hash, SessionId } from '../../crdt/ids.ts';
 import { openAs, type SignedBytes } from '../../crdt/records.ts';
 import { genesisHash } from '../../crdt/document/document.ts';
 import type { DocName } from '../node-api.ts';
-import type { Damage, Storage } from '../ports.ts';
+import type { Damage, Storage, Log } from '../ports.ts';
 import { entryOf, type ChainHeads, type Entry } from './chain-entry.ts';
 import { copyNameOf, mergeLogs } from './log-copy.ts';
 import type { StoredPlan } from './plans/plans.ts';
 import { withoutReverted } from './access/equivocations.ts';
+import type { Snapshot } from './doc-state.ts';
 
 const rosterLog = 'roster';
 const envelopeLog = 'envelopes';
@@ -25,17 +26,14 @@ const addressesFile = 'addresses';
 /** The maximum number of edits listed in a damage report. */
 const namedEditsMax = 5;
 
-export interface SavedDocument {
-  readonly saved: Uint8Array;
-  readonly conflicts: unknown;
+export interface SavedDocument extends Snapshot {
   readonly heads: ChainHeads;
 }
 
-export interface SavedPlan {
-  readonly signed: SignedBytes;
-  readonly planBytes: Uint8Array;
-  readonly inputBytes: Uint8Array;
-}
+type SavedPlan = Pick<StoredPlan, 'signed' | 'planBytes' | 'inputBytes'>;
+
+/** Called once a write is durable, or with the reason why it failed. */
+type Synced = (error?: Error) => void;
 
 /**
  * The maximum number of unwritten records from other hosts kept for a retry. Above this, the oldest are dropped and
@@ -143,12 +141,12 @@ export class Journal {
   }
 
   /** Appends a membership or login record to its log. If the write fails, the record is kept for a retry. */
-  appendRoster(signed: SignedBytes, synced: (error?: Error) => void): void {
+  appendRoster(signed: SignedBytes, synced: Synced): void {
     this.#append(rosterLog, signed, { isKept: true }, synced);
   }
 
   /** Appends an edit from another host to the log. If the write fails, the edit is kept for a retry. */
-  appendEnvelope(entry: Entry, synced: (error?: Error) => void): void {
+  appendEnvelope(entry: Entry, synced: Synced): void {
     this.#append(envelopeLog, encodeEntry(entry), { isKept: true }, synced);
   }
 
@@ -157,16 +155,9 @@ export class Journal {
    * because the edit is unusable after a restart without its session and dependencies. If the write fails, it is not
    * retried.
    */
-  appendOwnEnvelope(entry: Entry, synced: (error?: Error) => void): void {
-    const needs = new Map(
-      [rosterLog, envelopeLog].map((log) => [log, this.#progressOf(log).issued] as const),
-    );
-    this.#append(
-      envelopeLog,
-      encodeEntry(entry),
-      { isKept: false },
-      this.#afterSaved(needs, synced),
-    );
+  appendOwnEnvelope(entry: Entry, synced: Synced): void {
+    const whenUsable = this.#afterSaved([rosterLog, envelopeLog], synced);
+    this.#append(envelopeLog, encodeEntry(entry), { isKept: false }, whenUsable);
   }
 
   /** Retries the records that could not be written. Call this periodically. */
@@ -183,7 +174,7 @@ export class Journal {
     }
   }
 
-  writeDocument(doc: DocName, document: SavedDocument, synced: (error?: Error) => void): void {
+  writeDocument(doc: DocName, document: SavedDocument, synced: Synced): void {
     this.#storage.writeFile(`document-${fileName(doc)}`, encode(document), synced);
   }
 
@@ -191,18 +182,19 @@ export class Journal {
    * Saves a plan. The callback runs only once the session that signed it is durable too, because the plan is unusable
    * after a restart without it.
    */
-  writePlan(plan: StoredPlan, synced: (error?: Error) => void): void {
+  writePlan(plan: StoredPlan, synced: Synced): void {
     const { signed, planBytes, inputBytes } = plan;
-    const needs = new Map([[rosterLog, this.#progressOf(rosterLog).issued]]);
     const bytes = encode({ signed, planBytes, inputBytes });
-    this.#storage.writeFile(`plan-${plan.pointer.env}`, bytes, this.#afterSaved(needs, synced));
+    this.#storage.writeFile(
+      `plan-${plan.pointer.env}`,
+      bytes,
+      this.#afterSaved([rosterLog], synced),
+    );
   }
 
-  /** Returns a write callback that reports success only once each log has saved the number of records in `needs`. */
-  #afterSaved(
-    needs: ReadonlyMap<string, number>,
-    synced: (error?: Error) => void,
-  ): (error?: Error) => void {
+  /** Returns a write callback that reports success only once these logs have saved all records issued so far. */
+  #afterSaved(logs: readonly string[], synced: Synced): Synced {
+    const needs = new Map(logs.map((log) => [log, this.#progressOf(log).issued]));
     return (error) => {
       if (error !== undefined) return synced(error);
       this.#waiting.push({ needs, synced });
@@ -210,7 +202,7 @@ export class Journal {
     };
   }
 
-  writeAddresses(facts: readonly SignedBytes[], synced: (error?: Error) => void): void {
+  writeAddresses(facts: readonly SignedBytes[], synced: Synced): void {
     this.#storage.writeFile(addressesFile, encode(facts), synced);
   }
 
@@ -222,7 +214,7 @@ export class Journal {
     log: string,
     record: Uint8Array,
     options: { readonly isKept: boolean; readonly hasCopy?: boolean },
-    synced: (error?: Error) => void,
+    synced: Synced,
   ): void {
     const progress = this.#progressOf(log);
     progress.issued++;
@@ -291,6 +283,13 @@ export class Journal {
   }
 }
 
+/** Returns a write callback that logs a failure as the warning `event`. */
+export function warnOnFailure(log: Log, event: string, values: object = {}): Synced {
+  return (error) => {
+    if (error !== undefined) log.warn(event, { ...values, error: error.message });
+  };
+}
+
 function shortened(log: string): Damage {
   return { name: log, kind: 'missing', setAside: null, detail: 'records are missing' };
 }
@@ -308,13 +307,7 @@ function encodeEntry(entry: Entry): Uint8Array {
 }
 
 function decodeEntry(record: Uint8Array, hashOf: (payload: Uint8Array) => Hash): Entry | null {
-  const value = decode(record) as {
-    s?: unknown;
-    c?: unknown;
-    d?: unknown;
-    o?: unknown;
-    n?: unknown;
-  } | null;
+  const value = decode(record) as Partial<Record<'s' | 'c' | 'd' | 'o' | 'n', unknown>> | null;
   if (!(value?.s instanceof Uint8Array) || typeof value.c !== 'string' || !Array.isArray(value.d))
     return null;
   const opened = openAs('envelope', value.s);

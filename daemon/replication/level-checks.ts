@@ -6,7 +6,6 @@
 import { firstLevel, levelOf, levelOfPuts, levelPointer } from '../../crdt/levels.ts';
 import type { LeafPut, LeafReader } from '../../crdt/document/leaves.ts';
 import { ClusterError } from '../errors.ts';
-import type { DocName } from '../node-api.ts';
 import type { Documents } from './documents.ts';
 
 export interface LevelContext {
@@ -28,25 +27,6 @@ export function checkHostLevel({ env, needs, knows }: LevelContext): ClusterErro
 
 export function levelOfEnv(documents: Documents, env: string): number {
   return levelOf(documents.document(`env/${env}`).leaf('settings', levelPointer));
-}
-
-/**
- * Returns an error if an edit needs a higher feature level than this host or the environment supports, or null if it is
- * allowed. Edits to the cluster-wide document are always allowed.
- */
-export function checkEditLevel(
-  documents: Documents,
-  doc: DocName,
-  puts: readonly LeafPut[],
-  knows: number,
-): ClusterError | null {
-  if (!doc.startsWith('env/')) return null;
-  const env = doc.slice('env/'.length);
-  return checkPutsLevel(puts, documents.document(doc), {
-    env,
-    needs: levelOfEnv(documents, env),
-    knows,
-  });
 }
 
 /**

@@ -20,13 +20,16 @@ import type { Snapshots } from './snapshots.ts';
 import type { Sync } from './sync.ts';
 import { privilegesOfPuts } from '../../crdt/privileges/edits.ts';
 import { isDeclaredSetting } from '../../crdt/privileges/settings.ts';
-import { checkEditLevel } from './level-checks.ts';
 import { isAdminSession, mayWrite } from './access/permissions.ts';
 import { pickPointer } from '../../crdt/document/conflicts.ts';
 import type { Random } from '../ports.ts';
+import type { Plans } from './plans/plans.ts';
+import { checkPutsLevel, levelOfEnv } from './level-checks.ts';
 
-export interface LocalEditsParts {
-  readonly options: Pick<ReplicaOptions, 'config' | 'level' | 'onChange' | 'ports' | 'signer'>;
+/** The parts of the replica that local edits and plans are written to. */
+export interface LocalWriteParts {
+  readonly options: ReplicaOptions;
+  readonly plans: Plans;
   readonly roster: Roster;
   readonly documents: Documents;
   readonly journal: Journal;
@@ -40,9 +43,9 @@ export interface LocalEditsParts {
 }
 
 export class LocalEdits {
-  readonly #parts: LocalEditsParts;
+  readonly #parts: LocalWriteParts;
 
-  constructor(parts: LocalEditsParts) {
+  constructor(parts: LocalWriteParts) {
     this.#parts = parts;
   }
 
@@ -63,10 +66,7 @@ export class LocalEdits {
       sign: (bytes) => options.signer.sign(session.id, bytes),
       wallMs: clock.wallMs(),
     });
-    if (made === null) {
-      done({ hash: null, changed: 0 });
-      return;
-    }
+    if (made === null) return done({ hash: null, changed: 0 });
     const { entry, changed, touched } = made;
     const sessionRecords = this.#parts.publishSession(session.id) ?? [];
     options.onChange(changeOf(doc), touched, doc);
@@ -74,10 +74,8 @@ export class LocalEdits {
       if (error !== undefined) this.#revert(entry);
       // Even if this edit was written successfully, it has been reverted if writing the edit before it failed.
       const isLost = documents.entryByHash(entry.hash) === null;
-      if (error !== undefined || isLost) {
-        done(diskFull(error ?? new Error('the preceding change could not be written')));
-        return;
-      }
+      if (error !== undefined || isLost)
+        return done(diskFull(error ?? new Error('the preceding change could not be written')));
       sync.spread({ r: sessionRecords, e: [entry] }, clock.monotonicMs(), null);
       snapshots.note([entry]);
       done({ hash: entry.hash, changed });
@@ -104,7 +102,7 @@ export class LocalEdits {
 
 /** Validates an edit before any of it is written. */
 function validateEdit(
-  parts: LocalEditsParts,
+  parts: LocalWriteParts,
   session: EditSession,
   doc: DocName,
   edit: Edit,
@@ -123,26 +121,30 @@ function validateEdit(
   } catch (error) {
     return asClusterError(error);
   }
+  // Privileges and feature levels apply only to environments, not to the cluster-wide document.
+  if (!doc.startsWith('env/')) return checkEditSize(edit, config);
+  const env = doc.slice('env/'.length);
+  const levels = { env, needs: levelOfEnv(documents, env), knows: level };
   return (
-    checkPrivileges(parts, session, doc, edit) ??
-    checkEditLevel(documents, doc, edit.puts, level) ??
+    checkPrivileges(parts, session, env, edit) ??
+    checkPutsLevel(edit.puts, documents.document(doc), levels) ??
     checkEditSize(edit, config)
   );
 }
 
 /** Checks that only admins make edits that give root-level access to hosts, whichever command the edit comes from. */
 function checkPrivileges(
-  { roster, documents }: LocalEditsParts,
+  { roster, documents }: LocalWriteParts,
   session: EditSession,
-  doc: DocName,
+  env: string,
   edit: Edit,
 ): ClusterError | null {
-  const env = doc.startsWith('env/') ? doc.slice('env/'.length) : null;
-  if (env === null || isAdminSession(roster, session.id, env)) return null;
+  if (isAdminSession(roster, session.id, env)) return null;
   const undeclared = edit.puts
     .filter(({ object, pointer }) => object === 'settings' && !isDeclaredSetting(pointer))
     .map(({ pointer }) => `the setting ${pointer} is not supported by this release`);
-  const [first, ...more] = [...privilegesOfPuts(edit.puts, documents.document(doc)), ...undeclared];
+  const privileges = privilegesOfPuts(edit.puts, documents.document(`env/${env}`));
+  const [first, ...more] = [...privileges, ...undeclared];
   if (first === undefined) return null;
   const others = more.length === 0 ? '' : `, and ${more.length} more`;
   const action = `grant privileges on hosts (${first}${others})`;

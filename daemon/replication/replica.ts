@@ -12,15 +12,14 @@ import type { DocName } from '../node-api.ts';
 import { describeExcluded } from './access/admissions.ts';
 import { countOf, type Entry } from './chain-entry.ts';
 import { Documents } from './documents.ts';
-import { Facts, type StoredFact } from './facts.ts';
-import { Journal, type SavedDocument } from './journal.ts';
+import { Facts } from './facts.ts';
+import { Journal, warnOnFailure, type SavedDocument } from './journal.ts';
 import { PlanStore } from './plans/plan-store.ts';
 import { knownOf, type RevocationSubject } from './access/revocation-scope.ts';
 import { LateSignatures } from './access/late-signatures.ts';
 import { operatorName } from './access/operator-privileges.ts';
 import { levelOfEnv } from './level-checks.ts';
-import { LocalEdits } from './local-edits.ts';
-import { hasHeads } from './plans/plan-heads.ts';
+import { LocalEdits, type LocalWriteParts } from './local-edits.ts';
 import { Plans } from './plans/plans.ts';
 import { changeOf, type ReplicaOptions } from './replica-options.ts';
 import {
@@ -48,7 +47,8 @@ export class Replica {
   readonly keptPlans: PlanStore;
   readonly late: LateSignatures;
   readonly #options: ReplicaOptions;
-  #fresh: Entry[] = [];
+  /** The edits from other hosts that have been applied but not yet forwarded. */
+  readonly #fresh: Entry[] = [];
   readonly #equivocations: Equivocations;
   readonly #snapshots: Snapshots;
   /** The hosts excluded from the cluster for which an alarm has already been raised. */
@@ -56,18 +56,17 @@ export class Replica {
 
   constructor(options: ReplicaOptions) {
     const { clusterId, ports, config, self, keys, incarnation } = options;
+    const { network, random, crypto, log } = ports;
     this.#options = options;
     this.journal = new Journal(ports.storage);
-    this.roster = new Roster(clusterId, ports.crypto);
-    this.late = new LateSignatures(this.roster, ({ text, details }) =>
-      options.onEvent('session.late-signature', 'alarm', text, details),
-    );
+    this.roster = new Roster(clusterId, crypto);
+    this.late = new LateSignatures(this.roster, options);
     this.#equivocations = new Equivocations(this.roster, options);
     this.documents = new Documents({
       clusterId,
-      crypto: ports.crypto,
+      crypto,
       config,
-      log: ports.log,
+      log,
       sessionKey: (session) => this.roster.session(session)?.sessionKey ?? null,
       isDocument: (doc) =>
         doc === 'cluster' || this.roster.environments().some((env) => doc === `env/${env}`),
@@ -84,30 +83,23 @@ export class Replica {
       onSetBack: (gone) => this.#equivocations.setBack(gone),
     });
     const { documents, journal } = this;
-    this.#snapshots = new Snapshots({ documents, journal, log: ports.log });
-    this.facts = new Facts({ clusterId, self, keys, incarnation, crypto: ports.crypto, config });
+    this.#snapshots = new Snapshots({ documents, journal, log });
+    this.facts = new Facts({ clusterId, self, keys, incarnation, crypto, config });
     this.plans = this.#makePlans(options);
-    this.sync = new Sync({
-      clusterId,
-      config,
-      network: ports.network,
-      random: ports.random,
-      crypto: ports.crypto,
-      roster: this.roster,
-      documents: this.documents,
-      facts: this.facts,
-      plans: this.plans,
-      take: (from, push) => this.#take(from, push),
-    });
-    const own = {
+    const { roster, facts, plans } = this;
+    const planes = { roster, documents, facts, plans };
+    const take = (from: NodeId, push: PushMessage): Rumor => this.#take(from, push);
+    this.sync = new Sync({ network, random, crypto, ...planes, clusterId, config, take });
+    const parts: LocalWriteParts = {
+      ...planes,
       options,
-      documents,
       journal,
+      snapshots: this.#snapshots,
       sync: this.sync,
-      publishSession: (session: SessionId) => this.#publishSession(session),
+      publishSession: (session) => this.#publishSession(session),
     };
-    this.edits = new LocalEdits({ ...own, roster: this.roster, snapshots: this.#snapshots });
-    this.keptPlans = new PlanStore({ ...own, plans: this.plans });
+    this.edits = new LocalEdits(parts);
+    this.keptPlans = new PlanStore(parts);
   }
 
   /**
@@ -203,7 +195,7 @@ export class Replica {
     this.#reviewEdits(records);
     this.documents.retry();
     this.plans.retry();
-    this.sync.spread({ r: records, e: this.#drain() }, this.#nowMs(), null);
+    this.sync.spread({ r: records, e: this.#fresh.splice(0) }, this.#nowMs(), null);
     this.#onRoster();
     return outcome;
   }
@@ -235,13 +227,11 @@ export class Replica {
   #take(from: NodeId, push: PushMessage): Rumor {
     const nowMs = this.#nowMs();
     const isMember = (node: NodeId): boolean => this.roster.members().has(node);
+    const { log } = this.#options.ports;
     const added = (push.r ?? []).flatMap((signed) => {
       const outcome = this.roster.accept(signed);
       if (outcome.kind === 'rejected')
-        this.#options.ports.log.warn('replication.roster-rejected', {
-          from,
-          reason: outcome.reason,
-        });
+        log.warn('replication.roster-rejected', { from, reason: outcome.reason });
       return outcome.kind === 'added' ? outcome.hashes : [];
     });
     const records = this.#saveRoster(added);
@@ -250,9 +240,12 @@ export class Replica {
     else if (added.length > 0) this.documents.retry();
     const twins = this.#equivocations.of(from);
     if (twins.length > 0) this.sync.push(from, twins);
-    const facts = (push.f ?? []).flatMap(([signed, ageMs]) =>
-      this.#takeFact(signed, ageMs, nowMs, isMember),
-    );
+    const facts = (push.f ?? []).flatMap(([signed, ageMs]) => {
+      const fact = this.facts.accept(signed, ageMs, nowMs, isMember);
+      if (typeof fact === 'string') return [];
+      if (fact.record.topic === 'host') this.#saveAddresses();
+      return [fact];
+    });
     // Notify listeners of host changes first, because plans are validated against the known hosts.
     if (added.length > 0) this.#onRoster();
     if (facts.length > 0) this.#options.onChange('facts');
@@ -262,19 +255,7 @@ export class Replica {
       push.p ?? [],
       isNews || (isHostNews && this.plans.refused().length > 0),
     );
-    return { r: records, e: this.#drain(), f: facts, p: plans };
-  }
-
-  #takeFact(
-    signed: SignedBytes,
-    ageMs: number,
-    nowMs: number,
-    isMember: (node: NodeId) => boolean,
-  ): readonly StoredFact[] {
-    const fact = this.facts.accept(signed, ageMs, nowMs, isMember);
-    if (typeof fact === 'string') return [];
-    if (fact.record.topic === 'host') this.#saveAddresses();
-    return [fact];
+    return { r: records, e: this.#fresh.splice(0), f: facts, p: plans };
   }
 
   /** Rechecks rejected plans. Call this when the hosts or the desired state change. */
@@ -314,7 +295,7 @@ export class Replica {
       areHosts: (env, hosts) => options.areHosts(env, hosts),
       level: options.level,
       levelOf: (env) => levelOfEnv(this.documents, env),
-      hasHeads: (heads) => hasHeads(this.documents, heads),
+      hasHeads: (heads) => this.documents.hasHeads(heads),
       nowMs: () => this.#nowMs(),
     });
   }
@@ -343,23 +324,13 @@ export class Replica {
     touched: ReadonlyMap<DocName, ReadonlySet<Container>>,
   ): void {
     this.#fresh.push(...entries);
+    const { log } = this.#options.ports;
     for (const entry of entries) {
-      this.journal.appendEnvelope(entry, (error) => {
-        if (error !== undefined)
-          this.#options.ports.log.warn('replication.not-saved', {
-            hash: entry.hash,
-            error: error.message,
-          });
-      });
+      const warn = warnOnFailure(log, 'replication.not-saved', { hash: entry.hash });
+      this.journal.appendEnvelope(entry, warn);
     }
     this.#snapshots.note(entries);
     for (const [doc, containers] of touched) this.#options.onChange(changeOf(doc), containers, doc);
-  }
-
-  #drain(): readonly Entry[] {
-    const fresh = this.#fresh;
-    this.#fresh = [];
-    return fresh;
   }
 
   /**
@@ -384,15 +355,11 @@ export class Replica {
   }
 
   #saveAddresses(): void {
-    const nowMs = this.#nowMs();
-    const owners = this.facts.all('host', nowMs).map((fact) => fact.owner);
-    const signed = owners
-      .map((owner) => this.facts.stored(owner, 'host')?.signed)
-      .filter((bytes) => bytes !== undefined);
-    this.journal.writeAddresses(signed, (error) => {
-      if (error !== undefined)
-        this.#options.ports.log.warn('replication.addresses-not-saved', { error: error.message });
-    });
+    const signed = this.facts
+      .all('host', this.#nowMs())
+      .flatMap(({ owner }) => this.facts.stored(owner, 'host')?.signed ?? []);
+    const { log } = this.#options.ports;
+    this.journal.writeAddresses(signed, warnOnFailure(log, 'replication.addresses-not-saved'));
   }
 
   /**

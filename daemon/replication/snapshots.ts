@@ -3,26 +3,24 @@ import type { DocName } from '../node-api.ts';
 import type { Log } from '../ports.ts';
 import type { Entry } from './chain-entry.ts';
 import type { Documents } from './documents.ts';
-import type { Journal } from './journal.ts';
+import { warnOnFailure, type Journal } from './journal.ts';
 
 /** A new snapshot of a configuration document is saved after this many edits. */
 const envelopesPerSnapshot = 200;
 
+interface SnapshotsParts {
+  readonly documents: Documents;
+  readonly journal: Journal;
+  readonly log: Log;
+}
+
 export class Snapshots {
-  readonly #documents: Documents;
-  readonly #journal: Journal;
-  readonly #log: Log;
+  readonly #parts: SnapshotsParts;
   /** The number of edits added to each document since its last snapshot. */
   readonly #missing = new Map<DocName, number>();
 
-  constructor(parts: {
-    readonly documents: Documents;
-    readonly journal: Journal;
-    readonly log: Log;
-  }) {
-    this.#documents = parts.documents;
-    this.#journal = parts.journal;
-    this.#log = parts.log;
+  constructor(parts: SnapshotsParts) {
+    this.#parts = parts;
   }
 
   set(doc: DocName, missing: number): void {
@@ -39,14 +37,12 @@ export class Snapshots {
    * shutdown, saves every document that has changed.
    */
   save(isFinal: boolean): void {
+    const { documents, journal, log } = this.#parts;
     for (const [doc, count] of this.#missing) {
       if (count === 0 || (!isFinal && count < envelopesPerSnapshot)) continue;
       this.#missing.set(doc, 0);
-      const heads = this.#documents.chainHeads(doc);
-      this.#journal.writeDocument(doc, { ...this.#documents.snapshot(doc), heads }, (error) => {
-        if (error !== undefined)
-          this.#log.warn('replication.snapshot-failed', { doc, error: error.message });
-      });
+      const saved = { ...documents.snapshot(doc), heads: documents.chainHeads(doc) };
+      journal.writeDocument(doc, saved, warnOnFailure(log, 'replication.snapshot-failed', { doc }));
     }
   }
 }

@@ -23,6 +23,8 @@ import type { Plans } from './plans/plans.ts';
 import type { Roster } from './access/roster.ts';
 import { encodeMessage } from './wire.ts';
 import type { DetailMessage, Message, PushMessage, SummaryMessage } from './wire.ts';
+import { packHashes, unpackHashes } from './access/authorization.ts';
+import { ownEntry } from './own-entry.ts';
 
 /**
  * The minimum interval between polls of a peer while an operator waits for a change to be replicated. Polling faster
@@ -64,10 +66,7 @@ export interface Rumor {
 export class Sync {
   readonly #options: SyncOptions;
   /** The document hashes that each peer last reported. They show which peers have received an edit, without polling. */
-  readonly #summaries = new Map<
-    NodeId,
-    { readonly docs: Record<string, Hash>; readonly atMs: number }
-  >();
+  readonly #summaries = new Map<NodeId, { docs: SummaryMessage['d']; atMs: number }>();
   readonly #askedMs = new Map<NodeId, number>();
   #nextRoundMs = 0;
 
@@ -80,10 +79,7 @@ export class Sync {
     if (nowMs >= this.#nextRoundMs) {
       const peers = this.#options.network.connected().toSorted(compareText);
       const peer = peers[Math.floor(this.#options.random.next() * peers.length)];
-      if (peer !== undefined) {
-        this.#send(peer, this.summary());
-        this.#sendConcurrentPlans(peer);
-      }
+      if (peer !== undefined) this.#compareWith(peer);
       this.#askForPlanBlobs(peers);
       const jitter = 0.75 + 0.5 * this.#options.random.next();
       this.#nextRoundMs = nowMs + this.#options.config.syncIntervalMs * jitter;
@@ -96,13 +92,9 @@ export class Sync {
   }
 
   onPeer(peer: NodeId, isConnected: boolean): void {
-    if (isConnected) {
-      this.#send(peer, this.summary());
-      this.#sendConcurrentPlans(peer);
-    } else {
-      this.#summaries.delete(peer);
-      this.#askedMs.delete(peer);
-    }
+    if (isConnected) return this.#compareWith(peer);
+    this.#summaries.delete(peer);
+    this.#askedMs.delete(peer);
   }
 
   /** Gossips new records to peers other than `except`. */
@@ -162,7 +154,8 @@ export class Sync {
   hasDocument(peer: NodeId, doc: string, nowMs: number): boolean | null {
     const summary = this.#summaries.get(peer);
     if (summary === undefined || nowMs - summary.atMs > summaryFreshMs) return null;
-    return summary.docs[doc] === this.#docDigest(doc);
+    const { documents, crypto } = this.#options;
+    return summary.docs[doc] === digestOf(documents.chainHeads(doc), crypto);
   }
 
   /** Polls these peers for their state (for `--wait`), each at most once per `askIntervalMs`. */
@@ -195,31 +188,14 @@ export class Sync {
     this.#summaries.set(from, { docs: theirs.d, atMs: nowMs });
     // If the sender asked for this host's state hashes, send them even if they match its own.
     if (theirs.ask === true) this.#send(from, this.summary());
-    const detail = this.#detail(theirs, false);
-    if (detail !== null) this.#send(from, detail);
-  }
-
-  /**
-   * Builds a message that lists this host's record versions in every category whose hash differs from the peer's.
-   * Returns null if all hashes match.
-   */
-  #detail(theirs: SummaryMessage, back: boolean): DetailMessage | null {
-    const { roster, documents, facts, plans } = this.#options;
     const mine = this.summary();
     const names = [...new Set([...Object.keys(theirs.d), ...Object.keys(mine.d)])].slice(0, 64);
     const docs = names.filter((doc) => theirs.d[doc] !== mine.d[doc]);
-    const isPlanSame = encode(theirs.p).join() === encode(mine.p).join();
-    if (theirs.r === mine.r && theirs.f === mine.f && docs.length === 0 && isPlanSame) return null;
-    return {
-      t: 'det',
-      back,
-      ...(theirs.r === mine.r ? {} : { r: shortHashes(roster) }),
-      ...(docs.length === 0
-        ? {}
-        : { d: Object.fromEntries(docs.map((doc) => [doc, documents.chainHeads(doc)])) }),
-      ...(theirs.f === mine.f ? {} : { f: facts.versions() }),
-      ...(isPlanSame ? {} : { p: plans.heads() }),
-    };
+    const r = theirs.r !== mine.r;
+    const f = theirs.f !== mine.f;
+    const p = encode(theirs.p).join() !== encode(mine.p).join();
+    const d = docs.length === 0 ? null : docs;
+    if (r || f || p || d !== null) this.#sendDetail(from, false, { r, d, f, p });
   }
 
   /** Pushes the records that the sender is missing, and requests those that this host is missing. */
@@ -227,7 +203,7 @@ export class Sync {
     const { roster, documents, facts, plans } = this.#options;
     const packer = new Packer((push) => this.#send(from, push));
     if (theirs.r !== undefined) {
-      const known = new Set(splitShort(theirs.r));
+      const known = unpackHashes(theirs.r);
       for (const [hash, signed] of roster.records())
         if (!known.has(hash.slice(0, 16))) packer.add('r', signed);
     }
@@ -241,30 +217,34 @@ export class Sync {
     if (theirs.p !== undefined) {
       for (const env of plans.environments()) {
         const plan = plans.current(env);
-        const known = Object.hasOwn(theirs.p, env) ? theirs.p[env] : undefined;
-        if (plan !== null && known !== plan.hash) packer.add('p', plan.signed);
+        if (plan !== null && ownEntry(theirs.p, env) !== plan.hash) packer.add('p', plan.signed);
       }
     }
     packer.flush();
-    if (!theirs.back) this.#sendOwnDetail(from, theirs);
+    if (theirs.back) return;
+    this.#sendDetail(from, true, {
+      r: theirs.r !== undefined,
+      d: theirs.d === undefined ? null : Object.keys(theirs.d).slice(0, 64),
+      f: theirs.f !== undefined,
+      p: theirs.p !== undefined,
+    });
   }
 
-  /**
-   * Lists this host's records in the categories that the sender reported as different, so that it can push the missing
-   * ones.
-   */
-  #sendOwnDetail(from: NodeId, theirs: DetailMessage): void {
+  /** Lists this host's records in the categories that differ, so that the peer can push the missing ones. */
+  #sendDetail(
+    peer: NodeId,
+    back: boolean,
+    differs: { r: boolean; d: readonly string[] | null; f: boolean; p: boolean },
+  ): void {
     const { roster, documents, facts, plans } = this.#options;
-    const docs = Object.keys(theirs.d ?? {}).slice(0, 64);
-    this.#send(from, {
+    const chains = differs.d?.map((doc) => [doc, documents.chainHeads(doc)] as const);
+    this.#send(peer, {
       t: 'det',
-      back: true,
-      ...(theirs.r === undefined ? {} : { r: shortHashes(roster) }),
-      ...(theirs.d === undefined
-        ? {}
-        : { d: Object.fromEntries(docs.map((doc) => [doc, documents.chainHeads(doc)])) }),
-      ...(theirs.f === undefined ? {} : { f: facts.versions() }),
-      ...(theirs.p === undefined ? {} : { p: plans.heads() }),
+      back,
+      ...(differs.r ? { r: packHashes([...roster.records().keys()]) } : {}),
+      ...(chains === undefined ? {} : { d: Object.fromEntries(chains) }),
+      ...(differs.f ? { f: facts.versions() } : {}),
+      ...(differs.p ? { p: plans.heads() } : {}),
     });
   }
 
@@ -299,17 +279,11 @@ export class Sync {
     return [...chosen];
   }
 
-  /**
-   * Sends the plans that were committed concurrently with the active plan, because the periodic state comparison covers
-   * only the active plan.
-   */
-  #sendConcurrentPlans(peer: NodeId): void {
+  /** Starts a state comparison. It covers only the active plan, so concurrently committed plans are sent along. */
+  #compareWith(peer: NodeId): void {
+    this.#send(peer, this.summary());
     const rivals = this.#options.plans.rivals();
     if (rivals.length > 0) this.#send(peer, { t: 'push', p: rivals });
-  }
-
-  #docDigest(doc: string): Hash {
-    return digestOf(this.#options.documents.chainHeads(doc), this.#options.crypto);
   }
 
   #send(peer: NodeId, message: Message): void {
@@ -369,23 +343,6 @@ function digestOf(heads: ChainHeads, crypto: Crypto): Hash {
 
 function aged(fact: StoredFact, nowMs: number): [SignedBytes, number] {
   return [fact.signed, Math.max(0, Math.round(nowMs - fact.bornMs))];
-}
-
-function shortHashes(roster: Roster): Uint8Array {
-  const out = new Uint8Array(roster.records().size * 8);
-  let offset = 0;
-  for (const hash of roster.records().keys()) {
-    for (let i = 0; i < 8; i++) out[offset + i] = Number.parseInt(hash.slice(2 * i, 2 * i + 2), 16);
-    offset += 8;
-  }
-  return out;
-}
-
-function splitShort(bytes: Uint8Array): readonly string[] {
-  const out: string[] = [];
-  for (let offset = 0; offset + 8 <= bytes.length; offset += 8)
-    out.push(hex(bytes.subarray(offset, offset + 8)));
-  return out;
 }
 
 function clusterFirst([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number {

@@ -5,7 +5,7 @@
  * Invalid input from a peer never throws; a frame that does not parse is counted and dropped. Unknown types and unknown
  * fields are ignored, so that newer peers can extend the protocol. `test/fixtures/` has golden bytes for every type.
  */
-import { decodeFrame, encode } from '../../crdt/codec.ts';
+import { decodeFrame, encode, equalBytes } from '../../crdt/codec.ts';
 import { unhex, type ClusterId, type Hash } from '../../crdt/ids.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
 import { invariant } from '../errors.ts';
@@ -101,9 +101,8 @@ export function decodeMessage(clusterId: ClusterId, frame: Uint8Array): Message 
   const { v, c, t } = value as Record<string, unknown>;
   if (typeof v !== 'number' || v < 1) return { rejected: 'version' };
   const cluster = unhex(clusterId);
-  if (!(c instanceof Uint8Array) || cluster === null || c.length !== cluster.length)
+  if (!(c instanceof Uint8Array) || cluster === null || !equalBytes(c, cluster))
     return { rejected: 'cluster' };
-  if (c.some((byte, index) => byte !== cluster[index])) return { rejected: 'cluster' };
   const check =
     typeof t === 'string' && Object.hasOwn(shapes, t) ? shapes[t as Message['t']] : undefined;
   if (check === undefined) return { rejected: 'type' };
@@ -113,47 +112,30 @@ export function decodeMessage(clusterId: ClusterId, frame: Uint8Array): Message 
 }
 
 const shapes: Record<Message['t'], (value: Record<string, unknown>) => boolean> = {
-  push: (value) =>
-    isBytesList(value['r']) &&
-    isBytesList(value['e']) &&
-    isFacts(value['f']) &&
-    isBytesList(value['p']),
-  sum: (value) =>
-    typeof value['r'] === 'string' &&
-    typeof value['f'] === 'string' &&
-    isStrings(value['d']) &&
-    isStrings(value['p']),
-  det: (value) =>
-    (value['r'] === undefined ||
-      (value['r'] instanceof Uint8Array && value['r'].length % 8 === 0)) &&
-    (value['d'] === undefined || isMapOf(value['d'], (chains) => isMapOf(chains, isPair))) &&
-    (value['f'] === undefined || isMapOf(value['f'], (topics) => isMapOf(topics, isPair))) &&
-    (value['p'] === undefined || isStrings(value['p'])),
-  want: (value) => typeof value['h'] === 'string' && isCount(value['o']),
-  part: (value) =>
-    typeof value['h'] === 'string' &&
-    isCount(value['o']) &&
-    isCount(value['n']) &&
-    value['b'] instanceof Uint8Array,
+  push: ({ r, e, f, p }) =>
+    [r, e, p].every((list) => isOptionalList(list, isBytes)) && isOptionalList(f, isAgedFact),
+  sum: ({ r, d, f, p }) =>
+    typeof r === 'string' && typeof f === 'string' && isStrings(d) && isStrings(p),
+  det: ({ r, d, f, p }) =>
+    (r === undefined || (isBytes(r) && r.length % 8 === 0)) &&
+    (d === undefined || isMapOf(d, (chains) => isMapOf(chains, isPair))) &&
+    (f === undefined || isMapOf(f, (topics) => isMapOf(topics, isPair))) &&
+    (p === undefined || isStrings(p)),
+  want: ({ h, o }) => typeof h === 'string' && isCount(o),
+  part: ({ h, o, n, b }) => typeof h === 'string' && isCount(o) && isCount(n) && isBytes(b),
   swim: () => true,
 };
 
-function isBytesList(value: unknown): boolean {
-  return (
-    value === undefined ||
-    (Array.isArray(value) && value.every((item) => item instanceof Uint8Array))
-  );
+function isOptionalList(value: unknown, check: (item: unknown) => boolean): boolean {
+  return value === undefined || (Array.isArray(value) && value.every(check));
 }
 
-function isFacts(value: unknown): boolean {
-  return (
-    value === undefined ||
-    (Array.isArray(value) &&
-      value.every(
-        (item) =>
-          Array.isArray(item) && item[0] instanceof Uint8Array && typeof item[1] === 'number',
-      ))
-  );
+function isBytes(value: unknown): value is Uint8Array {
+  return value instanceof Uint8Array;
+}
+
+function isAgedFact(value: unknown): boolean {
+  return Array.isArray(value) && isBytes(value[0]) && typeof value[1] === 'number';
 }
 
 function isStrings(value: unknown): boolean {

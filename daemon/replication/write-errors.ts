@@ -23,14 +23,10 @@ export function checkEditSize(
   edit: Edit,
   { editBytesMax }: Pick<Config, 'editBytesMax'>,
 ): ClusterError | null {
-  const bytes = bytesOf(edit);
+  // This is an estimate of the edit's size in the log.
+  const bytes = edit.puts.reduce((sum, put) => sum + put.pointer.length + sizeOf(put), 0);
   const max = editBytesMax / 2;
   return bytes > max ? new ClusterError('EDIT_TOO_LARGE', { bytes, max }) : null;
-}
-
-/** Estimates the size of an edit in the log. */
-function bytesOf(edit: Edit): number {
-  return edit.puts.reduce((sum, put) => sum + put.pointer.length + sizeOf(put), 0);
 }
 
 function sizeOf(put: LeafPut): number {

@@ -1,7 +1,8 @@
 /** In-memory message streams between simulated daemons. They replace the socket-based streams of `net/`. */
 import type { NodeId } from '../../crdt/ids.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import type { MessageStream, PeerNetwork } from '../../daemon/net/peer-network.ts';
+import type { PeerNetwork } from '../../daemon/net/peer-network.ts';
+import type { MessageStream } from '../../daemon/net/rpc.ts';
 
 type Handle = (from: NodeId, stream: MessageStream) => Promise<void>;
 

@@ -12,12 +12,12 @@ import type { AnyRecord, SignedBytes } from '../../crdt/records.ts';
 import { defaultConfig } from '../../daemon/config.ts';
 import { systemCrypto } from '../../daemon/crypto.ts';
 import { silentLog } from '../../daemon/logger.ts';
-import { createNetwork } from '../../daemon/net/create-network.ts';
 import type { KeyPair } from '../../daemon/ports.ts';
 import { systemRandom } from '../../daemon/random.ts';
 import { encodeMessage } from '../../daemon/replication/wire.ts';
 import { createInvite } from '../../daemon/trust/invites.ts';
 import { sessionIdOf } from '../../daemon/trust/identity.ts';
+import { createNetwork } from '../../daemon/net/peer-network.ts';
 
 export interface StolenKeys {
   readonly clusterId: string;

@@ -10,8 +10,8 @@ import { unhex } from '../../crdt/ids.ts';
 import type { ClusterId, NodeId } from '../../crdt/ids.ts';
 import { defaultConfig } from '../../daemon/config.ts';
 import { silentLog } from '../../daemon/logger.ts';
-import { createNetwork } from '../../daemon/net/create-network.ts';
 import { systemRandom } from '../../daemon/random.ts';
+import { createNetwork } from '../../daemon/net/peer-network.ts';
 
 export interface Attack {
   readonly attack: 'garbage' | 'flood' | 'tls' | 'libp2p';

@@ -7,7 +7,8 @@ import { TrellisDocument } from '../../crdt/document/document.ts';
 import type { ObjectId, HostId, NodeId, SessionId } from '../../crdt/ids.ts';
 import type { HostSettings, HostView } from '../../crdt/model.ts';
 import { EnvViews } from '../../daemon/replication/env-views.ts';
-import { Events } from '../../daemon/replication/events.ts';
+import { EventLog } from '../../daemon/replication/event-log.ts';
+import type { Clock } from '../../daemon/ports.ts';
 import { Introductions } from '../../daemon/member/introductions.ts';
 import { defaultGateway, hasNeighbor } from '../../daemon/net/gateway.ts';
 import type { EventEntry, FactEntry, MemberInfo } from '../../daemon/node-api.ts';
@@ -32,11 +33,22 @@ describe('events', () => {
     ageMs: 0,
   });
   const hostOf = (owner: NodeId): string | null => (owner === outsider ? null : `of ${owner[0]}`);
+  const logOf = (incarnation: number, times: number[]): EventLog => {
+    const events = new EventLog({
+      keptMax: 3,
+      incarnation,
+      self: { node: self, host: 'of a' as HostId },
+      clock: { wallMs: () => times.shift(), setTimer: () => ({}) } as unknown as Clock,
+      log: silent,
+      publish: () => {},
+    });
+    while (times.length > 0) events.emit(event);
+    return events;
+  };
 
   test('are limited to the newest ones, and their sequence numbers keep increasing across restarts', () => {
-    const events = new Events(3, 7_000_000);
-    for (let count = 0; count < 5; count++) events.add('me', event, count + 0.4);
-    expect(events.own().map(({ seq, atWallMs }) => [seq, atWallMs])).toEqual([
+    const events = logOf(7, [0.4, 1.4, 2.4, 3.4, 4.4]);
+    expect(events.all([], hostOf).map(({ seq, atWallMs }) => [seq, atWallMs])).toEqual([
       [7_000_003, 2],
       [7_000_004, 3],
       [7_000_005, 4],
@@ -44,8 +56,7 @@ describe('events', () => {
   });
 
   test('from other hosts are attributed to the host that signed them, and malformed ones are dropped', () => {
-    const events = new Events(3, 0);
-    events.add('of a', event, 5);
+    const events = logOf(0, [5]);
     const others: EventEntry[] = [9, 1].map((atWallMs) => ({
       ...event,
       host: 'of a',
@@ -67,7 +78,7 @@ describe('events', () => {
       fact(peer, 'x'),
       fact(self, others),
     ];
-    const all = events.all(facts, self, hostOf);
+    const all = events.all(facts, hostOf);
     expect(all.map(({ host, atWallMs }) => [host, atWallMs])).toEqual([
       ['of b', 1],
       ['of a', 5],
@@ -76,14 +87,14 @@ describe('events', () => {
   });
 
   test('from one host cannot crowd out those from other hosts', () => {
-    const events = new Events(3, 0);
+    const events = logOf(0, []);
     const many = Array.from({ length: 500 }, (_, seq) => ({
       ...event,
       host: '',
       seq,
       atWallMs: seq,
     }));
-    expect(events.all([fact(peer, many)], self, hostOf)).toHaveLength(3);
+    expect(events.all([fact(peer, many)], hostOf)).toHaveLength(3);
   });
 });
 

@@ -36,15 +36,18 @@ export interface Admitted {
 }
 
 export function admitted(records: AdmissionRecords): Admitted {
-  const judge = new AdmissionValidator(records);
+  const isValid = admissionCheck(records);
   const active = new Map<NodeId, MemberEntry>();
   const uses = new Map<string, number>();
   const hosts = new Set<HostId>();
   const left: MemberEntry[] = [];
-  const entries = [...records.members.values()].flatMap((all) => judge.best(all) ?? []);
+  const entries = [...records.members.values()].flatMap((all) => {
+    const sorted = all.toSorted(byRank);
+    return sorted.find(isValid) ?? sorted[0] ?? [];
+  });
   for (const entry of entries.toSorted(byRank)) {
     const { invite } = entry.record;
-    const counts = judge.counts(entry);
+    const counts = isValid(entry);
     const used = invite === undefined ? 0 : (uses.get(invite) ?? 0) + 1;
     // A removed host still counts as a use of its invitation, but a host whose admission is invalid does not.
     if (invite !== undefined && counts) uses.set(invite, used);
@@ -75,45 +78,34 @@ export function byRank(a: MemberEntry, b: MemberEntry): number {
 }
 
 /**
- * Checks whether a host was admitted to the cluster by an authorized member. Results are cached because many hosts are
- * admitted by the same few members.
+ * Returns a function that checks whether a host was admitted to the cluster by an authorized member. Results are cached
+ * because many hosts are admitted by the same few members.
  */
-class AdmissionValidator {
-  readonly #records: AdmissionRecords;
-  readonly #verdicts = new Map<Hash, boolean>();
+function admissionCheck(records: AdmissionRecords): (entry: MemberEntry) => boolean {
+  const { authorization, members, invites } = records;
+  const verdicts = new Map<Hash, boolean>();
+  return isValid;
 
-  constructor(records: AdmissionRecords) {
-    this.#records = records;
+  function isValid(entry: MemberEntry): boolean {
+    if (!verdicts.has(entry.hash)) {
+      // Treat this host's join as invalid while it is being checked, so that two hosts cannot become members by
+      // admitting each other.
+      verdicts.set(entry.hash, false);
+      verdicts.set(entry.hash, isEntitled(entry));
+    }
+    return verdicts.get(entry.hash) === true;
   }
 
-  best(entries: readonly MemberEntry[]): MemberEntry | null {
-    const sorted = entries.toSorted(byRank);
-    return sorted.find((entry) => this.counts(entry)) ?? sorted[0] ?? null;
-  }
-
-  counts(entry: MemberEntry): boolean {
-    const known = this.#verdicts.get(entry.hash);
-    if (known !== undefined) return known;
-    // Treat this host's join as invalid while it is being checked, so that two hosts cannot become members by admitting
-    // each other.
-    this.#verdicts.set(entry.hash, false);
-    const verdict = this.#isEntitled(entry);
-    this.#verdicts.set(entry.hash, verdict);
-    return verdict;
-  }
-
-  #isEntitled({ record, hash }: MemberEntry): boolean {
-    const { invite, admittedBy, env } = record;
+  function isEntitled({ record: { invite, admittedBy, env }, hash }: MemberEntry): boolean {
     if (invite === undefined || admittedBy === undefined) return true;
-    const { authorization, members, invites } = this.#records;
     const by = hex(admittedBy) as NodeId;
     const invitation = invites.get(invite);
     if (invitation === undefined || !authorization.countsAdmission(by, invite, hash)) return false;
-    const signer = this.#records.signer(invitation.record.session as SessionId);
+    const signer = records.signer(invitation.record.session as SessionId);
     const need = { right: 'operator', env } as const;
     if (signer === null || authorization.countsRecord(signer, need, invitation.hash) === false)
       return false;
-    return (members.get(by) ?? []).some((entry) => this.counts(entry));
+    return (members.get(by) ?? []).some(isValid);
   }
 }
 

@@ -13,6 +13,8 @@
  */
 import { hex, unhex, type Hash, type SessionId } from '../../../crdt/ids.ts';
 import type { OperatorRecord, RemovalRecord } from '../../../crdt/records.ts';
+import { compareText } from '../../../crdt/codec.ts';
+import { ownEntry } from '../own-entry.ts';
 
 export type Right = 'viewer' | 'operator' | 'admin';
 
@@ -39,8 +41,8 @@ export interface HashedRecord<T> {
 }
 
 export interface AuthorizationRecords {
-  readonly ends: readonly HashedRecord<RemovalRecord>[];
-  readonly operators: readonly HashedRecord<OperatorRecord>[];
+  readonly ends: readonly Revocation[];
+  readonly operators: readonly Grant[];
   /** The keys of the operators appointed with the cluster's root key. They are admins in every environment. */
   readonly firstOperators: ReadonlySet<string>;
   signer(session: SessionId): Signer | null;
@@ -63,12 +65,14 @@ const ranks: Readonly<Record<string, number>> = { viewer: 1, operator: 2, admin:
  */
 const nameChars = 16;
 
-type Node = HashedRecord<RemovalRecord> | HashedRecord<OperatorRecord>;
+type Revocation = HashedRecord<RemovalRecord>;
+type Grant = HashedRecord<OperatorRecord>;
+type Node = Revocation | Grant;
 
 export class Authorization {
   readonly #records: AuthorizationRecords;
-  readonly #revocations = new Map<string, HashedRecord<RemovalRecord>[]>();
-  readonly #operators = new Map<string, HashedRecord<OperatorRecord>[]>();
+  readonly #revocations: ReadonlyMap<string, readonly Revocation[]>;
+  readonly #operators: ReadonlyMap<string, readonly Grant[]>;
   readonly #names = new Map<Hash, ReadonlySet<string>>();
   /** Whether each revocation and operator record is valid, by hash. */
   readonly #verdicts = new Map<Hash, boolean>();
@@ -77,9 +81,8 @@ export class Authorization {
 
   constructor(records: AuthorizationRecords) {
     this.#records = records;
-    for (const revocation of records.ends)
-      push(this.#revocations, coverOf(revocation.record), revocation);
-    for (const one of records.operators) push(this.#operators, hex(one.record.publicKey), one);
+    this.#revocations = Map.groupBy(records.ends, ({ record }) => coverOf(record));
+    this.#operators = Map.groupBy(records.operators, ({ record }) => hex(record.publicKey));
     this.#settle();
     this.#disputed = new Set(
       records.ends
@@ -99,9 +102,7 @@ export class Authorization {
    */
   hasRight(operator: string, need: RequiredPermission): boolean {
     if (this.#records.firstOperators.has(operator)) return true;
-    return (this.#operators.get(operator) ?? []).some(
-      (one) => this.#verdicts.get(one.hash) !== false && grants(one.record, need),
-    );
+    return this.#validGrants(operator).some(({ record }) => grants(record, need));
   }
 
   /** Whether the signer has the permission and has not been revoked, and so may sign new records. */
@@ -143,17 +144,15 @@ export class Authorization {
   }
 
   #activeRecords(): readonly OperatorRecord[] {
-    return [...this.#operators.keys()].flatMap((key) => {
-      const record = this.removalOf('operator', key) === null ? this.operator(key) : null;
-      return record === null ? [] : [record];
-    });
+    return [...this.#operators.keys()]
+      .filter((key) => this.removalOf('operator', key) === null)
+      .flatMap((key) => this.operator(key) ?? []);
   }
 
   /** Returns all permissions ever granted to an operator, omitting those implied by others. */
   rightsOf(key: string): readonly RequiredPermission[] {
     if (this.#records.firstOperators.has(key)) return [{ right: 'admin', env: null }];
-    const given = (this.#operators.get(key) ?? [])
-      .filter(({ hash }) => this.#verdicts.get(hash) !== false)
+    const given = this.#validGrants(key)
       .flatMap(({ record }) => record.rights ?? [])
       .filter(({ right }) => Object.hasOwn(ranks, right))
       .map(({ right, env }) => ({ right: right as Right, env: env ?? null }));
@@ -168,10 +167,16 @@ export class Authorization {
   }
 
   operator(key: string): OperatorRecord | null {
-    const counting = (this.#operators.get(key) ?? []).filter(
+    const oldestFirst = this.#validGrants(key).toSorted(
+      (a, b) => a.record.seq - b.record.seq || compareText(a.hash, b.hash),
+    );
+    return oldestFirst.at(-1)?.record ?? null;
+  }
+
+  #validGrants(key: string): readonly Grant[] {
+    return (this.#operators.get(key) ?? []).filter(
       ({ hash }) => this.#verdicts.get(hash) !== false,
     );
-    return counting.reduce<HashedRecord<OperatorRecord> | null>(newer, null)?.record ?? null;
   }
 
   // ---- Record validity ----------------------------------------------------------------------------------------
@@ -228,10 +233,7 @@ export class Authorization {
     return this.#verdict(signer, (revocation) => this.#listsEdit(revocation, signer, edit));
   }
 
-  #verdict(
-    signer: Signer,
-    isKnown: (revocation: HashedRecord<RemovalRecord>) => boolean,
-  ): boolean | null {
+  #verdict(signer: Signer, isKnown: (revocation: Revocation) => boolean): boolean | null {
     const against = this.#revocationsOf(signer).filter((revocation) => !isKnown(revocation));
     if (against.length === 0) return true;
     return against.every(({ hash }) => this.#disputed.has(hash)) ? null : false;
@@ -239,17 +241,17 @@ export class Authorization {
 
   // ---- Revocations --------------------------------------------------------------------------------------------
 
-  #validRevocations(cover: string): readonly HashedRecord<RemovalRecord>[] {
+  #validRevocations(cover: string): readonly Revocation[] {
     return (this.#revocations.get(cover) ?? []).filter((revocation) =>
       this.#isValidRevocation(revocation),
     );
   }
 
-  #revocationsOf(signer: Signer): readonly HashedRecord<RemovalRecord>[] {
+  #revocationsOf(signer: Signer): readonly Revocation[] {
     return coversOf(signer).flatMap((cover) => this.#validRevocations(cover));
   }
 
-  #isValidRevocation(revocation: HashedRecord<RemovalRecord>): boolean {
+  #isValidRevocation(revocation: Revocation): boolean {
     const known = this.#verdicts.get(revocation.hash);
     if (known !== undefined) return known;
     const signer = this.#signerOf(revocation);
@@ -271,7 +273,7 @@ export class Authorization {
     );
   }
 
-  #lists({ record, hash }: HashedRecord<RemovalRecord>, other: Hash): boolean {
+  #lists({ record, hash }: Revocation, other: Hash): boolean {
     if (record.knew === undefined || hash === other) return true;
     let names = this.#names.get(hash);
     if (names === undefined) this.#names.set(hash, (names = unpackHashes(record.knew.records)));
@@ -282,14 +284,10 @@ export class Authorization {
    * Whether a revocation lists the edit as signed earlier and therefore still valid. The listing may be indirect,
    * through an earlier revocation of the edit's login.
    */
-  #listsEdit(revocation: HashedRecord<RemovalRecord>, signer: Signer, edit: EditPosition): boolean {
+  #listsEdit(revocation: Revocation, signer: Signer, edit: EditPosition): boolean {
     const { knew } = revocation.record;
     if (knew === undefined) return true;
-    const sessions = Object.hasOwn(knew.edits, edit.doc) ? knew.edits[edit.doc] : undefined;
-    const last =
-      sessions !== undefined && Object.hasOwn(sessions, edit.session)
-        ? sessions[edit.session]
-        : undefined;
+    const last = ownEntry(ownEntry(knew.edits, edit.doc), edit.session);
     if (last !== undefined)
       return edit.seq < last[0] || (edit.seq === last[0] && edit.hash === last[1]);
     const login = `login/${signer.login}`;
@@ -375,24 +373,16 @@ export class Authorization {
 
   /** Whether the signer had permission for the record, or null if that depends on undecided records. */
   #isEntitled(signer: Signer, { record }: Node): boolean | null {
+    if (this.#records.firstOperators.has(signer.operator)) return true;
     const verdicts = this.#needsOf(signer, record).map((need) => {
-      if (this.#records.firstOperators.has(signer.operator)) return true;
-      const supportingGrants = this.#grantsFor(signer, need).map(({ hash }) =>
-        this.#verdicts.get(hash),
-      );
-      return supportingGrants.includes(true)
-        ? true
-        : supportingGrants.includes(undefined)
-          ? null
-          : false;
+      const support = this.#grantsFor(signer, need).map(({ hash }) => this.#verdicts.get(hash));
+      if (support.includes(true)) return true;
+      return support.includes(undefined) ? null : false;
     });
     return verdicts.includes(false) ? false : verdicts.includes(null) ? null : true;
   }
 
-  #grantsFor(
-    { operator }: Signer,
-    need: RequiredPermission,
-  ): readonly HashedRecord<OperatorRecord>[] {
+  #grantsFor({ operator }: Signer, need: RequiredPermission): readonly Grant[] {
     return (this.#operators.get(operator) ?? []).filter(({ record }) => grants(record, need));
   }
 
@@ -404,22 +394,16 @@ export class Authorization {
     if (by.record.kind !== 'removal') return false;
     // A record cannot be authorized by a chain of permission grants that leads back to the record itself.
     if (seen.has(other.hash)) return true;
-    const revocation = by as HashedRecord<RemovalRecord>;
+    const revocation = by as Revocation;
     const signer = this.#signerOf(other);
     if (signer === null) return false;
-    if (
-      coversOf(signer).includes(coverOf(revocation.record)) &&
-      !this.#lists(revocation, other.hash)
-    )
-      return true;
+    const isCovered = coversOf(signer).includes(coverOf(revocation.record));
+    if (isCovered && !this.#lists(revocation, other.hash)) return true;
     if (this.#records.firstOperators.has(signer.operator)) return false;
     const deeper = new Set([...seen, other.hash]);
     return this.#needsOf(signer, other.record).some((need) => {
-      const supportingGrants = this.#grantsFor(signer, need);
-      return (
-        supportingGrants.length > 0 &&
-        supportingGrants.every((grant) => this.#invalidates(by, grant, deeper))
-      );
+      const support = this.#grantsFor(signer, need);
+      return support.length > 0 && support.every((grant) => this.#invalidates(by, grant, deeper));
     });
   }
 
@@ -500,28 +484,14 @@ function coversOf({ session, login, operator }: Signer): readonly string[] {
   return [`session/${session}`, `login/${login}`, `operator/${operator}`];
 }
 
-function newer(
-  a: HashedRecord<OperatorRecord> | null,
-  b: HashedRecord<OperatorRecord>,
-): HashedRecord<OperatorRecord> {
-  if (a === null || b.record.seq > a.record.seq) return b;
-  return b.record.seq === a.record.seq && b.hash > a.hash ? b : a;
-}
-
-function push<T>(map: Map<string, T[]>, key: string, value: T): void {
-  const known = map.get(key);
-  if (known === undefined) map.set(key, [value]);
-  else known.push(value);
-}
-
-function unpackHashes(bytes: Uint8Array): ReadonlySet<string> {
+export function unpackHashes(bytes: Uint8Array): ReadonlySet<string> {
   const names = new Set<string>();
   for (let at = 0; at + nameChars / 2 <= bytes.length; at += nameChars / 2)
     names.add(hex(bytes.subarray(at, at + nameChars / 2)));
   return names;
 }
 
-/** Packs shortened record hashes into bytes, for the list of still-valid records in a revocation (its `knew` field). */
+/** Packs shortened record hashes into bytes, as in a revocation's `knew` field and in the comparison of two rosters. */
 export function packHashes(hashes: readonly Hash[]): Uint8Array {
   return unhex(hashes.map((hash) => hash.slice(0, nameChars)).join('')) ?? new Uint8Array();
 }

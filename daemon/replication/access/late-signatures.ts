@@ -6,15 +6,11 @@ import type { SessionId } from '../../../crdt/ids.ts';
 import { open, type AnyRecord, type SignedBytes } from '../../../crdt/records.ts';
 import type { Roster } from './roster.ts';
 import type { EditPosition } from './authorization.ts';
-
-interface LateSignature {
-  readonly text: string;
-  readonly details: Readonly<Record<string, unknown>>;
-}
+import type { ReplicaOptions } from '../replica-options.ts';
 
 export class LateSignatures {
   readonly #roster: Roster;
-  readonly #report: (late: LateSignature) => void;
+  readonly #options: Pick<ReplicaOptions, 'onEvent'>;
   /** The combinations of session and record kind that have already been reported. */
   readonly #reported = new Set<string>();
   /**
@@ -23,16 +19,16 @@ export class LateSignatures {
    */
   isSilent = false;
 
-  constructor(roster: Roster, tell: (late: LateSignature) => void) {
+  constructor(roster: Roster, options: Pick<ReplicaOptions, 'onEvent'>) {
     this.#roster = roster;
-    this.#report = tell;
+    this.#options = options;
   }
 
   /** Raises one alert per session for edits that were signed after revocation. */
   ofEdits(edits: readonly EditPosition[]): void {
     for (const [session, { length }] of Map.groupBy(edits, (edit) => edit.session)) {
       const what = length === 1 ? 'a configuration change' : `${length} configuration changes`;
-      this.#reportAll([late(this.#roster, session, what)]);
+      this.#report(session, what);
     }
   }
 
@@ -41,7 +37,15 @@ export class LateSignatures {
    * login.
    */
   ofRecords(records: readonly SignedBytes[]): void {
-    this.#reportAll(lateRecords(this.#roster, records));
+    const roster = this.#roster;
+    for (const signed of records) {
+      const opened = open(signed);
+      const made = opened === null ? null : signedBySession(opened.record);
+      const signer = made === null ? null : roster.signer(made.session as SessionId);
+      if (opened === null || made === null || signer === null) continue;
+      if (roster.authorization().isLate(signer, roster.hashOf(opened.payload)))
+        this.#report(signer.session, made.what);
+    }
   }
 
   /**
@@ -52,24 +56,19 @@ export class LateSignatures {
     const id = `${session} ${what}`;
     if (this.#reported.has(id)) return;
     this.#reported.add(id);
-    this.#reportAll([late(this.#roster, session, what)]);
+    this.#report(session, what);
   }
 
-  #reportAll(all: readonly LateSignature[]): void {
-    if (!this.isSilent) for (const one of all) this.#report(one);
+  #report(session: SessionId, what: string): void {
+    if (this.isSilent) return;
+    const roster = this.#roster;
+    const entry = roster.anySession(session);
+    const operator = roster.operatorByKey(entry?.operatorKey ?? '')?.name ?? 'an unknown operator';
+    const host = roster.membersEver().find((one) => one.host === entry?.host);
+    const from = host?.record.name ?? 'an unknown host';
+    const text = `ignored ${what} signed as ${operator} on ${from} after that login was revoked`;
+    this.#options.onEvent('session.late-signature', 'alarm', text, { session, operator, from });
   }
-}
-
-function lateRecords(roster: Roster, records: readonly SignedBytes[]): readonly LateSignature[] {
-  return records.flatMap((signed) => {
-    const opened = open(signed);
-    const made = opened === null ? null : signedBySession(opened.record);
-    const signer = made === null ? null : roster.signer(made.session as SessionId);
-    if (opened === null || made === null || signer === null) return [];
-    return roster.authorization().isLate(signer, roster.hashOf(opened.payload))
-      ? [late(roster, signer.session, made.what)]
-      : [];
-  });
 }
 
 function signedBySession(
@@ -81,15 +80,4 @@ function signedBySession(
   return record.kind === 'operator' && record.signedBy !== undefined
     ? { session: record.signedBy, what: `permissions for ${record.name}` }
     : null;
-}
-
-function late(roster: Roster, session: SessionId, what: string): LateSignature {
-  const entry = roster.anySession(session);
-  const operator = roster.operatorByKey(entry?.operatorKey ?? '')?.name ?? 'an unknown operator';
-  const host = roster.membersEver().find((one) => one.host === entry?.host);
-  const from = host?.record.name ?? 'an unknown host';
-  return {
-    text: `ignored ${what} signed as ${operator} on ${from} after that login was revoked`,
-    details: { session, operator, from },
-  };
 }

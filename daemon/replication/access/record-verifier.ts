@@ -21,14 +21,13 @@ export interface KnownIssuers {
 }
 
 export class RecordVerifier {
-  readonly #cluster: { readonly clusterId: ClusterId; readonly crypto: Crypto };
+  readonly #clusterId: ClusterId;
+  readonly #crypto: Crypto;
   readonly #known: KnownIssuers;
 
-  constructor(
-    cluster: { readonly clusterId: ClusterId; readonly crypto: Crypto },
-    known: KnownIssuers,
-  ) {
-    this.#cluster = cluster;
+  constructor(clusterId: ClusterId, crypto: Crypto, known: KnownIssuers) {
+    this.#clusterId = clusterId;
+    this.#crypto = crypto;
     this.#known = known;
   }
 
@@ -59,8 +58,8 @@ export class RecordVerifier {
   }
 
   #verifyAuthority(opened: Opened<'authority'>): Verdict {
-    const id = hex(this.#cluster.crypto.sha256(opened.record.publicKey)).slice(0, 32);
-    if (id !== this.#cluster.clusterId)
+    const id = hex(this.#crypto.sha256(opened.record.publicKey)).slice(0, 32);
+    if (id !== this.#clusterId)
       return { reason: 'the authority key in this record belongs to another cluster' };
     return this.#signedBy(opened, opened.record.publicKey);
   }
@@ -77,7 +76,7 @@ export class RecordVerifier {
 
   #verifySession(opened: Opened<'session'>): Verdict {
     const login = openAs('login', opened.record.login);
-    if (login === null || login.record.clusterId !== this.#cluster.clusterId)
+    if (login === null || login.record.clusterId !== this.#clusterId)
       return { reason: 'the session has no valid login' };
     if (opened.record.startedAt > login.record.expiresAt)
       return { reason: 'the session started after its login expired' };
@@ -119,25 +118,16 @@ export class RecordVerifier {
    * accepted, because the first release signed without it.
    */
   #hasConsent({ hostId, hostKey, invite, consent }: MemberRecord): boolean {
-    const { clusterId } = this.#cluster;
+    const host = { clusterId: this.#clusterId, hostId, hostKey };
     return [invite, undefined].some((named) =>
-      this.#cluster.crypto.verify(
-        hostKey,
-        consentBytes({ clusterId, hostId, hostKey, invite: named }),
-        consent,
-      ),
+      this.#crypto.verify(hostKey, consentBytes({ ...host, invite: named }), consent),
     );
   }
 
   #hasProof({ hostId, hostKey, proof }: MemberRecord, { id, codeKey }: InviteRecord): boolean {
     if (codeKey === undefined) return true;
-    const signed = codeProofBytes({
-      clusterId: this.#cluster.clusterId,
-      hostId,
-      hostKey,
-      invite: id,
-    });
-    return proof !== undefined && this.#cluster.crypto.verify(codeKey, signed, proof);
+    const signed = codeProofBytes({ clusterId: this.#clusterId, hostId, hostKey, invite: id });
+    return proof !== undefined && this.#crypto.verify(codeKey, signed, proof);
   }
 
   #verifyRemoval(opened: Opened<'removal'>): Verdict {
@@ -158,7 +148,7 @@ export class RecordVerifier {
   }
 
   #signedBy(opened: Opened, key: Uint8Array): Verdict {
-    return this.#cluster.crypto.verify(key, signedBytes(opened.payload), opened.signature)
+    return this.#crypto.verify(key, signedBytes(opened.payload), opened.signature)
       ? 'ok'
       : { reason: 'invalid signature' };
   }

@@ -7,7 +7,7 @@ import type { RemovalRecord } from '../../../crdt/records.ts';
 import type { Documents } from '../documents.ts';
 import type { Plans } from '../plans/plans.ts';
 import type { Roster } from './roster.ts';
-import { packHashes, type Signer } from './authorization.ts';
+import { packHashes } from './authorization.ts';
 
 export interface Planes {
   readonly roster: Roster;
@@ -29,12 +29,26 @@ export function knownOf(
   ended: RevocationSubject,
 ): NonNullable<RemovalRecord['knew']> {
   const { roster, documents, plans } = planes;
-  const isTheirs = (session: string | undefined): boolean => {
-    const signer = session === undefined ? null : roster.signer(session as SessionId);
-    return signer !== null && isOf(signer, ended);
+  const isTheirs = (session: string): boolean => {
+    const signer = roster.signer(session as SessionId);
+    if (signer === null) return false;
+    return (
+      session === ended.session ||
+      signer.login === ended.login ||
+      signer.operator === ended.operator
+    );
+  };
+  // When an operator is revoked, the edits that an earlier revocation of a login already lists can be left out.
+  const isAlreadyListed = (session: string): boolean => {
+    const login = roster.signer(session as SessionId)?.login;
+    return (
+      ended.operator !== undefined &&
+      login !== undefined &&
+      roster.authorization().isLoginOver(login)
+    );
   };
   const signed = roster.signed(
-    (session) => isTheirs(session),
+    isTheirs,
     ({ admittedBy, invite }) =>
       invite !== undefined &&
       (invite === ended.invite || hex(admittedBy ?? new Uint8Array()) === ended.member),
@@ -46,7 +60,7 @@ export function knownOf(
   const edits: NonNullable<RemovalRecord['knew']>['edits'] = {};
   for (const doc of documents.names()) {
     const chains = Object.entries(documents.chainHeads(doc)).filter(
-      ([session]) => isTheirs(session) && !isAlreadyListed(roster, session, ended),
+      ([session]) => isTheirs(session) && !isAlreadyListed(session),
     );
     if (chains.length > 0)
       edits[doc] = Object.fromEntries(
@@ -54,22 +68,4 @@ export function knownOf(
       );
   }
   return { records: packHashes([...records, ...plans.signedBy(isTheirs)]), edits };
-}
-
-function isOf(signer: Signer, ended: RevocationSubject): boolean {
-  const { session, login, operator } = ended;
-  return signer.session === session || signer.login === login || signer.operator === operator;
-}
-
-/**
- * Whether a session's edits can be left out when its operator is revoked, because an earlier revocation of the
- * session's login already lists them.
- */
-function isAlreadyListed(roster: Roster, session: string, ended: RevocationSubject): boolean {
-  const signer = roster.signer(session as SessionId);
-  return (
-    ended.operator !== undefined &&
-    signer !== null &&
-    roster.authorization().isLoginOver(signer.login)
-  );
 }

@@ -29,7 +29,6 @@ import type {
 import type { Crypto } from '../../ports.ts';
 import { admitted, byRank, type Admitted, type MemberEntry } from './admissions.ts';
 import { ParkedRecords } from '../parked-records.ts';
-import { QuietSessions } from './quiet-sessions.ts';
 import { RecordVerifier } from './record-verifier.ts';
 import { sessionEntryOf, sessionIdOf, type SessionEntry } from './session-entry.ts';
 import { Authorization, type HashedRecord, type Signer } from './authorization.ts';
@@ -49,6 +48,9 @@ export const rosterRecordsMax = 200_000;
 const removalsReserve = 10_000;
 /** The maximum size of one record. The largest real records contain a certificate or an encrypted key and are a few kB. */
 const recordBytesMax = 64 << 10;
+/** The most quiet sessions of other hosts that are kept. The oldest is evicted, and added again with its next request. */
+const guestsMax = 1_000;
+
 export class Roster {
   readonly clusterId: ClusterId;
   readonly #crypto: Crypto;
@@ -64,7 +66,7 @@ export class Roster {
    */
   readonly #firstOperators = new Set<string>();
   readonly #sessions = new Map<SessionId, SessionEntry>();
-  readonly #quiet = new QuietSessions();
+  readonly #quiet = new Map<SessionId, { entry: SessionEntry; isGuest: boolean }>();
   readonly #invites = new Map<string, HashedRecord<InviteRecord>>();
   readonly #members = new Map<NodeId, MemberEntry[]>();
   readonly #revocations: HashedRecord<RemovalRecord>[] = [];
@@ -78,16 +80,13 @@ export class Roster {
     this.clusterId = clusterId;
     this.#crypto = crypto;
     this.#recordsMax = recordsMax;
-    this.#verifier = new RecordVerifier(
-      { clusterId, crypto },
-      {
-        authority: () => this.#authority,
-        hasOperator: (key) => this.#operatorKeys.has(key),
-        session: (id) => this.session(id),
-        invite: (id) => this.#invites.get(id)?.record ?? null,
-        member: (node) => this.#members.get(node)?.[0]?.record ?? null,
-      },
-    );
+    this.#verifier = new RecordVerifier(clusterId, crypto, {
+      authority: () => this.#authority,
+      hasOperator: (key) => this.#operatorKeys.has(key),
+      session: (id) => this.session(id),
+      invite: (id) => this.#invites.get(id)?.record ?? null,
+      member: (node) => this.#members.get(node)?.[0]?.record ?? null,
+    });
   }
 
   /** Adds a record, along with any earlier records that could not be verified without it. */
@@ -168,17 +167,19 @@ export class Roster {
       if (verdict.wait === undefined) return { kind: 'rejected', reason: verdict.reason };
       return { kind: 'parked', reason: verdict.wait };
     }
-    this.#quiet.add(sessionEntryOf(id, opened), isGuest);
+    this.#quiet.set(id, { entry: sessionEntryOf(id, opened), isGuest });
+    const guests = [...this.#quiet].filter(([, one]) => one.isGuest);
+    for (const [oldest] of guests.slice(0, -guestsMax)) this.#quiet.delete(oldest);
     return { kind: 'added', hashes: [] };
   }
 
   /** Forgets a closed session that existed only in memory. Sessions that signed something are stored permanently. */
   forget(id: SessionId): void {
-    this.#quiet.drop(id);
+    this.#quiet.delete(id);
   }
 
   quietSession(id: SessionId): SessionEntry | null {
-    return this.#quiet.get(id);
+    return this.#quiet.get(id)?.entry ?? null;
   }
 
   /** Looks up a login session, including sessions that exist only in this host's memory. */
@@ -348,17 +349,32 @@ export class Roster {
       case 'authority':
         this.#authority = record;
         return 'authority';
-      case 'operator':
-        this.#indexOperator(record, hash);
-        return `operator/${hex(record.publicKey)}`;
-      case 'session':
-        return `session/${this.#indexSession(opened as Opened<'session'>)}`;
-      case 'invite':
-        this.#indexInvite(record, hash);
+      case 'operator': {
+        const key = hex(record.publicKey);
+        if (record.isFirst) this.#firstOperators.add(key);
+        this.#operatorKeys.add(key);
+        this.#operators.push({ record, hash });
+        return `operator/${key}`;
+      }
+      case 'session': {
+        const id = sessionIdOf(record.sessionKey, this.#crypto);
+        this.#sessions.set(id, sessionEntryOf(id, opened as Opened<'session'>));
+        this.#quiet.delete(id);
+        return `session/${id}`;
+      }
+      case 'invite': {
+        // Only a dishonest author creates two invitations with the same ID. The lower hash wins, so that all hosts agree.
+        const known = this.#invites.get(record.id);
+        if (known === undefined || known.hash > hash)
+          this.#invites.set(record.id, { record, hash });
         return `invite/${record.id}`;
-      case 'member':
-        this.#indexMember(record, hash);
-        return `member/${hex(record.hostKey)}`;
+      }
+      case 'member': {
+        const node = hex(record.hostKey) as NodeId;
+        const entry = { node, host: record.hostId as HostId, record, hash };
+        this.#members.set(node, [...(this.#members.get(node) ?? []), entry]);
+        return `member/${node}`;
+      }
       case 'removal':
         this.#revocations.push({ record, hash });
         return `removal/${record.id}`;
@@ -371,32 +387,6 @@ export class Roster {
           `invariant broken: a record of type ${record.kind} does not belong in the list of hosts, operators and logins`,
         );
     }
-  }
-
-  #indexOperator(record: OperatorRecord, hash: Hash): void {
-    const key = hex(record.publicKey);
-    if (record.isFirst) this.#firstOperators.add(key);
-    this.#operatorKeys.add(key);
-    this.#operators.push({ record, hash });
-  }
-
-  #indexSession(opened: Opened<'session'>): SessionId {
-    const id = sessionIdOf(opened.record.sessionKey, this.#crypto);
-    this.#sessions.set(id, sessionEntryOf(id, opened));
-    this.#quiet.drop(id);
-    return id;
-  }
-
-  /** Only a dishonest author creates two invitations with the same ID. The lower hash wins, so that all hosts agree. */
-  #indexInvite(record: InviteRecord, hash: Hash): void {
-    const known = this.#invites.get(record.id);
-    if (known === undefined || known.hash > hash) this.#invites.set(record.id, { record, hash });
-  }
-
-  #indexMember(record: MemberRecord, hash: Hash): void {
-    const node = hex(record.hostKey) as NodeId;
-    const entry = { node, host: record.hostId as HostId, record, hash };
-    this.#members.set(node, [...(this.#members.get(node) ?? []), entry]);
   }
 
   hashOf(payload: Uint8Array): Hash {

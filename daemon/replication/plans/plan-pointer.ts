@@ -16,6 +16,8 @@ export interface PointedPlan {
   readonly pointer: PlanPointer;
 }
 
+type RankedPlan = Pick<PointedPlan, 'pointer' | 'hash'>;
+
 /**
  * The maximum number of earlier plans that a plan lists as superseded. The list lets hosts tell an outdated plan from
  * one that was committed concurrently.
@@ -52,10 +54,7 @@ export function pointerOf(opened: Opened<'plan'>): PlanPointer {
   };
 }
 
-export function isHigher(
-  a: Pick<PointedPlan, 'pointer' | 'hash'>,
-  b: Pick<PointedPlan, 'pointer' | 'hash'>,
-): boolean {
+export function isHigher(a: RankedPlan, b: RankedPlan): boolean {
   if (a.pointer.planEpoch !== b.pointer.planEpoch) return a.pointer.planEpoch > b.pointer.planEpoch;
   if (a.pointer.seq !== b.pointer.seq) return a.pointer.seq > b.pointer.seq;
   return compareText(a.hash, b.hash) > 0;
@@ -65,10 +64,7 @@ export function isHigher(
  * Whether two plans were committed concurrently: the author of the higher-ranked plan did not know the other one, and
  * they are based on different operator changes.
  */
-export function isConcurrent(
-  lower: Pick<PointedPlan, 'pointer' | 'hash'>,
-  higher: PlanPointer,
-): boolean {
+export function isConcurrent(lower: RankedPlan, higher: PlanPointer): boolean {
   if (higher.after === lower.hash || higher.past.includes(lower.hash)) return false;
   if (lower.pointer.decided !== null && lower.pointer.decided === higher.decided) return false;
   // Each plan lists only a limited number of predecessors, so a much older plan may be absent from the list without

@@ -3,41 +3,27 @@
  * when they are adopted.
  */
 import { encode } from '../../../crdt/codec.ts';
-import { hex, type Hash, type SessionId } from '../../../crdt/ids.ts';
+import { hex, type Hash } from '../../../crdt/ids.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import { seal, type SignedBytes, type PlanRecord } from '../../../crdt/records.ts';
 import { ClusterError } from '../../errors.ts';
 import type { EditSession } from '../../node-api.ts';
-import type { Documents } from '../documents.ts';
-import type { Journal } from '../journal.ts';
 import { levelOfEnv, checkHostLevel } from '../level-checks.ts';
-import { headsForPlan } from './plan-heads.ts';
 import { decidedHash } from './plan-pointer.ts';
-import type { Plans } from './plans.ts';
 import { diskFull, rosterFull } from '../write-errors.ts';
-import type { ReplicaOptions } from '../replica-options.ts';
-import type { Sync } from '../sync.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
+import type { LocalWriteParts } from '../local-edits.ts';
+import { warnOnFailure } from '../journal.ts';
 
-export interface PlanStoreParts {
-  readonly options: ReplicaOptions;
-  readonly documents: Documents;
-  readonly plans: Plans;
-  readonly journal: Journal;
-  readonly sync: Sync;
-  /**
-   * Starts replicating a login session's record, and returns the records that peers may not have yet. Returns null if
-   * the limit on membership and login records has been reached.
-   */
-  publishSession(session: SessionId): readonly SignedBytes[] | null;
-}
+/** The most Automerge heads (latest concurrent changes) that a plan records per document. More than a few are rare. */
+const headsMax = 64;
 
 export class PlanStore {
-  readonly #parts: PlanStoreParts;
+  readonly #parts: LocalWriteParts;
   /** The hash of the latest saved plan, by environment. */
   readonly #saved = new Map<string, Hash>();
 
-  constructor(parts: PlanStoreParts) {
+  constructor(parts: LocalWriteParts) {
     this.#parts = parts;
   }
 
@@ -114,7 +100,13 @@ export class PlanStore {
     const { keys, signer, clusterId, ports } = this.#parts.options;
     const { blob, inputBlob, decided } = made;
     const { planEpoch, seq, after, past } = plans.next(env, made.planEpoch);
-    const heads = headsForPlan(documents, env);
+    // Record the version of the configuration that the plan was computed from, so that other hosts can wait for it.
+    const heads = Object.fromEntries(
+      ['cluster', `env/${env}`].map((doc) => [
+        doc,
+        documents.document(doc).heads().slice(0, headsMax),
+      ]),
+    );
     // An automatically created plan embeds the operator-signed plan whose configuration it is based on, if that is known.
     const decidedBy = session === null ? plans.decisionOf(env, decided) : null;
     const needs = levelOfEnv(documents, env);
@@ -154,10 +146,8 @@ export class PlanStore {
     this.#saved.set(env, stored.hash);
     // Also forward any plans that were committed concurrently with this one, because peers may not have received them.
     sync.spread({ p: plans.rivals() }, options.ports.clock.monotonicMs(), null);
-    journal.writePlan(stored, (error) => {
-      if (error !== undefined)
-        options.ports.log.warn('replication.plan-not-saved', { env, error: error.message });
-    });
+    const { log } = options.ports;
+    journal.writePlan(stored, warnOnFailure(log, 'replication.plan-not-saved', { env }));
     options.onChange('plan');
   }
 

@@ -19,9 +19,15 @@ import { withPartsOf } from '../../../crdt/shared-parts.ts';
 import type { CommittedPlan } from '../../node-api.ts';
 import { BlobParts, planPartBytes } from '../blob-parts.ts';
 import { PlanValidator, type PlanValidatorOptions } from './plan-validator.ts';
-import { isHigher, isPlausible, pastMax, pointerOf, type PointedPlan } from './plan-pointer.ts';
+import {
+  isHigher,
+  isPlausible,
+  pastMax,
+  pointerOf,
+  isConcurrent,
+  type PointedPlan,
+} from './plan-pointer.ts';
 import { RefusedPlans, type Refused, type RefusedPlansOptions } from './refused-plans.ts';
-import { ConcurrentPlans } from './concurrent-plans.ts';
 
 export interface PlansOptions extends PlanValidatorOptions, RefusedPlansOptions {
   readonly blobBytesMax: number;
@@ -50,6 +56,9 @@ export type PlanOutcome =
 
 /** The maximum number of announced plans whose contents are being downloaded at once, across all environments. */
 const candidatesMax = 16;
+/** The maximum number of concurrent plans remembered per environment. The oldest are dropped. */
+const rivalsMax = 16;
+
 export class Plans {
   readonly #options: PlansOptions;
   readonly #current = new Map<string, StoredPlan>();
@@ -62,7 +71,8 @@ export class Plans {
   readonly #parked = new Map<Hash, SignedBytes>();
   readonly #validator: PlanValidator;
   readonly #refused: RefusedPlans<Candidate>;
-  readonly #rivals = new ConcurrentPlans();
+  /** The plans that were committed concurrently with the active plan but rank below it, by environment. */
+  readonly #rivals = new Map<string, Map<Hash, PointedPlan>>();
 
   constructor(options: PlansOptions) {
     this.#options = options;
@@ -91,8 +101,7 @@ export class Plans {
    * The others must not be superseded yet, because the new plan would be missing their changes.
    */
   #mergeable(env: string): readonly Hash[] {
-    return this.#rivals
-      .ofEnv(env)
+    return [...(this.#rivals.get(env)?.values() ?? [])]
       .filter(({ pointer }) => this.#options.hasHeads(pointer.heads))
       .map(({ hash }) => hash);
   }
@@ -103,7 +112,16 @@ export class Plans {
    * their changes.
    */
   rivals(): readonly SignedBytes[] {
-    return this.#rivals.signed();
+    const all = [...this.#rivals.values()].flatMap((rivals) => [...rivals.values()]);
+    return all.map(({ signed }) => signed);
+  }
+
+  /** Remembers a lower-ranked plan if it was committed concurrently with the active plan, `best`. */
+  #noteRival({ signed, pointer, hash }: PointedPlan, best: PlanPointer): void {
+    if (!isConcurrent({ pointer, hash }, best)) return;
+    const rivals = this.#rivals.get(pointer.env) ?? new Map<Hash, PointedPlan>();
+    this.#rivals.set(pointer.env, rivals.set(hash, { signed, pointer, hash }));
+    for (const oldest of [...rivals.keys()].slice(0, -rivalsMax)) rivals.delete(oldest);
   }
 
   /** Whether this host has the edits that the active plan was computed from. */
@@ -244,24 +262,18 @@ export class Plans {
     const pointer = pointerOf(opened);
     const best = this.#current.get(pointer.env);
     if (best !== undefined && !isHigher({ pointer, hash }, best)) {
-      this.#rivals.note({ signed, pointer, hash }, best.pointer);
+      this.#noteRival({ signed, pointer, hash }, best.pointer);
       return 'known';
     }
     if (!isPlausible(pointer, best?.pointer ?? null)) return 'rejected';
-    const isNews = !this.#candidates.has(hash);
-    const candidate = this.#candidates.get(hash) ?? {
-      signed,
-      hash,
-      pointer,
-      blobs: new Map(),
-      isFromDisk,
-    };
+    const known = this.#candidates.get(hash);
+    const candidate = known ?? { signed, hash, pointer, blobs: new Map(), isFromDisk };
     this.#candidates.set(hash, candidate);
     this.#boundCandidates(candidate);
     for (const [name, bytes] of blobs) candidate.blobs.set(name, bytes);
     const outcome = this.#tryAdopt(candidate);
     // Report a repeated announcement of the same plan as known, or it would be gossiped around the cluster forever.
-    return outcome === 'waiting-for-blobs' && !isNews ? 'known' : outcome;
+    return outcome === 'waiting-for-blobs' && known !== undefined ? 'known' : outcome;
   }
 
   /**
@@ -277,26 +289,18 @@ export class Plans {
 
   /** Returns the hashes of the plan data that still has to be downloaded, each with the offset to request next. */
   wanted(): readonly { readonly hash: Hash; readonly offset: number }[] {
-    const out: { hash: Hash; offset: number }[] = [];
-    for (const candidate of this.#candidates.values()) {
-      for (const hash of [candidate.pointer.blob, candidate.pointer.inputBlob]) {
-        if (candidate.blobs.has(hash)) continue;
-        out.push({ hash, offset: this.#parts.length(hash) });
-      }
-    }
-    return out;
+    return [...this.#candidates.values()]
+      .flatMap(({ pointer, blobs }) =>
+        [pointer.blob, pointer.inputBlob].filter((hash) => !blobs.has(hash)),
+      )
+      .map((hash) => ({ hash, offset: this.#parts.length(hash) }));
   }
 
   part(hash: Hash, offset: number): { total: number; bytes: Uint8Array } | null {
-    for (const plan of this.#current.values()) {
-      const bytes =
-        plan.pointer.blob === hash
-          ? plan.planBytes
-          : plan.pointer.inputBlob === hash
-            ? plan.inputBytes
-            : null;
-      if (bytes !== null)
-        return { total: bytes.length, bytes: bytes.subarray(offset, offset + planPartBytes) };
+    for (const { pointer, planBytes, inputBytes } of this.#current.values()) {
+      if (pointer.blob !== hash && pointer.inputBlob !== hash) continue;
+      const bytes = pointer.blob === hash ? planBytes : inputBytes;
+      return { total: bytes.length, bytes: bytes.subarray(offset, offset + planPartBytes) };
     }
     return null;
   }
@@ -308,7 +312,7 @@ export class Plans {
     const want = wanted.find((entry) => entry.hash === hash);
     if (want === undefined || want.offset !== offset || total > this.#options.blobBytesMax)
       return 'known';
-    const whole = this.#parts.add({ hash, offset, total, bytes });
+    const whole = this.#parts.add(hash, total, bytes);
     if (whole === 'rejected') return 'rejected';
     if (whole === null) return 'waiting-for-blobs';
     if (hex(this.#options.crypto.sha256(whole)) !== hash) return 'rejected';
@@ -367,12 +371,14 @@ export class Plans {
     if (!isFollowed) return this.#refused.add(candidate, false);
     const committed = { pointer, pointerHash: hash, plan, inputs, isAccepted: true };
     this.#current.set(pointer.env, { signed, hash, pointer, planBytes, inputBytes, committed });
-    this.#rivals.settle(pointer);
-    if (before !== undefined) this.#rivals.note(before, pointer);
+    const rivals = this.#rivals.get(pointer.env);
+    for (const rival of rivals?.values() ?? [])
+      if (!isConcurrent(rival, pointer)) rivals?.delete(rival.hash);
+    if (before !== undefined) this.#noteRival(before, pointer);
     for (const other of Array.from(this.#candidates.values()))
       if (other.pointer.env === pointer.env && isHigher(candidate, other)) {
         this.#candidates.delete(other.hash);
-        this.#rivals.note(other, pointer);
+        this.#noteRival(other, pointer);
       }
     this.#reconsider(pointer.env);
     return 'adopted';

@@ -14,11 +14,11 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
 import { silentLog } from '../../../daemon/logger.ts';
 import { BlobTransfer, type BlobTransferOptions } from '../../../daemon/net/blob-transfer.ts';
-import type { NetworkLimits } from '../../../daemon/net/peer-network.ts';
 import { BlobStore } from '../../../daemon/store/blobs.ts';
 import { eventually } from '../../await.ts';
 import { bytes, meshed, TestCluster } from './cluster.ts';
 import type { TestNode } from './cluster.ts';
+import type { NetworkLimits } from '../../../daemon/net/limits.ts';
 
 interface BlobNode extends TestNode {
   readonly dir: string;

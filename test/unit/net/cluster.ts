@@ -5,10 +5,10 @@ import { defaultConfig } from '../../../daemon/config.ts';
 import type { Config } from '../../../daemon/config.ts';
 import { keyPairFromSeed } from '../../../daemon/crypto.ts';
 import { silentLog } from '../../../daemon/logger.ts';
-import { createNetwork } from '../../../daemon/net/create-network.ts';
-import type { NetworkLimits, PeerNetwork } from '../../../daemon/net/peer-network.ts';
+import { createNetwork, type PeerNetwork } from '../../../daemon/net/peer-network.ts';
 import { systemRandom } from '../../../daemon/random.ts';
 import { eventually } from '../../await.ts';
+import type { NetworkLimits } from '../../../daemon/net/limits.ts';
 
 export const clusterA = 'a'.repeat(32) as ClusterId;
 export const clusterB = 'b'.repeat(32) as ClusterId;

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { makeConfig } from '../../../daemon/config.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import type { MessageStream } from '../../../daemon/net/peer-network.ts';
 import { eventually } from '../../await.ts';
 import { bytes, meshed, TestCluster } from './cluster.ts';
 import type { TestNode } from './cluster.ts';
+import type { MessageStream } from '../../../daemon/net/rpc.ts';
 
 let cluster: TestCluster;
 let a: TestNode;

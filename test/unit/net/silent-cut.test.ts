@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { NetworkLimits } from '../../../daemon/net/peer-network.ts';
 import { eventually } from '../../await.ts';
 import { bytes, meshed, TestCluster } from './cluster.ts';
 import type { TestNode } from './cluster.ts';
 import { SilentLink } from './silent-link.ts';
+import type { NetworkLimits } from '../../../daemon/net/limits.ts';
 
 let cluster: TestCluster;
 const links: SilentLink[] = [];

@@ -9,13 +9,13 @@ import type { KeyStreams } from '../../../plugins/sites/certificates/exchange.ts
 import { covers, readCertificate } from '../../../plugins/sites/certificates/pem.ts';
 import type { SiteCertificate } from '../../../plugins/sites/certificates/pem.ts';
 import { CertificateStore } from '../../../plugins/sites/certificates/store.ts';
-import type { MessageStream } from '../../../daemon/net/peer-network.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import {
   issueCertificate,
   createCertificateAuthority,
 } from '../../../daemon/trust/certificates.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
+import type { MessageStream } from '../../../daemon/net/rpc.ts';
 
 const nowWallMs = Date.now();
 const authority = await createCertificateAuthority({
