@@ -12,32 +12,29 @@ import { Login } from './frame/login.tsx';
 import { Navigation } from './frame/navigation.tsx';
 import { Palette } from './frame/palette.tsx';
 import { lazy } from './parts/lazy.tsx';
-import { route } from './route.ts';
+import { route, at } from './route.ts';
 import { Changes } from './views/changes.tsx';
 import { Hosts } from './views/hosts.tsx';
 import { Kiosk } from './views/kiosk.tsx';
 import { Leases } from './views/leases.tsx';
 import { Me } from './views/me.tsx';
-import { NoView } from './views/no-view.tsx';
-import { NotFound } from './views/not-found.tsx';
 import { Overview } from './views/overview.tsx';
 import { Services } from './views/services.tsx';
 import { pluginPages } from '../../plugins/generated/ui.ts';
+import { Problem } from './parts/problem.tsx';
 
 /** The views, keyed by the first segment of the URL path. */
 const views: Readonly<Record<string, ComponentType>> = {
   '': Overview,
   changes: Changes,
-  activity: lazy(async () => (await import('./views/activity.tsx')).default),
+  activity: lazy(() => import('./views/activity.tsx')),
   hosts: Hosts,
   leases: Leases,
-  map: lazy(async () => (await import('./views/map.tsx')).default),
+  map: lazy(() => import('./views/map.tsx')),
   me: Me,
-  projects: lazy(async () => (await import('./views/project-edit.tsx')).default),
+  projects: lazy(() => import('./views/project-edit.tsx')),
   services: Services,
-  ...Object.fromEntries(
-    pluginPages.map(({ path, load }) => [path, lazy(async () => (await load()).default)]),
-  ),
+  ...Object.fromEntries(pluginPages.map(({ path, load }) => [path, lazy(load)])),
 };
 
 /** Why this host was removed from the cluster. Null if it is a member, and undefined until the first update arrives. */
@@ -66,5 +63,30 @@ export function App() {
       <KeyList />
       {hasEnded.value && <Login />}
     </>
+  );
+}
+
+/**
+ * Replaces the current view while no data is available: before the first update arrives, or after this host was removed
+ * from the cluster.
+ */
+function NoView({ why }: { readonly why: string | undefined }) {
+  if (why === undefined) return <p class="muted">Loading…</p>;
+  return (
+    <section class="card empty">
+      <h1>This host is no longer in the cluster</h1>
+      <Problem text={why} />
+      <p>Open the web UI on another host to see the cluster.</p>
+    </section>
+  );
+}
+
+function NotFound() {
+  return (
+    <section class="card empty">
+      <h1>Page not found</h1>
+      <p>Check the URL. The page may require a newer version of Trellis than this host runs.</p>
+      <a href={at([])}>Go to the overview</a>
+    </section>
   );
 }

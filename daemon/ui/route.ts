@@ -49,6 +49,11 @@ export function setQuery(changes: Readonly<Record<string, string | null>>): void
   go(at(path, Object.fromEntries(next)), { isReplaced: true });
 }
 
+/** Returns a time from the URL, or null if it is missing or malformed. */
+export function validTime(text: string | null): string | null {
+  return text === null || Number.isNaN(Date.parse(text)) ? null : text;
+}
+
 /** Handles internal links without a page load, so that form input and loaded data are preserved. */
 export function followLinks(): void {
   addEventListener('popstate', () => (route.value = routeOf(location.href)));

@@ -7,7 +7,9 @@ export type Theme = 'system' | 'light' | 'dark';
 const place = 'trellis.theme';
 const isDark = matchMedia('(prefers-color-scheme: dark)');
 
-export const theme = signal<Theme>(chosen(localStorage.getItem(place)));
+const stored = localStorage.getItem(place);
+
+export const theme = signal<Theme>(stored === 'light' || stored === 'dark' ? stored : 'system');
 
 export function followTheme(): void {
   const system = signal(isDark.matches);
@@ -17,8 +19,4 @@ export function followTheme(): void {
     document.documentElement.dataset['theme'] = shown;
     saveToStorage(localStorage, place, theme.value);
   });
-}
-
-function chosen(text: string | null): Theme {
-  return text === 'light' || text === 'dark' ? text : 'system';
 }

@@ -3,9 +3,10 @@
  * would otherwise be missing until the user reloads the page.
  */
 import { signal, type ReadonlySignal } from '@preact/signals';
-import { useEffect, useMemo } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import { ApiError, call } from './api.ts';
 import { hasEnded } from './session.ts';
+import { useAbortable } from './requests.ts';
 
 /** The delays between retries. The last one is used for all further attempts. */
 const retryDelaysMs = [500, 1_000, 2_000, 5_000, 15_000, 30_000] as const;
@@ -33,22 +34,15 @@ export function useAnswer<Data>(
     () => ({ answer: signal<Data | null>(null), problem: signal<string | null>(null) }),
     [name, question],
   );
-  useEffect(() => {
-    if (params === null || isOut) return undefined;
-    const ending = new AbortController();
-    const { signal: ended } = ending;
-    const onProblem = (text: string): void => void (problem.value = text);
-    void retryUntilSuccess(
-      () => call<Data>(name, params, { signal: ended }),
-      ended,
-      onProblem,
-    ).then((data) => {
-      if (data === null) return;
-      answer.value = data;
-      problem.value = null;
-    });
-    return () => ending.abort();
-  }, [name, question, because, isOut]);
+  const load = async (ended: AbortSignal): Promise<void> => {
+    if (params === null || isOut) return;
+    const ask = (): Promise<Data> => call<Data>(name, params, { signal: ended });
+    const data = await retryUntilSuccess(ask, ended, (text) => (problem.value = text));
+    if (data === null) return;
+    answer.value = data;
+    problem.value = null;
+  };
+  useAbortable(load, [name, question, because, isOut]);
   return { answer, problem };
 }
 
@@ -75,7 +69,7 @@ export async function retryUntilSuccess<Data>(
 }
 
 /** Waits for the given time, or until the signal is aborted. */
-function sleep(ms: number, ended: AbortSignal): Promise<void> {
+export function sleep(ms: number, ended: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(end, ms);
     ended.addEventListener('abort', end, { once: true });

@@ -7,26 +7,22 @@ import { ApiError } from './api.ts';
 export class IdleTimeout {
   readonly #ending = new AbortController();
   readonly #msMax: number;
-  #timer: ReturnType<typeof setTimeout>;
+  #timer: ReturnType<typeof setTimeout> | undefined;
   readonly signal: AbortSignal;
 
   constructor(outer: AbortSignal, msMax: number) {
     this.#msMax = msMax;
     this.signal = AbortSignal.any([outer, this.#ending.signal]);
-    this.#timer = this.#wait();
+    this.heard();
   }
 
   heard(): void {
     clearTimeout(this.#timer);
-    this.#timer = this.#wait();
+    this.#timer = setTimeout(() => this.#ending.abort(timeoutError()), this.#msMax);
   }
 
   end(): void {
     clearTimeout(this.#timer);
-  }
-
-  #wait(): ReturnType<typeof setTimeout> {
-    return setTimeout(() => this.#ending.abort(timeoutError()), this.#msMax);
   }
 }
 

@@ -9,6 +9,7 @@ import { isPageActive } from './visibility.ts';
 import { syncClock } from './clock.ts';
 import { IdleTimeout } from './idle-timeout.ts';
 import { forgetInstances, applyMessage } from './store.ts';
+import { useEffect } from 'preact/hooks';
 
 /** The stream timeout. The host sends a message every three seconds, even if nothing has changed. */
 const silenceMsMax = 8_000;
@@ -27,8 +28,15 @@ interface Scope {
 const scope = signal<Scope>({});
 let mark: string | undefined;
 
-/** Subscribes to the instances of one service or host, replacing the previous subscription. */
-export function open(next: Scope): void {
+/** Subscribes to the instances of one service or host while the component is shown. */
+export function useInstancesOf(wanted: Scope): void {
+  useEffect(() => {
+    open(wanted);
+    return () => open({});
+  }, [wanted.service, wanted.host]);
+}
+
+function open(next: Scope): void {
   const { service, host } = scope.peek();
   if (service === next.service && host === next.host) return;
   forgetInstances();

@@ -11,6 +11,7 @@ import { root } from '../data/base-path.ts';
 import { cluster } from '../data/store.ts';
 import { StatusIcon } from '../parts/status-icon.tsx';
 import { peersInEnvironment } from './environments.ts';
+import { count } from '../../../crdt/listed.ts';
 
 /** Data older than this is considered stale. The host sends a message every three seconds. */
 const freshMs = 6_000;
@@ -32,18 +33,17 @@ effect(() => {
 export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }) {
   const known = cluster();
   const ageMs = staleMs();
+  const error = streamError.value;
   if (known === undefined)
     return (
       <div class="connection" role="status">
-        <StatusIcon tone={streamError.value === null ? 'busy' : 'warn'} />
-        {streamError.value === null
-          ? 'Connecting…'
-          : `${location.host}: ${streamError.value.message}`}
+        <StatusIcon tone={error === null ? 'busy' : 'warn'} />
+        {error === null ? 'Connecting…' : `${location.host}: ${error.message}`}
       </div>
     );
   if (ageMs !== null) return <Lost ageMs={ageMs} isOnWall={isOnWall} />;
   const isAlone = known.quorum.mode === 'none' || known.hosts === 1;
-  const reachable = `${known.hostsSeen} of ${known.hosts} ${known.hosts === 1 ? 'host' : 'hosts'} reachable`;
+  const reachable = `${known.hostsSeen} of ${count(known.hosts, 'host')} reachable`;
   if (known.quorum.has || isAlone)
     return (
       <div class="connection" role="status">

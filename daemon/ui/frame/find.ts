@@ -3,9 +3,9 @@ import type { LiveHost, LiveService } from '../../live/topics.ts';
 import type { Action } from '../actions/action.ts';
 import { drain, undrain } from '../actions/host-actions.ts';
 import { matches } from '../parts/matches.ts';
-import { statusLabel } from '../parts/tone.ts';
+import { statusLabel, isDrained } from '../parts/tone.ts';
 import { projectName, projectOf } from '../services/list-order.ts';
-import { projectAction, restart, rollback, start, stop } from '../services/service-actions.ts';
+import { projectAction, rollback, serviceAction } from '../services/service-actions.ts';
 
 const foundMax = 12;
 /** The minimum number of characters needed to match an action's verb. A single letter would match too many. */
@@ -31,8 +31,8 @@ const view = (word: string, ...path: readonly string[]): SearchResult => ({
 });
 
 const places: readonly SearchResult[] = [
-  { ...view('Add service', 'services', 'new'), kind: 'Action' },
-  { ...view('Invite host', 'hosts', 'invite'), kind: 'Action' },
+  offer('Add service', { path: ['services', 'new'] }),
+  offer('Invite host', { path: ['hosts', 'invite'] }),
   view('Overview'),
   view('Services', 'services'),
   view('Hosts', 'hosts'),
@@ -59,11 +59,13 @@ const places: readonly SearchResult[] = [
   },
 ];
 
+type Service = Pick<
+  LiveService,
+  'name' | 'condition' | 'enabled' | 'exclusive' | 'source' | 'role' | 'ports'
+>;
+
 export interface Known {
-  readonly services: readonly Pick<
-    LiveService,
-    'name' | 'condition' | 'enabled' | 'exclusive' | 'source' | 'role' | 'ports'
-  >[];
+  readonly services: readonly Service[];
   readonly hosts: readonly Pick<LiveHost, 'name' | 'state' | 'roles'>[];
   /** The reason why the logged-in operator cannot run actions, or undefined if they can. */
   readonly not: string | undefined;
@@ -133,28 +135,15 @@ function matchingActions(wanted: string, known: Known): readonly SearchResult[] 
 /** The category label of read-only actions in search results. These actions need only the viewer permission. */
 const readOnlyKind = 'View';
 
-function serviceActions({
-  name,
-  enabled,
-  exclusive,
-}: Known['services'][number]): readonly SearchResult[] {
-  const kind = 'Action';
-  const scale = { path: ['services', name], query: { do: 'scale' } };
+function serviceActions({ name, enabled, exclusive }: Service): readonly SearchResult[] {
+  const path = ['services', name];
+  const commands = enabled ? (['restart', 'stop'] as const) : (['start'] as const);
   return [
-    ...(enabled
-      ? [
-          { word: `Restart ${name}`, kind, opens: restart(name) },
-          { word: `Stop ${name}`, kind, opens: stop(name) },
-        ]
-      : [{ word: `Start ${name}`, kind, opens: start(name) }]),
-    { word: `Roll back ${name}`, kind, opens: rollback(name) },
-    ...(exclusive ? [] : [{ word: `Scale ${name}`, kind, opens: scale }]),
-    { word: `Edit ${name}`, kind, opens: { path: ['services', name, 'edit'] } },
-    {
-      word: `Logs of ${name}`,
-      kind: readOnlyKind,
-      opens: { path: ['services', name], query: { to: 'log' } },
-    },
+    ...commands.map((command) => serviceAction(command, name)).map((one) => offer(one.title, one)),
+    offer(`Roll back ${name}`, rollback(name)),
+    ...(exclusive ? [] : [offer(`Scale ${name}`, { path, query: { do: 'scale' } })]),
+    offer(`Edit ${name}`, { path: [...path, 'edit'] }),
+    { word: `Logs of ${name}`, kind: readOnlyKind, opens: { path, query: { to: 'log' } } },
   ];
 }
 
@@ -163,20 +152,19 @@ function projectActions(source: string): readonly SearchResult[] {
   const name = projectName(source);
   return (['restart', 'stop', 'start'] as const).map((command) => {
     const action = projectAction(command, { source, name });
-    return { word: action.title, kind: 'Action', opens: action };
+    return offer(action.title, action);
   });
 }
 
 function hostActions({ name, state }: Known['hosts'][number]): readonly SearchResult[] {
-  const isDrained = state === 'draining' || state === 'drained';
   return [
-    isDrained
-      ? { word: `Undrain ${name}`, kind: 'Action', opens: undrain(name) }
-      : { word: `Drain ${name}`, kind: 'Action', opens: drain(name) },
-    {
-      word: `Roles of ${name}`,
-      kind: 'Action',
-      opens: { path: ['hosts', name], query: { do: 'roles' } },
-    },
+    isDrained(state)
+      ? offer(`Undrain ${name}`, undrain(name))
+      : offer(`Drain ${name}`, drain(name)),
+    offer(`Roles of ${name}`, { path: ['hosts', name], query: { do: 'roles' } }),
   ];
+}
+
+function offer(word: string, opens: SearchResult['opens']): SearchResult {
+  return { word, kind: 'Action', opens };
 }

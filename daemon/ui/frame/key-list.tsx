@@ -2,8 +2,10 @@
 import { signal } from '@preact/signals';
 import { addKeys, areKeysOn, keys } from '../keys.ts';
 import { Dialog } from '../parts/dialog.tsx';
+import type { ComponentChildren } from 'preact';
 
 const isShown = signal(false);
+const searchKey = { keys: 'Ctrl K', word: 'Search, even from a text field' };
 
 export function followKeyListKey(): void {
   addKeys([{ keys: '?', word: 'Show keyboard shortcuts', act: () => (isShown.value = true) }]);
@@ -14,13 +16,7 @@ export function KeyList() {
   return (
     <Dialog title="Keyboard shortcuts" onClose={() => (isShown.value = false)}>
       <dl class="keys">
-        <div>
-          <dt>
-            <kbd>Ctrl K</kbd>
-          </dt>
-          <dd>Search, even from a text field</dd>
-        </div>
-        {keys.value.map(({ keys: pressed, word }) => (
+        {[searchKey, ...keys.value].map(({ keys: pressed, word }) => (
           <div key={pressed}>
             <dt>
               <kbd>{pressed}</kbd>
@@ -29,14 +25,20 @@ export function KeyList() {
           </div>
         ))}
       </dl>
-      <label class="check">
-        <input
-          type="checkbox"
-          checked={areKeysOn.value}
-          onChange={(event) => (areKeysOn.value = event.currentTarget.checked)}
-        />
-        Enable single-key shortcuts
-      </label>
+      <KeysSwitch>Enable single-key shortcuts</KeysSwitch>
     </Dialog>
+  );
+}
+
+export function KeysSwitch({ children }: { readonly children: ComponentChildren }) {
+  return (
+    <label class="check">
+      <input
+        type="checkbox"
+        checked={areKeysOn.value}
+        onChange={(event) => (areKeysOn.value = event.currentTarget.checked)}
+      />
+      {children}
+    </label>
   );
 }

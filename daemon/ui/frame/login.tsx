@@ -9,14 +9,14 @@ import { isRedeemingCode, loginCodeError } from '../data/url-fragment.ts';
 import { ApiError, call } from '../data/api.ts';
 import { begin, hasEnded, lastOperator, type Session } from '../data/session.ts';
 import { Problem } from '../parts/problem.tsx';
+import { bound, submitting } from '../parts/forms.ts';
 
 export function Login() {
   const operator = useSignal(lastOperator());
   const passphrase = useSignal('');
   const problem = useSignal<string | null>(null);
   const isBusy = useSignal(false);
-  const submit = async (event: Event): Promise<void> => {
-    event.preventDefault();
+  const submit = async (): Promise<void> => {
     isBusy.value = true;
     problem.value = null;
     loginCodeError.value = null;
@@ -38,7 +38,7 @@ export function Login() {
   const Around = hasEnded.value ? LoginDialog : LoginPage;
   return (
     <Around>
-      <form class="card" onSubmit={(event) => void submit(event)} aria-labelledby="login">
+      <form class="card" onSubmit={submitting(submit)} aria-labelledby="login">
         <h1 id="login">{hasEnded.value ? 'Session ended' : `Log in to ${location.hostname}`}</h1>
         {hasEnded.value && <p>Log in again to continue. Your unsaved input has been kept.</p>}
         <Problem text={problem.value ?? loginCodeError.value} />
@@ -50,8 +50,7 @@ export function Login() {
             autocapitalize="none"
             spellcheck={false}
             placeholder="Optional if there is only one"
-            value={operator}
-            onInput={(event) => (operator.value = event.currentTarget.value)}
+            {...bound(operator)}
           />
         </label>
         <label>
@@ -61,8 +60,7 @@ export function Login() {
             type="password"
             autocomplete="current-password"
             required
-            value={passphrase}
-            onInput={(event) => (passphrase.value = event.currentTarget.value)}
+            {...bound(passphrase)}
           />
         </label>
         <button type="submit" class="main" disabled={isBusy.value || isRedeemingCode.value}>

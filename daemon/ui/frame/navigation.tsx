@@ -38,6 +38,11 @@ const sections: readonly Section[] = [
   { path: ['activity'], word: 'Activity', shapes: activity, isSeldom: true },
 ];
 
+const additions: readonly Section[] = [
+  { path: ['services', 'new'], word: 'Add service', shapes: plus },
+  { path: ['hosts', 'invite'], word: 'Invite host', shapes: plus },
+];
+
 export function Navigation() {
   const here = route.value.path[0];
   return (
@@ -59,25 +64,19 @@ export function Navigation() {
       })}
       <More />
       <hr />
-      <a class="more" href={at(['services', 'new'])}>
-        <Icon shapes={plus} />
-        <span>Add service</span>
-      </a>
-      <a class="more" href={at(['hosts', 'invite'])}>
-        <Icon shapes={plus} />
-        <span>Invite host</span>
-      </a>
+      {additions.map(({ path, word, shapes }) => (
+        <a key={word} class="more" href={at(path)}>
+          <Icon shapes={shapes} />
+          <span>{word}</span>
+        </a>
+      ))}
     </nav>
   );
 }
 
 /** The 'More' menu on phones, which lists the sections that do not fit in the bottom bar. */
 function More() {
-  const others = [
-    ...sections.filter(({ isSeldom }) => isSeldom === true),
-    { path: ['services', 'new'], word: 'Add service', shapes: plus },
-    { path: ['hosts', 'invite'], word: 'Invite host', shapes: plus },
-  ];
+  const others = [...sections.filter(({ isSeldom }) => isSeldom === true), ...additions];
   return (
     <details class="rest" key={route.value.path.join('/')}>
       <summary>

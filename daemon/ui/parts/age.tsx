@@ -15,7 +15,7 @@ export function Age({ of }: { readonly of: string }) {
 export function Clock({ of }: { readonly of: string }) {
   const then = new Date(of);
   const isToday = then.toDateString() === new Date(nowMs.peek()).toDateString();
-  const time = then.toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit' });
+  const time = timeOfDay(then);
   return (
     <time dateTime={of} title={then.toLocaleString()}>
       {isToday
@@ -23,4 +23,8 @@ export function Clock({ of }: { readonly of: string }) {
         : `${then.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' })} ${time}`}
     </time>
   );
+}
+
+export function timeOfDay(date: Date): string {
+  return date.toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit' });
 }

@@ -1,6 +1,6 @@
 /** A status badge, which combines a color, an icon and a label. */
 import { StatusIcon } from './status-icon.tsx';
-import type { Tone } from './tone.ts';
+import { statusLabel, toneOfWork, type Tone } from './tone.ts';
 
 export function Badge({ tone, label }: { readonly tone: Tone; readonly label: string }) {
   return (
@@ -9,4 +9,9 @@ export function Badge({ tone, label }: { readonly tone: Tone; readonly label: st
       {label}
     </span>
   );
+}
+
+/** The status badge of a service or instance. */
+export function WorkBadge({ condition }: { readonly condition: string }) {
+  return <Badge tone={toneOfWork(condition)} label={statusLabel(condition)} />;
 }

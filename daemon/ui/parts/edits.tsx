@@ -2,13 +2,14 @@
  * Lists configuration changes, newest first, with their old and new values and an Undo button. The list reloads after
  * every change.
  */
+import { count } from '../../../crdt/listed.ts';
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
-import { useAnswer } from '../data/answer.ts';
-import { cluster } from '../data/store.ts';
 import { Undo } from '../actions/undo.tsx';
+import { useAnswer, type Answered } from '../data/answer.ts';
+import { cluster } from '../data/store.ts';
 import { Clock } from './age.tsx';
-import { formatChanges } from './format-changes.ts';
 import { DataTable, Row } from './data-table.tsx';
+import { formatChanges } from './format-changes.ts';
 import { Problem } from './problem.tsx';
 import { capitalizeMessage } from './sentence.ts';
 
@@ -23,10 +24,13 @@ interface EditsProps {
   readonly max?: number;
 }
 
-export function Edits({ object, max = editsShown }: EditsProps) {
+export function useEdits(max: number, object?: string): Answered<readonly HistoryRow[]> {
   const asked = { values: true, max, ...(object === undefined ? {} : { object }) };
-  const newest = cluster()?.newestEdit ?? null;
-  const { answer: rows, problem } = useAnswer<readonly HistoryRow[]>('history/ls', asked, newest);
+  return useAnswer('history/ls', asked, cluster()?.newestEdit ?? null);
+}
+
+export function Edits({ object, max = editsShown }: EditsProps) {
+  const { answer: rows, problem } = useEdits(max, object);
   if (problem.value !== null) return <Problem text={problem.value} />;
   if (rows.value === null) return <p class="muted">Loading…</p>;
   if (rows.value.length === 0) return <p class="muted">No changes yet.</p>;
@@ -56,11 +60,7 @@ export function EditRow({ row }: { readonly row: HistoryRow }) {
               {text}
             </p>
           ))}
-          {left > 0 && (
-            <p class="muted">
-              and {left} more {left === 1 ? 'field' : 'fields'}
-            </p>
-          )}
+          {left > 0 && <p class="muted">and {count(left, 'more field')}</p>}
         </>,
         <Undo edit={row} />,
       ]}

@@ -7,7 +7,7 @@ import type { ComponentType } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { Problem } from './problem.tsx';
 
-export function lazy(load: () => Promise<ComponentType>): ComponentType {
+export function lazy(load: () => Promise<{ readonly default: ComponentType }>): ComponentType {
   let loaded: ComponentType | null = null;
   return function Lazy() {
     const View = useSignal(loaded);
@@ -15,7 +15,7 @@ export function lazy(load: () => Promise<ComponentType>): ComponentType {
     useEffect(() => {
       if (loaded !== null) return;
       load().then(
-        (view) => {
+        ({ default: view }) => {
           loaded = view;
           View.value = view;
         },
@@ -23,10 +23,7 @@ export function lazy(load: () => Promise<ComponentType>): ComponentType {
       );
     }, []);
     if (View.value !== null) return <View.value />;
-    return problem.value === null ? (
-      <p class="muted">Loading…</p>
-    ) : (
-      <Problem text={problem.value} />
-    );
+    if (problem.value !== null) return <Problem text={problem.value} />;
+    return <p class="muted">Loading…</p>;
   };
 }

@@ -1,13 +1,20 @@
 /** Shows resource usage over the last hour as sparklines, each with its current value. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { ApiError, call } from '../data/api.ts';
+import type {
+  HostLoadAnswer,
+  LoadSeries,
+  ServiceLoadAnswer,
+} from '../../operations/hosts/load-answers.ts';
+import { call } from '../data/api.ts';
+import { useRequest } from '../data/requests.ts';
+import { size } from '../data/size.ts';
 import { isPageActive } from '../data/visibility.ts';
 
 const refreshMs = 30_000;
 const [width, height] = [120, 24];
 
-export interface LoadLine {
+interface LoadLine {
   /** The name of the resource, such as 'CPU'. */
   readonly word: string;
   /** The formatted current value, such as '91%'. */
@@ -16,38 +23,35 @@ export interface LoadLine {
   readonly shares: readonly (number | null)[];
 }
 
-interface LoadProps {
-  /** The API operation, as '<group>/<command>'. `params` is a JSON string so that it can be compared between renders. */
-  readonly ask: string;
-  readonly params: string;
-  readonly linesOf: (answer: unknown) => readonly LoadLine[];
-}
+type LoadProps = { readonly host: string } | { readonly service: string };
 
-export function Load({ ask, params, linesOf }: LoadProps) {
+export function Load(subject: LoadProps) {
   const lines = useSignal<readonly LoadLine[]>([]);
   const isSeen = isPageActive.value;
+  const isHost = 'host' in subject;
+  // API errors are not shown. The view works without usage data, and older hosts do not provide it.
+  const { attempt } = useRequest();
+  const load = async (signal: AbortSignal): Promise<void> => {
+    lines.value = isHost
+      ? hostLines(await call<HostLoadAnswer>('host/load', subject, { signal }))
+      : serviceLines(await call<ServiceLoadAnswer>('service/load', subject, { signal }));
+  };
   useEffect(() => {
     if (!isSeen) return;
     let ending = new AbortController();
-    const refresh = async (): Promise<void> => {
+    const refresh = (): void => {
       // Cancel the previous request, so that requests to an unresponsive host do not pile up.
       ending.abort();
       ending = new AbortController();
-      const { signal } = ending;
-      try {
-        lines.value = linesOf(await call(ask, JSON.parse(params) as object, { signal }));
-      } catch (error) {
-        // Ignore API errors. The view works without usage data, and older hosts do not provide it.
-        if (!signal.aborted && !(error instanceof ApiError)) throw error;
-      }
+      void attempt(() => load(ending.signal), ending.signal);
     };
-    void refresh();
-    const timer = setInterval(() => void refresh(), refreshMs);
+    refresh();
+    const timer = setInterval(refresh, refreshMs);
     return () => {
       clearInterval(timer);
       ending.abort();
     };
-  }, [ask, params, isSeen]);
+  }, [JSON.stringify(subject), isSeen]);
   if (lines.value.length === 0) return null;
   return (
     <dl class="load">
@@ -79,4 +83,54 @@ function Sparkline({ shares }: Pick<LoadLine, 'shares'>) {
       <path d={path} class="value" />
     </svg>
   );
+}
+
+function hostLines({ cores, memoryBytes, diskBytes, total }: HostLoadAnswer): readonly LoadLine[] {
+  return [
+    shareLine('CPU', cores, total.cores),
+    shareLine('Memory', memoryBytes, total.memoryBytes),
+    shareLine('Disk', diskBytes, total.diskBytes),
+  ];
+}
+
+/** Returns the combined usage of all instances of a service. Each sparkline is scaled to its peak in the last hour. */
+function serviceLines({ instances }: ServiceLoadAnswer): readonly LoadLine[] {
+  const cores = sumOf(instances.map((one) => one.cores));
+  const memory = sumOf(instances.map((one) => one.memoryBytes));
+  if (lastOf(memory) === null) return [];
+  const formatCores = (value: number): string => `${value.toFixed(value < 0.095 ? 2 : 1)} cores`;
+  return [peakLine('CPU', cores, formatCores), peakLine('Memory', memory, size)];
+}
+
+function shareLine(word: string, values: LoadSeries, total: number): LoadLine {
+  const shares = values.map((value) => (value === null || total === 0 ? null : value / total));
+  const now = lastOf(shares);
+  return { word, shares, now: now === null ? 'No data yet' : `${Math.round(100 * now)}%` };
+}
+
+function peakLine(word: string, values: LoadSeries, format: (value: number) => string): LoadLine {
+  const peak = Math.max(...values.map((value) => value ?? 0));
+  const now = lastOf(values);
+  return {
+    word,
+    shares: values.map((value) => (value === null || peak === 0 ? null : value / peak)),
+    now: now === null ? 'No data yet' : format(now),
+  };
+}
+
+/**
+ * Adds up usage samples from different hosts. The series end at nearly the same time, so they are aligned at their last
+ * sample.
+ */
+function sumOf(series: readonly LoadSeries[]): LoadSeries {
+  const length = Math.max(0, ...series.map((one) => one.length));
+  return Array.from({ length }, (_, i) => {
+    const values = series.flatMap((one) => one[one.length - length + i] ?? []);
+    return values.length === 0 ? null : values.reduce((sum, value) => sum + value, 0);
+  });
+}
+
+/** Returns the most recent sample of a series, or null if it has none. */
+export function lastOf(values: LoadSeries): number | null {
+  return values.findLast((value) => value !== null) ?? null;
 }

@@ -1,6 +1,6 @@
 /** A hook that loads a value once and reports any error. */
 import { useSignal } from '@preact/signals';
-import { useEffect } from 'preact/hooks';
+import { useAbortable } from '../data/requests.ts';
 
 interface Loaded<T> {
   /** The value, or null until it has loaded. */
@@ -18,17 +18,16 @@ export function useLoaded<T>(
   load: (signal: AbortSignal) => Promise<T | null>,
 ): Loaded<T> {
   const found = useSignal<Loaded<T>>({ value: null, problem: null });
-  useEffect(() => {
-    const ending = new AbortController();
-    load(ending.signal).then(
-      (value) => (found.value = { value, problem: value === null ? missing : null }),
-      (error: unknown) => {
-        if (ending.signal.aborted) return;
-        if (!(error instanceof Error && 'code' in error)) throw error;
-        found.value = { value: null, problem: error.message };
-      },
-    );
-    return () => ending.abort();
-  }, [of]);
+  const reload = async (signal: AbortSignal): Promise<void> => {
+    try {
+      const value = await load(signal);
+      found.value = { value, problem: value === null ? missing : null };
+    } catch (error) {
+      if (signal.aborted) return;
+      if (!(error instanceof Error && 'code' in error)) throw error;
+      found.value = { value: null, problem: error.message };
+    }
+  };
+  useAbortable(reload, [of]);
   return found.value;
 }

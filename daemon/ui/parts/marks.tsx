@@ -11,19 +11,16 @@ export interface Mark {
   readonly text: string;
 }
 
-/** With more markers than this, a proportional bar is easier to read. */
-const marksMaxDefault = 24;
 const order: readonly Tone[] = ['ok', 'idle', 'busy', 'unknown', 'warn', 'bad'];
 
-export function Marks({
-  marks,
-  label,
-  marksMax = marksMaxDefault,
-}: {
+interface MarksProps {
   readonly marks: readonly Mark[];
   readonly label: string;
+  /** With more markers than this, a proportional bar is easier to read. */
   readonly marksMax?: number;
-}) {
+}
+
+export function Marks({ marks, label, marksMax = 24 }: MarksProps) {
   if (marks.length <= marksMax) {
     return (
       <span class="marks" role="img" aria-label={label}>

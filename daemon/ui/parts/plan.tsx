@@ -2,13 +2,14 @@
  * Shows a plan in the same layout as the CLI: a summary, warnings and one row per service. The individual steps are in
  * a collapsed section.
  */
+import { count } from '../../../crdt/listed.ts';
+import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import { stepVerb } from '../../operations/planning/format-steps.ts';
+import { Warning } from '../actions/warning.tsx';
 import { Badge } from './badge.tsx';
 import { DataTable, Row } from './data-table.tsx';
 import { capitalize, capitalizeMessage, sentence } from './sentence.ts';
-import { StatusIcon } from './status-icon.tsx';
-import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 
 const stepsShown = 100;
 const servicesShown = 100;
@@ -16,7 +17,6 @@ const serviceColumns = ['Service', 'Change', 'Details'];
 const stepColumns = ['Step', 'Host', 'Reason'];
 
 type Step = PlanAnswer['steps'][number];
-type PlannedService = NonNullable<PlanAnswer['services']>[number];
 
 interface PlanProps {
   readonly plan: PlanAnswer;
@@ -28,34 +28,27 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
   return (
     <div class="plan">
       {powers.map((privilege) => (
-        <p key={privilege} class="warning">
-          <StatusIcon tone="bad" word="Privileged" /> <span>{capitalizeMessage(privilege)}</span>
-        </p>
+        <Warning key={privilege} tone="bad" word="Privileged">
+          {capitalizeMessage(privilege)}
+        </Warning>
       ))}
       {effects.map((effect) => (
-        <p key={effect} class="warning">
-          <StatusIcon tone="warn" word="Warning" /> <span>{effect}</span>
-        </p>
+        <Warning key={effect}>{effect}</Warning>
       ))}
       {steps.length + effects.length + (plan.services?.length ?? 0) === 0 && (
         <p>No instances will be started, stopped or moved.</p>
       )}
       {steps.length > 0 && Boolean(summary) && <p>{sentence(summary)}</p>}
       {warnings.map((warning) => (
-        <p key={warning} class="warning">
-          <StatusIcon tone="warn" word="Warning" /> <span>{capitalizeMessage(warning)}</span>
-        </p>
+        <Warning key={warning}>{capitalizeMessage(warning)}</Warning>
       ))}
       <Changed plan={plan} />
       {unplaceable.map(({ service, slot, perHost }) => (
-        <p key={`${service}-${slot}`} class="warning">
-          <StatusIcon tone="bad" word="Cannot be placed" />{' '}
-          <span>
-            No host can run {service}-{slot}
-            {perHost.length > 0 &&
-              `: ${perHost.map(({ host, reason }) => `${host} ${formatPlacementReason(reason)}`).join(' · ')}`}
-          </span>
-        </p>
+        <Warning key={`${service}-${slot}`} tone="bad" word="Cannot be placed">
+          No host can run {service}-{slot}
+          {perHost.length > 0 &&
+            `: ${perHost.map(({ host, reason }) => `${host} ${formatPlacementReason(reason)}`).join(' · ')}`}
+        </Warning>
       ))}
     </div>
   );
@@ -69,17 +62,25 @@ function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanP
   return (
     <>
       <DataTable label="Changed services" columns={serviceColumns}>
-        {services.slice(0, servicesShown).map((service) => (
-          <Service key={service.name} service={service} standsStill={still.has(service.name)} />
+        {services.slice(0, servicesShown).map(({ name, what, how }) => (
+          <Row
+            key={name}
+            cells={[
+              <b>{name}</b>,
+              <>
+                {capitalize(what)}{' '}
+                {still.has(name) && <Badge tone="warn" label="Causes downtime" />}
+              </>,
+              capitalizeMessage(how),
+            ]}
+          />
         ))}
       </DataTable>
       {services.length > servicesShown && (
         <p class="muted">{services.length - servicesShown} more services</p>
       )}
       {unchanged > 0 && (
-        <p class="muted">
-          {unchanged === 1 ? '1 service is unchanged' : `${unchanged} services are unchanged`}.
-        </p>
+        <p class="muted">{count(unchanged, 'service is', 'services are')} unchanged.</p>
       )}
       {steps.length > 0 && (
         <details>
@@ -88,25 +89,6 @@ function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanP
         </details>
       )}
     </>
-  );
-}
-
-interface ServiceProps {
-  readonly service: PlannedService;
-  readonly standsStill: boolean;
-}
-
-function Service({ service: { name, what, how }, standsStill }: ServiceProps) {
-  return (
-    <Row
-      cells={[
-        <b>{name}</b>,
-        <>
-          {capitalize(what)} {standsStill && <Badge tone="warn" label="Causes downtime" />}
-        </>,
-        capitalizeMessage(how),
-      ]}
-    />
   );
 }
 
@@ -143,5 +125,5 @@ function formatStepHost({ from, host, lease }: Step): string {
 
 /** Formats the number of steps in a plan, such as '4 steps'. */
 export function formatStepCount({ steps }: Pick<PlanAnswer, 'steps'>): string {
-  return steps.length === 1 ? '1 step' : `${steps.length} steps`;
+  return count(steps.length, 'step');
 }

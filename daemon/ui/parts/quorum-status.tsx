@@ -1,4 +1,5 @@
 /** Shows whether a majority of the hosts that vote on leases is reachable, and what would happen if another one failed. */
+import { count } from '../../../crdt/listed.ts';
 import type { LiveCluster } from '../../live/topics.ts';
 import { Badge } from './badge.tsx';
 import { Reason } from './reason.tsx';
@@ -6,13 +7,12 @@ import { sentence } from './sentence.ts';
 
 export function QuorumStatus({ quorum }: Pick<LiveCluster, 'quorum'>) {
   const { has, survives, ifOneMoreGoes } = quorum;
-
   return (
     <>
       <Badge tone={has ? 'ok' : 'bad'} label={has ? 'Quorum OK' : 'No quorum'} />
       <div>
         {survives > 0 ? (
-          `Tolerates ${survives} more voter ${survives === 1 ? 'failure' : 'failures'}`
+          `Tolerates ${count(survives, 'more voter failure')}`
         ) : (
           <Reason text={sentence(ifOneMoreGoes)} />
         )}

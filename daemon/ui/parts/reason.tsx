@@ -2,8 +2,8 @@
  * Shows the explanation for a status. It is truncated to fit a table row, and expands to the full text and the
  * suggested fix.
  */
-import { capitalizeMessage } from './sentence.ts';
 import { MessageText } from './message-text.tsx';
+import { capitalizeMessage } from './sentence.ts';
 
 /** A status explanation up to this length is shown in full if there is no suggested fix. */
 const shortCharsMax = 100;
@@ -15,14 +15,12 @@ interface ReasonProps {
 
 export function Reason({ text, todo = null }: ReasonProps) {
   const hasTodo = todo !== null && todo !== '';
-  if (!hasTodo && text.length <= shortCharsMax)
-    return <MessageText text={capitalizeMessage(text)} />;
+  const message = <MessageText text={capitalizeMessage(text)} />;
+  if (!hasTodo && text.length <= shortCharsMax) return message;
   return (
     <details class="reason">
       <summary>
-        <span>
-          <MessageText text={capitalizeMessage(text)} />
-        </span>
+        <span>{message}</span>
       </summary>
       {hasTodo && (
         <p class="muted">

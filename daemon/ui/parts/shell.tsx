@@ -7,6 +7,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import type { OutputChunk } from '../../operations/wire.ts';
 import { ApiError, call } from '../data/api.ts';
 import { missingPermission } from '../data/permissions.ts';
+import { useAbortable } from '../data/requests.ts';
 import { ShellInput } from '../shell/input.ts';
 import type { OpenTerminal } from '../shell/terminal.ts';
 import { theme } from '../theme.ts';
@@ -96,46 +97,37 @@ interface TerminalProps {
   readonly onLeave: () => void;
 }
 
-function Terminal({ service, instance, state, onLeave }: TerminalProps) {
+function Terminal(props: TerminalProps) {
+  const { state } = props;
   const place = useRef<HTMLDivElement>(null);
-  useEffect(() => {
-    const ending = new AbortController();
-    const { signal } = ending;
+  const run = async (signal: AbortSignal): Promise<void> => {
     state.value = { kind: 'opening' };
-    void (async () => {
+    try {
       const { openTerminal } = await import('../shell/terminal.ts');
       if (place.current === null || signal.aborted) return;
       const open = await openTerminal(place.current);
       signal.addEventListener('abort', () => open.terminal.dispose());
       if (signal.aborted) return open.terminal.dispose();
-      const ended = await runShell({ service, instance }, open, { signal, state, onLeave });
+      const ended = await runShell(props, open, signal);
       if (signal.aborted) return;
       open.terminal.options.disableStdin = true;
       state.value = { kind: 'ended', text: ended };
-    })().catch((error: unknown) => {
+    } catch (error) {
       if (signal.aborted) return;
-      state.value = {
-        kind: 'ended',
-        text: 'The terminal could not be loaded. Check your connection to the host.',
-      };
+      const text = 'The terminal could not be loaded. Check your connection to the host.';
+      state.value = { kind: 'ended', text };
       throw error;
-    });
-    return () => ending.abort();
-  }, []);
+    }
+  };
+  useAbortable(run, []);
   return <div ref={place} class="terminal" />;
-}
-
-interface Surroundings {
-  readonly signal: AbortSignal;
-  readonly state: Signal<ShellState>;
-  readonly onLeave: () => void;
 }
 
 /** Runs a shell session and resolves with a message that describes how it ended. */
 async function runShell(
-  which: { readonly service: string; readonly instance: string | null },
+  { service, instance, state, onLeave }: TerminalProps,
   open: OpenTerminal,
-  { signal, state, onLeave }: Surroundings,
+  signal: AbortSignal,
 ): Promise<string> {
   const { terminal } = open;
   const number = Promise.withResolvers<string>();
@@ -147,7 +139,6 @@ async function runShell(
   signal.addEventListener('abort', () => input.end());
   attach(open, { input, signal, onLeave });
   const { cols: columns, rows } = terminal;
-  const { instance, service } = which;
   const params = {
     service,
     ...(instance === null ? {} : { instance }),

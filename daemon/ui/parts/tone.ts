@@ -49,6 +49,10 @@ export function toneOfHost(state: string): Tone {
   return hosts[state as HostState] ?? 'unknown';
 }
 
+export function isDrained(state: string): boolean {
+  return state === 'draining' || state === 'drained';
+}
+
 /** Display labels for API state values that would be unclear to users, such as 'partly'. */
 const labels = new Map([
   ['ready', 'Online'],

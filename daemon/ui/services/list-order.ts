@@ -2,6 +2,7 @@
  * Sorts the service list: services with problems first, then each project by name. Rows do not move while the list is
  * open, so that a click never lands on the wrong service. Instead, the list shows how many rows are out of order.
  */
+import { count } from '../../../crdt/listed.ts';
 import type { LiveService } from '../../live/topics.ts';
 import { toneOfWork, type Tone } from '../parts/tone.ts';
 
@@ -41,10 +42,8 @@ export function projectOf({ source }: Pick<LiveService, 'source'>): string {
  * Returns a service's Compose project, or null if it was not created from a Compose file. The names of Compose services
  * start with the project name.
  */
-export function composeProjectOf({
-  name,
-  source,
-}: Pick<LiveService, 'name' | 'source'>): string | null {
+export function composeProjectOf(service: Pick<LiveService, 'name' | 'source'>): string | null {
+  const { name, source } = service;
   return /^[a-z0-9-]+$/.test(source) && name.startsWith(`${source}-`) ? source : null;
 }
 
@@ -84,6 +83,19 @@ function urgencyOf({ condition }: Pick<LiveService, 'condition'>): number {
 /** Whether a service has a problem. A service that is starting or stopping does not count. */
 export function hasProblem(service: Pick<LiveService, 'condition'>): boolean {
   return urgencyOf(service) < urgencies.busy;
+}
+
+/** Summarizes a project for its heading, including the services that are listed under "Unhealthy" instead of below it. */
+export function projectSummary(
+  services: readonly Sorted[],
+  source: string,
+): { readonly text: string; readonly tone: Tone | null } {
+  const own = services.filter((service) => projectOf(service) === source);
+  const unhealthy = own.filter(hasProblem);
+  const text = count(own.length, 'service');
+  if (unhealthy.length === 0) return { text, tone: null };
+  const isBad = unhealthy.some(({ condition }) => toneOfWork(condition) === 'bad');
+  return { text: `${text}, ${unhealthy.length} unhealthy`, tone: isBad ? 'bad' : 'warn' };
 }
 
 export interface Settled {

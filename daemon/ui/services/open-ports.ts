@@ -32,10 +32,7 @@ export interface OpenPort {
  * that serves the web UI (`here`). Other ports get the address of a host that runs the service.
  */
 export function openPorts(
-  {
-    ports,
-    spec,
-  }: { readonly ports: ServiceDetails['ports']; readonly spec: Pick<Service, 'publish'> },
+  { ports, spec }: Pick<ServiceDetails, 'ports'> & { readonly spec: Pick<Service, 'publish'> },
   around: {
     readonly here: string;
     /** The names of the hosts that run the service. */

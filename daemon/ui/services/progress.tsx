@@ -3,15 +3,14 @@
  * button.
  */
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
-import { confirmAction } from '../actions/action.ts';
+import { ActionButton } from '../actions/action-button.tsx';
 import { Age } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
+import { MessageText } from '../parts/message-text.tsx';
 import { Reason } from '../parts/reason.tsx';
-import { OperatorButton } from '../parts/operator-button.tsx';
 import { sentence } from '../parts/sentence.ts';
 import { StatusIcon } from '../parts/status-icon.tsx';
-import { MessageText } from '../parts/message-text.tsx';
 import { at } from '../route.ts';
 import {
   describeCompletedRollout,
@@ -81,23 +80,11 @@ export function Progress({ change }: ProgressProps) {
 
 function RolloutActions({ change }: ProgressProps) {
   const { service, state, from, back } = change;
-  const isBack = state === 'back';
+  const previous = state === 'back' ? keepPrevious : rollback;
   return (
     <div class="buttons">
-      {canSkipWait(change) && (
-        <OperatorButton onClick={() => confirmAction(updateNow(service))}>
-          Update now
-        </OperatorButton>
-      )}
-      {back !== null && (
-        <OperatorButton
-          onClick={() =>
-            confirmAction(isBack ? keepPrevious(service, from) : rollback(service, from))
-          }
-        >
-          {isBack ? `Keep ${from}` : `Roll back to ${from}`}
-        </OperatorButton>
-      )}
+      {canSkipWait(change) && <ActionButton of={updateNow(service)} />}
+      {back !== null && <ActionButton of={previous(service, from)} />}
     </div>
   );
 }
@@ -110,11 +97,7 @@ export function CompletedRollout({ change, image }: ProgressProps & { readonly i
       <span>
         <StatusIcon tone="ok" /> {describeCompletedRollout(change, image)}
       </span>
-      {back !== null && (
-        <OperatorButton onClick={() => confirmAction(rollback(service, from))}>
-          Roll back to {from}
-        </OperatorButton>
-      )}
+      {back !== null && <ActionButton of={rollback(service, from)} />}
     </p>
   );
 }

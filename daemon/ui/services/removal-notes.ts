@@ -1,11 +1,13 @@
 /** Describes what is deleted and what is kept when a service or project is removed. */
-import type { Service } from '../../../crdt/objects.ts';
 import { firstOf } from '../../../crdt/listed.ts';
+import type { Service } from '../../../crdt/objects.ts';
 import type { VolumeRow } from '../../operations/images/image-answers.ts';
-import { projectOf } from './list-order.ts';
 import type { StorageRow } from '../client/api-types.ts';
+import { projectOf } from './list-order.ts';
 
 const volumesNamedMax = 5;
+
+type Volumes = readonly Pick<VolumeRow, 'name' | 'host' | 'service'>[];
 
 interface Removed {
   readonly name: string;
@@ -16,7 +18,7 @@ interface Removed {
 export function describeServiceRemoval(
   { name, source, spec: { follows } }: Removed,
   storage: readonly Pick<StorageRow, 'name' | 'path'>[],
-  volumes: readonly Pick<VolumeRow, 'name' | 'host' | 'service'>[],
+  volumes: Volumes,
 ): readonly string[] {
   const path = storage.find((row) => row.name === follows)?.path;
   const kept = volumesKept(volumes, [name]);
@@ -40,7 +42,7 @@ export function describeProjectRemoval(
   source: string,
   gone: readonly string[],
   storage: readonly Pick<StorageRow, 'name' | 'path' | 'active'>[],
-  volumes: readonly Pick<VolumeRow, 'name' | 'host' | 'service'>[],
+  volumes: Volumes,
 ): readonly string[] {
   const services = gone.flatMap((one) => /^service (.+)$/.exec(one)?.[1] ?? []);
   const files = storage
@@ -57,10 +59,7 @@ export function describeProjectRemoval(
   ];
 }
 
-function volumesKept(
-  volumes: readonly Pick<VolumeRow, 'name' | 'host' | 'service'>[],
-  services: readonly string[],
-): readonly string[] {
+function volumesKept(volumes: Volumes, services: readonly string[]): readonly string[] {
   const own = volumes.filter(({ service }) => services.includes(service));
   if (own.length === 0) return [];
   const named = own.map((volume) => `${volume.name} on ${volume.host}`);

@@ -4,14 +4,14 @@
  */
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import type { VolumeRow } from '../../operations/images/image-answers.ts';
-import { ApiError, call } from '../data/api.ts';
 import { confirmAction, notice } from '../actions/action.ts';
+import type { StorageRow } from '../client/api-types.ts';
+import { ApiError, call } from '../data/api.ts';
 import { at, go } from '../route.ts';
-import { exportService, emptyFile } from './export-service.ts';
 import type { Details } from './details.ts';
+import { exportService, emptyFile } from './export-service.ts';
 import { projectName } from './list-order.ts';
 import { describeServiceRemoval, describeProjectRemoval } from './removal-notes.ts';
-import type { StorageRow } from '../client/api-types.ts';
 
 export async function askToRemove(details: Details): Promise<void> {
   const { name } = details;
@@ -68,9 +68,6 @@ export async function askToRemoveAll(source: string): Promise<void> {
 
 function reportFailure(name: string, error: unknown): void {
   if (!(error instanceof ApiError)) throw error;
-  notice.value = {
-    text: `Could not remove ${name}: ${error.message}`,
-    hash: null,
-    isProblem: true,
-  };
+  const text = `Could not remove ${name}: ${error.message}`;
+  notice.value = { text, hash: null, isProblem: true };
 }

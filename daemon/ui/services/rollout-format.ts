@@ -7,16 +7,10 @@ import type { Tone } from '../parts/tone.ts';
 export function progressTitle(change: ChangeAnswer): string {
   const { state, from, to, slots } = change;
   const named = nameOf(change);
-  if (state === 'waiting')
-    return `Rollout ${named === null ? `from ${from} to ${to}` : `of ${named}`} is waiting`;
-  if (state === 'halted')
-    return named === null
-      ? `Rollout from ${from} to ${to} is stalled`
-      : `Rollout of ${named} is stalled`;
-  if (state !== 'back')
-    return named === null
-      ? `Rollout from ${from} to ${to} is in progress`
-      : `Rollout of ${named} is in progress`;
+  const rollout = `Rollout ${named === null ? `from ${from} to ${to}` : `of ${named}`}`;
+  if (state === 'waiting') return `${rollout} is waiting`;
+  if (state === 'halted') return `${rollout} is stalled`;
+  if (state !== 'back') return `${rollout} is in progress`;
   const isThere = slots.every((slot) => slot.state === 'there');
   return isThere ? `Automatically rolled back to ${from}` : `Automatically rolling back to ${from}`;
 }

@@ -2,15 +2,14 @@
 import { useSignal } from '@preact/signals';
 import type { JobHistory, RunRow } from '../../operations/jobs/job-answers.ts';
 import { formatSkipped } from '../../operations/jobs/skipped-runs.ts';
-import { useAnswer } from '../data/answer.ts';
-import { nowMs } from '../data/clock.ts';
-import { duration } from '../data/duration.ts';
 import { confirmAction } from '../actions/action.ts';
+import { usePolled } from '../actions/polled.tsx';
+import { duration } from '../data/duration.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
-import { Problem } from '../parts/problem.tsx';
 import { OperatorButton } from '../parts/operator-button.tsx';
+import { Problem } from '../parts/problem.tsx';
 import { statusLabel } from '../parts/tone.ts';
 import { runDetails, scheduleOf, toneOfRun } from './run-format.ts';
 import { runNow } from './service-actions.ts';
@@ -21,21 +20,15 @@ const columns = ['Started', 'Status', 'Host', 'Duration', 'Trigger', 'Details'];
 
 export function Runs({ job }: { readonly job: string }) {
   const asked = useSignal(0);
-  const because = `${asked.value} ${Math.floor(nowMs.value / refreshMs)}`;
-  const { answer, problem } = useAnswer<JobHistory>('job/history', { job }, because);
-  const history = answer.value;
-  const action = {
-    ...runNow(
-      job,
-      history?.runs.find(({ state }) => state === 'running'),
-    ),
-    onDone: () => void asked.value++,
-  };
+  const polled = usePolled<JobHistory>('job/history', { job }, refreshMs, String(asked.value));
+  const { data: history, problem } = polled;
+  const running = history?.runs.find(({ state }) => state === 'running');
+  const action = { ...runNow(job, running), onDone: () => void asked.value++ };
   return (
     <section class="card about" aria-labelledby="runs">
       <h2 id="runs">Job runs</h2>
-      <Problem text={problem.value} />
-      {history === null && problem.value === null && <p class="muted">Loading…</p>}
+      <Problem text={problem} />
+      {history === null && problem === null && <p class="muted">Loading…</p>}
       {history !== null && (
         <>
           <p>

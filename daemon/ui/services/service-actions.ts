@@ -15,16 +15,6 @@ export function scaleTo(service: string, count: string, isPerHost: boolean): Act
   };
 }
 
-export function restart(service: string): Action {
-  return {
-    title: `Restart ${service}`,
-    call: 'service/restart',
-    params: { service },
-    word: `Restart ${service}`,
-    done: `Restarting ${service}`,
-  };
-}
-
 /** Rolls a service back. `to` is the display name of the previous version. */
 export function rollback(service: string, to = 'the previous version'): Action {
   return {
@@ -94,39 +84,20 @@ export function runNow(job: string, before?: Pick<RunRow, 'host'>): Action {
   };
 }
 
-export function stop(service: string): Action {
-  return {
-    title: `Stop ${service}`,
-    call: 'service/stop',
-    params: { service },
-    word: `Stop ${service}`,
-    done: `Stopping ${service}. Its placements are kept.`,
-  };
-}
+const doing = { restart: 'Restarting', stop: 'Stopping', start: 'Starting' } as const;
 
-export function start(service: string): Action {
-  return {
-    title: `Start ${service}`,
-    call: 'service/start',
-    params: { service },
-    word: `Start ${service}`,
-    done: `Starting ${service}`,
-  };
+export function serviceAction(command: keyof typeof doing, service: string): Action {
+  const title = `${capitalize(command)} ${service}`;
+  const done = `${doing[command]} ${service}${command === 'stop' ? '. Its placements are kept.' : ''}`;
+  return { title, call: `service/${command}`, params: { service }, word: title, done };
 }
-
-const projectDone = { restart: 'Restarting', stop: 'Stopping', start: 'Starting' } as const;
 
 /** Restarts, stops or starts all services of a project in one change. `name` is the project's display name. */
 export function projectAction(
-  command: keyof typeof projectDone,
+  command: keyof typeof doing,
   { source, name }: { readonly source: string; readonly name: string },
 ): Action {
-  const verb = capitalize(command);
-  return {
-    title: `${verb} project ${name}`,
-    call: `project/${command}`,
-    params: { project: source },
-    word: `${verb} project ${name}`,
-    done: `${projectDone[command]} project ${name}`,
-  };
+  const title = `${capitalize(command)} project ${name}`;
+  const done = `${doing[command]} project ${name}`;
+  return { title, call: `project/${command}`, params: { project: source }, word: title, done };
 }

@@ -1,18 +1,21 @@
 /** The action buttons on a service's page. */
 import externalLink from 'icon:external-link';
+import { useSignal } from '@preact/signals';
+import { count } from '../../../crdt/listed.ts';
 import type { LiveService } from '../../live/topics.ts';
+import { confirmAction } from '../actions/action.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
-import { confirmAction } from '../actions/action.ts';
+import { Dialog } from '../parts/dialog.tsx';
+import { bound, submitting } from '../parts/forms.ts';
 import { Icon } from '../parts/icon.tsx';
 import { Menu } from '../parts/menu.tsx';
 import { at, route, setQuery } from '../route.ts';
 import type { Details } from './details.ts';
 import { composeProjectOf } from './list-order.ts';
 import { openPorts } from './open-ports.ts';
-import { ScaleDialog } from './scale-dialog.tsx';
 import { askToRemove } from './removal.ts';
-import { restart, start, stop } from './service-actions.ts';
+import { serviceAction, scaleTo } from './service-actions.ts';
 
 const linksMax = 3;
 
@@ -43,7 +46,7 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
         type="button"
         disabled={not !== undefined || !enabled}
         title={not ?? (enabled ? undefined : 'The service is stopped')}
-        onClick={() => confirmAction(restart(name))}
+        onClick={() => confirmAction(serviceAction('restart', name))}
       >
         Restart
       </button>
@@ -57,8 +60,8 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
         label={`More actions for ${name}`}
         entries={[
           enabled
-            ? { word: 'Stop', not, act: () => confirmAction(stop(name)) }
-            : { word: 'Start', not, act: () => confirmAction(start(name)) },
+            ? { word: 'Stop', not, act: () => confirmAction(serviceAction('stop', name)) }
+            : { word: 'Start', not, act: () => confirmAction(serviceAction('start', name)) },
           {
             word: 'Remove…',
             not: not ?? (details === null ? 'The service details are still loading' : undefined),
@@ -67,7 +70,7 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
         ]}
       />
       {isScaling && notScaled === undefined && details !== null && (
-        <ScaleDialog details={details} onClose={() => setQuery({ do: null })} />
+        <ScaleDialog details={details} />
       )}
     </div>
   );
@@ -87,5 +90,39 @@ function OpenLinks({ row, details }: { readonly row: LiveService; readonly detai
         </a>
       ))}
     </>
+  );
+}
+
+const countMax = 10_000;
+
+/** A dialog that asks for the new number of instances and then shows the plan. */
+function ScaleDialog({ details }: { readonly details: Details }) {
+  const { name, spec, desired } = details;
+  const { perRole, perHost } = spec.count;
+  const isPerHost = perRole === undefined;
+  const range = perRole ?? perHost;
+  const now = range === undefined ? 1 : range.max;
+  const wanted = useSignal(String(now));
+  const isSame = wanted.value === String(now) && range?.min === range?.max;
+  const onClose = (): void => setQuery({ do: null });
+  const submit = (): void => {
+    onClose();
+    confirmAction(scaleTo(name, wanted.value, isPerHost));
+  };
+  return (
+    <Dialog title={`Scale ${name}`} onClose={onClose}>
+      <form onSubmit={submitting(submit)}>
+        <label>
+          {isPerHost ? `Instances per host with role ${spec.role}` : 'Instances'}
+          <input type="number" min={0} max={countMax} required autofocus {...bound(wanted)} />
+        </label>
+        <p class="muted">Currently set to {count(desired, 'instance')}.</p>
+        <div class="buttons">
+          <button type="submit" class="main" disabled={isSame}>
+            Show plan
+          </button>
+        </div>
+      </form>
+    </Dialog>
   );
 }

@@ -1,19 +1,23 @@
 /** One collapsible project in the service list. The browser remembers which projects are collapsed. */
-import { signal } from '@preact/signals';
+import { signal, useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
+import type { LiveService } from '../../live/topics.ts';
+import { confirmAction } from '../actions/action.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
-import { confirmAction } from '../actions/action.ts';
-import { DataTable } from '../parts/data-table.tsx';
-import { useGradual } from '../parts/gradual.ts';
+import { Badge, WorkBadge } from '../parts/badge.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
+import { Marks } from '../parts/marks.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
+import { Reason } from '../parts/reason.tsx';
 import { StatusIcon } from '../parts/status-icon.tsx';
 import { toneOfWork } from '../parts/tone.ts';
 import { at, go } from '../route.ts';
-import { composeProjectOf, hasProblem, projectName } from './list-order.ts';
+import { composeProjectOf, projectName, projectSummary, projectOf } from './list-order.ts';
 import { askToRemoveAll } from './removal.ts';
 import { projectAction } from './service-actions.ts';
-import { serviceColumns, ServiceRow } from './service-row.tsx';
+import { causeOf, countsOf } from './status-format.ts';
 
 const place = 'trellis.folded';
 /**
@@ -28,13 +32,15 @@ interface ServiceGroupProps {
   /** The project, or null for the group of services with problems from all projects. */
   readonly source: string | null;
   readonly services: readonly string[];
+  /** All services that match the filter, in any group. */
+  readonly found: readonly LiveService[];
   /** Whether this is the only group in the list. */
   readonly isOnly: boolean;
   /** Whether a filter is active. Matching services are shown even if their project is collapsed. */
   readonly isFiltered: boolean;
 }
 
-export function ServiceGroup({ source, services, isOnly, isFiltered }: ServiceGroupProps) {
+export function ServiceGroup({ source, services, found, isOnly, isFiltered }: ServiceGroupProps) {
   const rows = (
     <DataTable
       label={source === null ? 'Unhealthy services' : projectName(source)}
@@ -63,6 +69,8 @@ export function ServiceGroup({ source, services, isOnly, isFiltered }: ServiceGr
         </section>
       </Project>
     );
+  // The heading counts the problems, so that they stay visible when the project is collapsed.
+  const { text, tone } = projectSummary(found, source);
   const isOpen = isFiltered || !folded.value.includes(source);
   return (
     <Project source={source}>
@@ -75,7 +83,9 @@ export function ServiceGroup({ source, services, isOnly, isFiltered }: ServiceGr
       >
         <summary title={source}>
           <h2>{projectName(source)}</h2>
-          <Summary services={services} />
+          <span class="muted">
+            {tone !== null && <StatusIcon tone={tone} />} {text}
+          </span>
         </summary>
         {rows}
       </details>
@@ -119,20 +129,6 @@ function Project({ source, children }: ProjectProps) {
   );
 }
 
-/** Shows the number of services and problems in a project's heading, so that problems stay visible when it is collapsed. */
-function Summary({ services }: Pick<ServiceGroupProps, 'services'>) {
-  const rows = services.flatMap((name) => store.services.row(name) ?? []);
-  const unhealthy = rows.filter(hasProblem);
-  const isBad = unhealthy.some(({ condition }) => toneOfWork(condition) === 'bad');
-  return (
-    <span class="muted">
-      {unhealthy.length > 0 && <StatusIcon tone={isBad ? 'bad' : 'warn'} />}{' '}
-      {rows.length === 1 ? '1 service' : `${rows.length} services`}
-      {unhealthy.length > 0 && `, ${unhealthy.length} unhealthy`}
-    </span>
-  );
-}
-
 function keep(source: string, isFolded: boolean): void {
   const others = folded.peek().filter((one) => one !== source);
   if (!isFolded && others.length === folded.peek().length) return;
@@ -143,4 +139,89 @@ function keep(source: string, isFolded: boolean): void {
 function read(): readonly string[] {
   const found: unknown = JSON.parse(localStorage.getItem(place) ?? '[]');
   return Array.isArray(found) ? found.filter((one) => typeof one === 'string') : [];
+}
+
+/** The batch size: enough rows to fill a screen, but few enough to render in one frame. */
+const rowsAtOnce = 80;
+
+/** Returns how many of `count` rows to render in this frame. A long list grows in batches to keep the page responsive. */
+function useGradual(count: number): number {
+  const drawn = useRef(rowsAtOnce);
+  const frames = useSignal(0);
+  void frames.value;
+  // If the list shrinks, render it in batches again when it grows back.
+  drawn.current = Math.min(drawn.current, Math.max(count, rowsAtOnce));
+  useEffect(() => {
+    if (drawn.current >= count) return undefined;
+    const frame = requestAnimationFrame(() => {
+      drawn.current += rowsAtOnce;
+      frames.value++;
+    });
+    return () => cancelAnimationFrame(frame);
+  });
+  return Math.min(count, drawn.current);
+}
+
+/** The number of instance markers that fit in the column. */
+const marksMax = 10;
+
+const serviceColumns = ['Service', 'Status', 'Instances', 'Details', 'Image', 'Role', 'Actions'];
+
+interface ServiceRowProps {
+  readonly name: string;
+  /** Whether the row is listed outside its project's group. */
+  readonly isApart: boolean;
+}
+
+/** One row of the service list. It re-renders only when its own service changes. */
+function ServiceRow({ name, isApart }: ServiceRowProps) {
+  const service = store.services.row(name);
+  if (service === undefined)
+    return (
+      <Row
+        class="service-row gone muted"
+        cells={[<span class="name">{name}</span>, <Badge tone="idle" label="Removed" />]}
+      />
+    );
+  const { condition, marks, image, role, todo } = service;
+  const counts = countsOf(service);
+  const cause = causeOf(service);
+  return (
+    <Row
+      class="service-row"
+      cells={[
+        <>
+          <a class="name" href={at(['services', name])}>
+            {name}
+          </a>
+          {isApart && projectOf(service) !== '' && <small>{projectName(projectOf(service))}</small>}
+        </>,
+        <WorkBadge condition={condition} />,
+        counts !== '' && (
+          <>
+            <Marks
+              label={counts}
+              marksMax={marksMax}
+              marks={marks.map(({ slot, host, condition: state }) => ({
+                id: slot,
+                tone: toneOfWork(state),
+                text: `${slot}${host === null ? '' : ` on ${host}`}: ${state}`,
+              }))}
+            />
+            <small>{counts}</small>
+          </>
+        ),
+        cause !== null && <Reason text={cause} todo={todo} />,
+        <code>{image}</code>,
+        role,
+        <a
+          class="button log"
+          href={at(['services', name], { to: 'log' })}
+          aria-label={`Logs of ${name}`}
+        >
+          Logs
+        </a>,
+      ]}
+    />
+  );
 }

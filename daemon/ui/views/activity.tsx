@@ -5,19 +5,17 @@
 import { effect, useComputed, useSignal } from '@preact/signals';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { ActivityFeed, entriesMax } from '../activity/activity-feed.ts';
+import { ActivityRows, useActivityAround, fetchActivity } from '../activity/activity-panel.tsx';
 import { ActivityFilters, filterIn } from '../activity/filters.tsx';
-import { fetchActivity } from '../activity/fetch-activity.ts';
-import { MinuteList } from '../activity/minute-list.tsx';
+import { MinuteList, UnreachableHosts } from '../activity/minute-list.tsx';
 import { matchesFilter } from '../activity/minutes.ts';
-import { ActivityRows, useActivityAround } from '../activity/activity-panel.tsx';
-import { UnreachableHosts } from '../activity/unreachable-hosts.tsx';
-import { ApiError } from '../data/api.ts';
-import { isPageActive } from '../data/visibility.ts';
 import { nowMs } from '../data/clock.ts';
+import { useRequest } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
+import { isPageActive } from '../data/visibility.ts';
 import { formatDay, formatTime } from '../log/times.ts';
 import { Problem } from '../parts/problem.tsx';
-import { at as addressOf, route } from '../route.ts';
+import { at as addressOf, route, validTime } from '../route.ts';
 
 export default function Activity() {
   const { query } = route.value;
@@ -25,10 +23,6 @@ export default function Activity() {
   const until = validTime(query.get('until'));
   if (at !== null) return <SingleMinute at={at} />;
   return <List key={until} until={until} />;
-}
-
-function validTime(text: string | null): string | null {
-  return text === null || Number.isNaN(Date.parse(text)) ? null : text;
 }
 
 function SingleMinute({ at }: { readonly at: string }) {
@@ -79,21 +73,12 @@ function List({ until }: { readonly until: string | null }) {
     () => new ActivityFeed({ load: fetchActivity, nowMs: () => nowMs.peek(), until }),
     [],
   );
-  const problem = useSignal<string | null>(null);
-  const ending = useRef(new AbortController());
-  const attempt = async (work: Promise<void>): Promise<void> => {
-    try {
-      await work;
-      problem.value = null;
-    } catch (error) {
-      if (ending.current.signal.aborted) return;
-      if (!(error instanceof ApiError)) throw error;
-      problem.value = error.message;
-    }
-  };
-  const older = (): void => void attempt(feed.older(ending.current.signal));
-  useEffect(() => () => ending.current.abort(), []);
-  useActivityUpdates(() => void attempt(feed.newer(ending.current.signal)));
+  const { problem, attempt } = useRequest();
+  const ending = useMemo(() => new AbortController(), []);
+  const { signal } = ending;
+  const older = (): void => void attempt(() => feed.older(signal), signal);
+  useEffect(() => () => ending.abort(), []);
+  useActivityUpdates(() => void attempt(() => feed.newer(signal), signal));
   const filter = filterIn(route.value.query);
   const rows = feed.rows.value.filter((row) => matchesFilter(row, filter));
   return (

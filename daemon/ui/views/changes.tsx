@@ -4,20 +4,25 @@
  */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import type { ConflictRow } from '../../operations/history/history-answers.ts';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
-import { ApiError, call } from '../data/api.ts';
+import type { ConflictRow } from '../../operations/history/history-answers.ts';
+import { ActionButton } from '../actions/action-button.tsx';
+import { confirmAction, type Action } from '../actions/action.ts';
+import { remedyFor } from '../actions/recommended.ts';
+import type { Answer } from '../client/api.ts';
+import { call } from '../data/api.ts';
+import { useRequest } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
-import { confirmAction } from '../actions/action.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Edits } from '../parts/edits.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { OperatorButton } from '../parts/operator-button.tsx';
+import { sentence } from '../parts/sentence.ts';
 import { formatValue } from '../parts/value.ts';
-import { Recommendations } from './recommendations.tsx';
+import { at } from '../route.ts';
 
 /** A conflicting value that is longer than this is not repeated in the label of the button that selects it. */
 const wordCharsMax = 24;
@@ -51,22 +56,9 @@ export function Changes() {
  */
 function PendingPlan({ steps }: { readonly steps: number }) {
   const plan = useSignal<PlanAnswer | null>(null);
-  const problem = useSignal<string | null>(null);
-  const isBusy = useSignal(false);
+  const { problem, isBusy, attempt } = useRequest();
   const loadPlan = async (): Promise<void> => {
     plan.value = await call<PlanAnswer>('plan/show');
-  };
-  const attempt = async (work: () => Promise<void>): Promise<void> => {
-    isBusy.value = true;
-    try {
-      await work();
-      problem.value = null;
-    } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
-      problem.value = error.message;
-    } finally {
-      isBusy.value = false;
-    }
   };
   useEffect(() => void attempt(loadPlan), [steps]);
   const apply = (): Promise<void> =>
@@ -100,14 +92,13 @@ function PendingPlan({ steps }: { readonly steps: number }) {
 function Conflict({ row }: { readonly row: ConflictRow }) {
   const { id, subject, pointer, values } = row;
   const field = pointer.slice(1);
-  const pick = (n: number, value: string, word: string): void =>
-    confirmAction({
-      title: `${subject}, ${field}: ${value}`,
-      call: 'conflicts/pick',
-      params: { id, choice: n },
-      word,
-      done: `Set ${field} of ${subject} to ${value}`,
-    });
+  const pick = (n: number, value: string, word: string): Action => ({
+    title: `${subject}, ${field}: ${value}`,
+    call: 'conflicts/pick',
+    params: { id, choice: n },
+    word,
+    done: `Set ${field} of ${subject} to ${value}`,
+  });
   return (
     <section class="card" aria-labelledby={`conflict-${id}`}>
       <h2 id={`conflict-${id}`}>
@@ -129,12 +120,85 @@ function Conflict({ row }: { readonly row: ConflictRow }) {
                 <Badge tone={active ? 'ok' : 'idle'} label={active ? 'Active' : 'Inactive'} />,
                 operator,
                 <Clock of={at} />,
-                <OperatorButton onClick={() => pick(n, text, word)}>{word}</OperatorButton>,
+                <ActionButton of={pick(n, text, word)} />,
               ]}
             />
           );
         })}
       </DataTable>
     </section>
+  );
+}
+
+type Recommendation = Answer<'plan/advise'>['recommendations'][number];
+
+/**
+ * Lists recommendations, such as removing a host that is not needed. They are loaded only on request, because the host
+ * evaluates up to 50 alternative plans, which is slow in a large cluster.
+ */
+function Recommendations() {
+  const found = useSignal<readonly Recommendation[] | null>(null);
+  const progress = useSignal<string | null>(null);
+  const { problem, attempt } = useRequest();
+  const load = async (): Promise<void> => {
+    progress.value = 'Analyzing…';
+    await attempt(async () => {
+      const onProgress = (text: string): void => void (progress.value = text);
+      found.value = (await call('plan/advise', {}, { onProgress })).recommendations;
+    });
+    progress.value = null;
+  };
+  // Reload all recommendations after one is applied, because they were computed for the previous cluster state.
+  const renew = (): void => {
+    found.value = null;
+    void load();
+  };
+  return (
+    <section class="card about" aria-labelledby="recommended">
+      <h2 id="recommended">Recommendations</h2>
+      {found.value === null && (
+        <p class="muted">
+          Check for moves that would make room for unplaced instances, and for hosts that are not
+          needed.
+        </p>
+      )}
+      {found.value?.length === 0 && (
+        <p>No recommendations. All instances are placed, and every host is needed.</p>
+      )}
+      <ul class="choices">
+        {found.value?.map(({ text, command }) => (
+          <li key={command}>
+            <span>{sentence(text)}</span>
+            <Remedy command={command} onDone={renew} />
+          </li>
+        ))}
+      </ul>
+      <Problem text={problem.value} />
+      <div class="buttons">
+        <span role="status">{progress.value}</span>
+        <button type="button" disabled={progress.value !== null} onClick={() => void load()}>
+          {found.value === null ? 'Get recommendations' : 'Refresh'}
+        </button>
+      </div>
+    </section>
+  );
+}
+
+function Remedy({ command, onDone }: { readonly command: string; readonly onDone: () => void }) {
+  const way = remedyFor(command);
+  if (way === null) return <code>{command}</code>;
+  if ('path' in way)
+    return (
+      <a class="button" href={at(way.path)}>
+        Invite host
+      </a>
+    );
+  return (
+    <OperatorButton
+      aria-label={`Show plan: ${way.title}`}
+      onClick={() => confirmAction({ ...way, onDone })}
+    >
+      Show plan
+    </OperatorButton>
   );
 }

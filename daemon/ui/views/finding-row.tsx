@@ -2,13 +2,18 @@
 import { useSignal } from '@preact/signals';
 import type { Finding } from '../../live/topics.ts';
 import { ApiError, call } from '../data/api.ts';
+import { useRequest, useAbortable } from '../data/requests.ts';
+import { store } from '../data/store.ts';
+import { isEnd } from '../log/rows.ts';
+import { readPast } from '../log/source.ts';
 import { Age } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';
 import { Row } from '../parts/data-table.tsx';
-import { LastLine } from '../parts/last-line.tsx';
+import { lastLineBeforeExit } from '../parts/line-before-exit.ts';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { Reason } from '../parts/reason.tsx';
-import { OperatorButton } from '../parts/operator-button.tsx';
+import { toneOfWork } from '../parts/tone.ts';
 import { at, route, setQuery } from '../route.ts';
 import { logNames, ServiceLog } from './service-log.tsx';
 
@@ -22,21 +27,13 @@ export const findingColumns = ['Resource', 'Status', 'Details', 'Age', 'Actions'
 
 export function FindingRow({ finding }: { readonly finding: Finding }) {
   const { severity, subject, text, todo, since, acknowledged, objects } = finding;
-  const problem = useSignal<string | null>(null);
+  const { problem, attempt } = useRequest();
   // Offer logs only if the problem is with a service itself. For host or quorum problems, the logs of affected services
   // do not help.
   const service = objects[0]?.kind === 'service' ? objects[0] : undefined;
   const isOpen = route.value.query.get('log') === finding.id;
   const place = linkFor(finding);
-  const acknowledge = async (): Promise<void> => {
-    try {
-      await call('alert/ack', { id: finding.id });
-      problem.value = null;
-    } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
-      problem.value = error.message;
-    }
-  };
+  const acknowledge = (): void => void attempt(() => call('alert/ack', { id: finding.id }));
   return (
     <Row
       class={acknowledged === null ? '' : 'seen'}
@@ -71,10 +68,7 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
             </a>
           )}
           {acknowledged === null && (
-            <OperatorButton
-              aria-label={`Acknowledge: ${subject}`}
-              onClick={() => void acknowledge()}
-            >
+            <OperatorButton aria-label={`Acknowledge: ${subject}`} onClick={acknowledge}>
               Acknowledge
             </OperatorButton>
           )}
@@ -93,13 +87,55 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
 }
 
 /** Returns a link to the page where a problem can be resolved, or null if the user must run the suggested CLI command. */
-function linkFor({
-  kind,
-  objects,
-}: Finding): { readonly word: string; readonly address: string } | null {
+function linkFor(finding: Finding): { readonly word: string; readonly address: string } | null {
+  const { kind, objects } = finding;
   if (kind === 'conflict') return { word: 'Resolve', address: at(['changes']) };
   if (kind === 'plan') return { word: 'Review plan', address: at(['changes']) };
   const [first] = objects;
   if (first?.kind === 'host') return { word: 'View', address: at(['hosts', first.name]) };
   return first?.kind === 'service' ? { word: 'View', address: at(['services', first.name]) } : null;
+}
+
+/** Fetch several lines, because the last one may be empty. */
+const linesAsked = 5;
+
+/**
+ * Shows the last log line of a failing service, so that the cause is visible without a click. The line is reloaded when
+ * the reported problem changes.
+ */
+function LastLine({ service, of }: { readonly service: string; readonly of: string }) {
+  const line = useSignal<string | null>(null);
+  const load = async (signal: AbortSignal): Promise<void> => {
+    const found = await lastLineOf(service, signal);
+    if (!signal.aborted) line.value = found;
+  };
+  useAbortable(load, [service, of]);
+  return line.value === null ? null : <p class="output">{line.value}</p>;
+}
+
+/** Returns the last log line of the failing instance, or null if there is no output or the log is unavailable. */
+async function lastLineOf(service: string, signal: AbortSignal): Promise<string | null> {
+  const { marks = [] } = store.services.row(service) ?? {};
+  const tones = marks.map(({ condition }) => toneOfWork(condition));
+  const failing = marks.find(
+    ({ host }, i) => host !== null && ['bad', 'warn'].includes(tones[i] ?? ''),
+  );
+  // If only healthy instances are running, for example because the missing one could not be placed on any host, their
+  // output does not explain the problem.
+  if (failing === undefined && tones.includes('ok')) return null;
+  const choice = { service, instance: failing?.slot ?? null };
+  const read = async (attempt: number | null) =>
+    (await readPast({ ...choice, attempt }, { tail: linesAsked }, signal)).rows;
+  try {
+    const newest = await read(null);
+    // An instance in a crash loop may have written more lines since its restart, so read the log of its previous run
+    // instead.
+    const hasRestarted =
+      failing !== undefined && toneOfWork(failing.condition) === 'bad' && !newest.some(isEnd);
+    return (hasRestarted ? lastLineBeforeExit(await read(1)) : null) ?? lastLineBeforeExit(newest);
+  } catch (error) {
+    // Ignore API errors here. The service's page explains why the log is unavailable.
+    if (signal.aborted || error instanceof ApiError) return null;
+    throw error;
+  }
 }

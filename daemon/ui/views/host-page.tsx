@@ -1,37 +1,43 @@
 /** The page of one host, with its details, instances and actions. For an offline host, it shows the last reported state. */
-import { useEffect } from 'preact/hooks';
+import { useSignal } from '@preact/signals';
+import { count } from '../../../crdt/listed.ts';
 import type { LiveDrain, LiveHost } from '../../live/topics.ts';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
-import { open } from '../data/live.ts';
+import { ActionButton } from '../actions/action-button.tsx';
+import { confirmAction, type Action } from '../actions/action.ts';
+import {
+  drain,
+  drainNow,
+  drainUntilBoot,
+  undrain,
+  reconnect,
+  addRole,
+  removeRole,
+} from '../actions/host-actions.ts';
+import { useInstancesOf } from '../data/live.ts';
 import { missingPermission } from '../data/permissions.ts';
-import { store } from '../data/store.ts';
-import { confirmAction } from '../actions/action.ts';
-import { drain, drainNow, drainUntilBoot, undrain } from '../actions/host-actions.ts';
+import { size } from '../data/size.ts';
+import { store, rolesNow } from '../data/store.ts';
 import { Age } from '../parts/age.tsx';
-import { Badge } from '../parts/badge.tsx';
-import { shortenCause } from '../parts/cause.ts';
+import { Badge, WorkBadge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
+import { Dialog } from '../parts/dialog.tsx';
+import { bound, submitting } from '../parts/forms.ts';
 import { HostBadge } from '../parts/host-state.tsx';
 import { Load } from '../parts/load.tsx';
-import { hostLines } from '../parts/load-lines.ts';
-import { formatHardware } from '../parts/hardware.ts';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
-import { Reason } from '../parts/reason.tsx';
 import { OperatorButton } from '../parts/operator-button.tsx';
+import { Reason } from '../parts/reason.tsx';
+import { shortenCause } from '../parts/sentence.ts';
 import { StatusIcon } from '../parts/status-icon.tsx';
-import { statusLabel, toneOfWork } from '../parts/tone.ts';
+import { isDrained } from '../parts/tone.ts';
 import { at, go, route, setQuery } from '../route.ts';
-import { HostAddress } from './host-address.tsx';
-import { HostRoles } from './host-roles.tsx';
 
 const instanceColumns = ['Instance', 'Status', 'Details', 'Image', 'Since'];
 const drainColumns = ['Instance', 'Status', 'Details'];
 
 export function HostPage({ name }: { readonly name: string }) {
-  useEffect(() => {
-    open({ host: name });
-    return () => open({});
-  }, [name]);
+  useInstancesOf({ host: name });
   const host = store.hosts.all().find((one) => one.name === name);
   if (host === undefined)
     return (
@@ -49,7 +55,8 @@ function HostDetails({ host }: { readonly host: LiveHost }) {
   const { name, state, roles, addresses, system, version, silentSince, meta } = host;
   const about = [
     addresses[0],
-    ...formatHardware(host),
+    host.cores === null ? null : count(host.cores, 'core'),
+    host.memoryBytes === null ? null : size(host.memoryBytes),
     system,
     version === null ? null : `Trellis ${version}`,
   ].filter((part) => part !== null && part !== undefined);
@@ -64,15 +71,15 @@ function HostDetails({ host }: { readonly host: LiveHost }) {
         </span>
         <div class="buttons">
           <OperatorButton onClick={() => setQuery({ do: 'roles' })}>Roles</OperatorButton>
-          <DrainButton host={host} />
+          <ActionButton of={isDrained(state) ? undrain(name) : drain(name)}>
+            {isDrained(state) ? 'Undrain' : 'Drain'}
+          </ActionButton>
           <Menu label={`More actions for ${name}`} entries={entriesFor(host)} />
         </div>
       </div>
       <section class="card about">
         <p>{about.join(' · ')}</p>
-        {silentSince === null && (
-          <Load ask="host/load" params={JSON.stringify({ host: name })} linesOf={hostLines} />
-        )}
+        {silentSince === null && <Load host={name} />}
         <p>
           {roles.length === 0
             ? 'This host has no roles, so it runs no services.'
@@ -101,25 +108,15 @@ function HostDetails({ host }: { readonly host: LiveHost }) {
       </section>
       {host.drain !== undefined && <Drained name={name} drain={host.drain} />}
       <Instances host={host} />
-      {dialog === 'reconnect' && <HostAddress name={name} onClose={() => setQuery({ do: null })} />}
-      {dialog === 'roles' && <HostRoles host={host} onClose={() => setQuery({ do: null })} />}
+      {dialog === 'reconnect' && <HostAddress name={name} />}
+      {dialog === 'roles' && <HostRoles host={host} />}
     </>
   );
 }
 
-function DrainButton({ host: { name, state } }: { readonly host: LiveHost }) {
-  const isDrained = state === 'draining' || state === 'drained';
-  const ask = (): void => confirmAction(isDrained ? undrain(name) : drain(name));
-  return <OperatorButton onClick={ask}>{isDrained ? 'Undrain' : 'Drain'}</OperatorButton>;
-}
-
-interface DrainedProps {
-  readonly name: string;
-  readonly drain: LiveDrain;
-}
-
 /** Shows the status of a drain and the instances that remain on the host. */
-function Drained({ name, drain: { since, endsWithBoot, left } }: DrainedProps) {
+function Drained({ name, drain }: { readonly name: string; readonly drain: LiveDrain }) {
+  const { since, endsWithBoot, left } = drain;
   const isHeld = left.some(({ reason }) => reason.endsWith(nowSuffix));
   return (
     <section class="card about" aria-labelledby="drained">
@@ -152,9 +149,7 @@ function Drained({ name, drain: { since, endsWithBoot, left } }: DrainedProps) {
       )}
       {isHeld && (
         <div class="buttons">
-          <OperatorButton onClick={() => confirmAction(drainNow(name, { endsWithBoot }))}>
-            Move now
-          </OperatorButton>
+          <ActionButton of={drainNow(name, { endsWithBoot })} />
         </div>
       )}
     </section>
@@ -169,12 +164,11 @@ const nowSuffix = ' (--now)';
 
 function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
   const isOffline = state === 'dead';
-  const isDrained = state === 'draining' || state === 'drained';
   const notSelf =
     store.hosts.all().length === 1
       ? 'This is the only host'
       : 'You are connected to this host; open the web UI on another host';
-  const notDrained = isDrained ? 'The host is already drained' : undefined;
+  const notDrained = isDrained(state) ? 'The host is already drained' : undefined;
   return [
     {
       word: 'Drain until next reboot',
@@ -245,7 +239,7 @@ function InstanceLine({ row }: { readonly row: InstanceRow }) {
         <a class="name" href={at(['services', service])}>
           {instance}
         </a>,
-        <Badge tone={toneOfWork(condition)} label={statusLabel(condition)} />,
+        <WorkBadge condition={condition} />,
         <>
           {reason !== null && <Reason text={reason} />}
           {epoch !== null && <small>Exclusive (epoch {epoch})</small>}
@@ -255,4 +249,68 @@ function InstanceLine({ row }: { readonly row: InstanceRow }) {
       ]}
     />
   );
+}
+
+/** Asks for the new address of a host that is offline. */
+function HostAddress({ name }: { readonly name: string }) {
+  const address = useSignal('');
+  const submit = (): void => closeAndConfirm(reconnect(name, address.value.trim()));
+  return (
+    <Dialog title={`Reconnect to ${name}`} onClose={closeDialog}>
+      <form class="inline" onSubmit={submitting(submit)}>
+        <label>
+          New IP address
+          <input required {...bound(address)} />
+        </label>
+        <button type="submit">Continue</button>
+      </form>
+    </Dialog>
+  );
+}
+
+/** A dialog that adds and removes a host's roles, which determine the services that it runs. */
+function HostRoles({ host }: { readonly host: LiveHost }) {
+  const added = useSignal('');
+  const used = store.services.all().map(({ role }) => role);
+  const known = [...new Set([...used, ...rolesNow()])].toSorted();
+  const submit = (): void => closeAndConfirm(addRole(host.name, added.value.trim()));
+  return (
+    <Dialog title={`Roles of ${host.name}`} onClose={closeDialog}>
+      <ul class="choices">
+        {known.map((role) => {
+          const has = host.roles.includes(role);
+          const action = has ? removeRole(host.name, role) : addRole(host.name, role);
+          return (
+            <li key={role}>
+              <span>{role}</span>
+              <button type="button" onClick={() => closeAndConfirm(action)}>
+                {has ? 'Remove' : 'Add'}
+              </button>
+            </li>
+          );
+        })}
+      </ul>
+      <form class="inline" onSubmit={submitting(submit)}>
+        <label>
+          New role
+          <input
+            required
+            pattern="[a-z0-9][a-z0-9\-]*"
+            title="Lowercase letters, digits and hyphens"
+            {...bound(added)}
+          />
+        </label>
+        <button type="submit">Add</button>
+      </form>
+    </Dialog>
+  );
+}
+
+function closeDialog(): void {
+  setQuery({ do: null });
+}
+
+function closeAndConfirm(action: Action): void {
+  closeDialog();
+  confirmAction(action);
 }

@@ -1,13 +1,18 @@
 /** The table of hosts with their status and resource usage, which the overview and the host list share. */
+import { count } from '../../../crdt/listed.ts';
 import type { LiveHost } from '../../live/topics.ts';
-import type { LoadSeries } from '../../operations/hosts/load-answers.ts';
-import { hostUsage, useHostUsage } from '../data/host-usage.ts';
+import type { LoadSeries, HostLoadAnswer } from '../../operations/hosts/load-answers.ts';
+import { sleep } from '../data/answer.ts';
+import { ApiError, call } from '../data/api.ts';
+import { IdleTimeout } from '../data/idle-timeout.ts';
+import { useAbortable } from '../data/requests.ts';
 import { size } from '../data/size.ts';
 import { store } from '../data/store.ts';
+import { Table } from '../data/table.ts';
+import { isPageActive } from '../data/visibility.ts';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
-import { lastOf } from '../parts/load-lines.ts';
-import { formatCores } from '../parts/hardware.ts';
+import { lastOf } from '../parts/load.tsx';
 import { StatusIcon } from '../parts/status-icon.tsx';
 import { toneOfHost } from '../parts/tone.ts';
 import { at } from '../route.ts';
@@ -20,6 +25,8 @@ const columns = ['Host', 'Status', 'Roles', 'Instances', 'CPU', 'Memory', 'Disk'
 const measuredMax = 50;
 /** Usage of at least this percentage is highlighted. */
 const highPercent = 90;
+
+const formatCores = (cores: number): string => count(cores, 'core');
 
 /** Sorts unreachable hosts first, and then by name. */
 export function byHealth(a: LiveHost, b: LiveHost): number {
@@ -95,4 +102,37 @@ function Meter({ used, total, format }: MeterProps) {
       </i>
     </span>
   );
+}
+
+const refreshMs = 30_000;
+const timeoutMs = 5_000;
+
+/** The most recent usage by host name. A host has no row if its last request failed. */
+const hostUsage = new Table<HostLoadAnswer>();
+
+/** Polls the usage of the named hosts, which the live stream does not include, while the tab is visible. */
+function useHostUsage(names: readonly string[]): void {
+  const isActive = isPageActive.value;
+  const poll = async (signal: AbortSignal): Promise<void> => {
+    while (isActive && !signal.aborted) {
+      // Browsers open only a few connections to a server, so query one host at a time.
+      for (const name of names) if (!signal.aborted) await refresh(name, signal);
+      await sleep(refreshMs, signal);
+    }
+  };
+  useAbortable(poll, [names.join(' '), isActive]);
+}
+
+async function refresh(host: string, signal: AbortSignal): Promise<void> {
+  const timeout = new IdleTimeout(signal, timeoutMs);
+  try {
+    const usage = await call<HostLoadAnswer>('host/load', { host }, { signal: timeout.signal });
+    hostUsage.take({ [host]: usage }, [], false);
+  } catch (error) {
+    if (signal.aborted) return;
+    if (!(error instanceof ApiError)) throw error;
+    hostUsage.take({}, [host], false);
+  } finally {
+    timeout.end();
+  }
 }

@@ -1,10 +1,63 @@
-import { route } from '../route.ts';
-import { HostList } from './host-list.tsx';
+import type { LiveHost } from '../../live/topics.ts';
+import { store } from '../data/store.ts';
+import { Filter } from '../parts/filter.tsx';
+import { matches } from '../parts/matches.ts';
+import { statusLabel } from '../parts/tone.ts';
+import { route, at } from '../route.ts';
 import { HostPage } from './host-page.tsx';
+import { byHealth, HostTable } from './host-table.tsx';
 import { InviteHost } from './invite-host.tsx';
 
 export function Hosts() {
   const [, name] = route.value.path;
   if (name === undefined) return <HostList />;
   return name === 'invite' ? <InviteHost /> : <HostPage key={name} name={name} />;
+}
+
+/** The host list, with offline hosts first and the rest sorted by name. */
+function HostList() {
+  const all = store.hosts.all();
+  const wanted = route.value.query.get('find') ?? '';
+  const shown = all.filter((host) => matches(wanted, searchTerms(host))).toSorted(byHealth);
+  return (
+    <>
+      <div class="over-list">
+        <h1>Hosts</h1>
+        <Filter label="Filter hosts" hint="name, status, role, address" />
+        <a class="button main" href={at(['hosts', 'invite'])}>
+          Invite host
+        </a>
+      </div>
+      {shown.length > 0 && (
+        <section class="card">
+          <HostTable hosts={shown} />
+        </section>
+      )}
+      {shown.length === 0 && <p class="muted">No hosts match “{wanted}”.</p>}
+      {all.length === 1 && <SingleHostHint />}
+    </>
+  );
+}
+
+function searchTerms(host: LiveHost): readonly string[] {
+  const { name, state, roles, addresses, version, system } = host;
+  return [name, state, statusLabel(state), ...roles, ...addresses, version ?? '', system ?? ''];
+}
+
+function SingleHostHint() {
+  return (
+    <section class="card empty">
+      <h2>This cluster has only one host</h2>
+      <p>
+        With a second host, stateless services can fail over. With three hosts, exclusive services
+        such as databases can fail over too.
+      </p>
+      <p>
+        <a class="button" href={at(['hosts', 'invite'])}>
+          Invite host
+        </a>{' '}
+        or run <code>trellis invite</code>
+      </p>
+    </section>
+  );
 }

@@ -1,25 +1,28 @@
 /** Creates the command that joins a new host to the cluster, and shows that host's progress. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import type { RoleRow } from '../../operations/hosts/host-answers.ts';
-import type { InvitedHost, InviteRow } from '../../operations/cluster/invite-answers.ts';
 import { formatInviteProgress } from '../../operations/cluster/format-invite-progress.ts';
+import type { InvitedHost, InviteRow } from '../../operations/cluster/invite-answers.ts';
+import type { RoleRow } from '../../operations/hosts/host-answers.ts';
+import { Warning } from '../actions/warning.tsx';
 import { Field } from '../add/field.tsx';
 import { useAnswer } from '../data/answer.ts';
-import { ApiError, call } from '../data/api.ts';
-import { isPageActive } from '../data/visibility.ts';
+import { call } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
-import { duration } from '../data/duration.ts';
 import { draft } from '../data/drafts.ts';
+import { duration } from '../data/duration.ts';
 import { firstRole } from '../data/first-role.ts';
+import { useRequest, useEditableList } from '../data/requests.ts';
+import { isPageActive } from '../data/visibility.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { Problem } from '../parts/problem.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
+import { bound, submitting } from '../parts/forms.ts';
 import { OperatorButton } from '../parts/operator-button.tsx';
+import { Problem } from '../parts/problem.tsx';
 import { capitalizeMessage } from '../parts/sentence.ts';
 import { StatusIcon } from '../parts/status-icon.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { at } from '../route.ts';
-import { Invitations } from './invitations.tsx';
 
 interface Invitation {
   readonly id: string;
@@ -51,28 +54,15 @@ export function InviteHost() {
 function InviteForm({ onMade }: { readonly onMade: (invitation: Invitation) => void }) {
   const roles = draft('invite.roles');
   const uses = draft('invite.uses', '1');
-  const problem = useSignal<string | null>(null);
-  const isBusy = useSignal(false);
+  const { problem, isBusy, attempt } = useRequest();
   const { answer } = useAnswer<readonly RoleRow[]>('role/ls', {});
   const known = (answer.value ?? []).filter(({ exists }) => exists).map(({ name }) => name);
-  const make = async (event: Event): Promise<void> => {
-    event.preventDefault();
-    isBusy.value = true;
-    try {
-      const given = {
-        roles: roles.value.split(/[\s,]+/).filter(Boolean),
-        uses: Number(uses.value),
-      };
-      onMade(await call<Invitation>('invite/create', given));
-    } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
-      problem.value = error.message;
-    } finally {
-      isBusy.value = false;
-    }
+  const make = async (): Promise<void> => {
+    const given = { roles: roles.value.split(/[\s,]+/).filter(Boolean), uses: Number(uses.value) };
+    onMade(await call<Invitation>('invite/create', given));
   };
   return (
-    <form class="card form" onSubmit={(event) => void make(event)}>
+    <form class="card form" onSubmit={submitting(() => attempt(make))}>
       <p>The new host needs Debian 12 or 13. Missing packages are installed automatically.</p>
       <Field
         label="Roles"
@@ -86,14 +76,7 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: Invitation) => v
       />
       <label>
         Number of hosts
-        <input
-          type="number"
-          min="1"
-          max="1000"
-          required
-          value={uses}
-          onInput={(event) => (uses.value = event.currentTarget.value)}
-        />
+        <input type="number" min="1" max="1000" required {...bound(uses)} />
       </label>
       <Problem text={problem.value} />
       <div class="buttons">
@@ -114,20 +97,17 @@ function JoinCommand({ invitation, onAgain }: JoinCommandProps) {
   const { id, command, expiresAt, roles, notes = [] } = invitation;
   const progress = useSignal<readonly InvitedHost[]>([]);
   const isSeen = isPageActive.value;
+  // API errors are not shown, and the last known join progress stays. The connection bar already reports that the host
+  // is not responding.
+  const { attempt } = useRequest();
+  const poll = async (): Promise<void> => {
+    const rows = await call<readonly InviteRow[]>('invite/ls');
+    progress.value = rows.find((row) => row.id === id)?.progress ?? [];
+  };
   useEffect(() => {
     if (!isSeen) return undefined;
-    const poll = async (): Promise<void> => {
-      try {
-        const rows = await call<readonly InviteRow[]>('invite/ls');
-        progress.value = rows.find((row) => row.id === id)?.progress ?? [];
-      } catch (error) {
-        // Ignore API errors and keep showing the last known join progress. The connection bar already reports that the
-        // host is not responding.
-        if (!(error instanceof ApiError)) throw error;
-      }
-    };
-    void poll();
-    const timer = setInterval(() => void poll(), pollIntervalMs);
+    void attempt(poll);
+    const timer = setInterval(() => void attempt(poll), pollIntervalMs);
     return () => clearInterval(timer);
   }, [id, isSeen]);
   const leftMs = Date.parse(expiresAt) - nowMs.value;
@@ -136,10 +116,7 @@ function JoinCommand({ invitation, onAgain }: JoinCommandProps) {
       {leftMs > 0 ? (
         <p>Run this command as root on the new host. It expires in {duration(leftMs)}.</p>
       ) : (
-        <p class="warning">
-          <StatusIcon tone="warn" word="Warning" />{' '}
-          <span>This join command has expired. Create a new one.</span>
-        </p>
+        <Warning>This join command has expired. Create a new one.</Warning>
       )}
       <pre class="line" tabIndex={0}>
         {command}
@@ -183,3 +160,40 @@ const tones: Readonly<Record<InvitedHost['step'], Tone>> = {
   joined: 'busy',
   ready: 'ok',
 };
+
+const columns = ['ID', 'Roles', 'Uses', 'Expires in', 'Created by', 'Actions'];
+
+/** Lists the active invitations. The list reloads when `newest`, the ID of the most recently created one, changes. */
+function Invitations({ newest }: { readonly newest: string | null }) {
+  const { list, problem, change } = useEditableList<readonly InviteRow[]>('invite/ls', newest);
+  const open = (list ?? []).filter(
+    ({ state, expiresAt }) => state === 'open' && Date.parse(expiresAt) > nowMs.value,
+  );
+  if (open.length === 0 && problem === null) return null;
+  return (
+    <section class="card form" aria-labelledby="invitations">
+      <h2 id="invitations">Active invitations</h2>
+      <Problem text={problem} />
+      <DataTable label="Invitations" columns={columns}>
+        {open.map((row) => (
+          <Row
+            key={row.id}
+            cells={[
+              <code>{row.id.slice(0, 8)}</code>,
+              row.roles.join(', ') || 'None',
+              `${row.used} of ${row.uses}`,
+              duration(Date.parse(row.expiresAt) - nowMs.value),
+              row.madeBy,
+              <OperatorButton
+                aria-label={`Revoke ${row.id.slice(0, 8)}`}
+                onClick={() => change(() => call('invite/revoke', { id: row.id }))}
+              >
+                Revoke
+              </OperatorButton>,
+            ]}
+          />
+        ))}
+      </DataTable>
+    </section>
+  );
+}

@@ -7,10 +7,10 @@ import type { LiveService } from '../../live/topics.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
 import { hasEnded } from '../data/session.ts';
-import { cluster, store } from '../data/store.ts';
+import { cluster, store, openFindings } from '../data/store.ts';
 import { Connection } from '../frame/connection.tsx';
 import { Login } from '../frame/login.tsx';
-import { Age } from '../parts/age.tsx';
+import { Age, timeOfDay } from '../parts/age.tsx';
 import { StatusIcon } from '../parts/status-icon.tsx';
 import { statusLabel, toneOfHost, toneOfWork, type Tone } from '../parts/tone.ts';
 
@@ -21,20 +21,12 @@ const namesMax = 240;
 
 export function Kiosk() {
   const known = cluster();
-  const findings = store.findings
-    .all()
-    .filter(({ acknowledged }) => acknowledged === null)
-    .toSorted((a, b) => a.rank - b.rank);
+  const findings = openFindings().toSorted((a, b) => a.rank - b.rank);
   return (
     <div class="kiosk" role="main">
       <h1>
         {known === undefined ? 'Trellis' : `${known.name} / ${known.env}`}
-        <time>
-          {new Date(nowMs.value).toLocaleTimeString('en-GB', {
-            hour: '2-digit',
-            minute: '2-digit',
-          })}
-        </time>
+        <time>{timeOfDay(new Date(nowMs.value))}</time>
       </h1>
       <Connection isOnWall />
       <ul class="urgent">

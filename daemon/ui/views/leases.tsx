@@ -8,16 +8,16 @@ import type {
   LeaseDetails,
   LeaseHistoryRow,
 } from '../../operations/leases/lease-answers.ts';
+import { confirmAction, type Action } from '../actions/action.ts';
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { cluster, store } from '../data/store.ts';
-import { confirmAction } from '../actions/action.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
-import { Menu, type MenuEntry } from '../parts/menu.tsx';
+import { Menu } from '../parts/menu.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { QuorumStatus } from '../parts/quorum-status.tsx';
 import { Reason } from '../parts/reason.tsx';
@@ -43,7 +43,6 @@ export function Leases() {
   // If the only lease is the internal one that elects the scheduling host, show an empty list, because no service uses
   // a lease.
   const rows = known.every(isPlanner) ? [] : known;
-  const opened = route.value.query.get('lease');
   return (
     <>
       <h1>Leases</h1>
@@ -53,7 +52,7 @@ export function Leases() {
         <section class="card">
           <DataTable label="Leases" columns={columns} class="leases">
             {rows.toSorted(byUrgency).map(({ name }) => (
-              <LeaseRow key={name} name={name} isOpen={opened === name} />
+              <LeaseRow key={name} name={name} />
             ))}
           </DataTable>
         </section>
@@ -100,12 +99,8 @@ function Voters() {
   );
 }
 
-interface LeaseRowProps {
-  readonly name: string;
-  readonly isOpen: boolean;
-}
-
-function LeaseRow({ name, isOpen }: LeaseRowProps) {
+function LeaseRow({ name }: { readonly name: string }) {
+  const isOpen = route.value.query.get('lease') === name;
   const row = store.leases.row(name);
   if (row === undefined) return null;
   const { title, holder, epoch, state, candidates, trouble, services } = row;
@@ -113,6 +108,8 @@ function LeaseRow({ name, isOpen }: LeaseRowProps) {
     store.hosts.all().flatMap((host) => (host.state === 'ready' ? host.name : [])),
   );
   const others = candidates.filter((host) => host !== holder && ready.has(host));
+  const not =
+    missingPermission('operator') ?? (holder === null ? 'The lease has no holder' : undefined);
   const problems = trouble.filter((line) => line !== noHolder);
   return (
     <Row
@@ -145,30 +142,25 @@ function LeaseRow({ name, isOpen }: LeaseRowProps) {
           >
             History
           </button>
-          <HandOver row={row} others={others} />
-          <Menu label={`More actions for ${title}`} entries={entriesFor(row)} />
+          <HandOver title={title} others={others} not={not} />
+          <Menu
+            label={`More actions for ${title}`}
+            entries={[{ word: 'Release', not, act: () => confirmAction(release(title)) }]}
+          />
         </div>,
       ]}
     />
   );
 }
 
-function entriesFor({ title, holder }: Lease): readonly MenuEntry[] {
-  return [
-    {
-      word: 'Release',
-      not:
-        missingPermission('operator') ?? (holder === null ? 'The lease has no holder' : undefined),
-      act: () =>
-        confirmAction({
-          title: `Release the lease of ${title}`,
-          call: 'lease/release',
-          params: { name: title },
-          word: 'Release lease',
-          done: `Released the lease of ${title}`,
-        }),
-    },
-  ];
+function release(title: string): Action {
+  return {
+    title: `Release the lease of ${title}`,
+    call: 'lease/release',
+    params: { name: title },
+    word: 'Release lease',
+    done: `Released the lease of ${title}`,
+  };
 }
 
 /**
@@ -182,21 +174,16 @@ function toneOf({ holder, trouble, state }: Lease): Tone {
 }
 
 interface HandOverProps {
-  readonly row: Lease;
+  readonly title: string;
   readonly others: readonly string[];
+  /** If set, the reason why the lease cannot be changed. */
+  readonly not: string | undefined;
 }
 
-function HandOver({ row: { title, holder }, others }: HandOverProps) {
-  const not =
-    missingPermission('operator') ??
-    (holder === null
-      ? 'The lease has no holder'
-      : others.length === 0
-        ? 'No other host can take over'
-        : undefined);
-  if (not !== undefined)
+function HandOver({ title, others, not }: HandOverProps) {
+  if (not !== undefined || others.length === 0)
     return (
-      <button type="button" disabled title={not}>
+      <button type="button" disabled title={not ?? 'No other host can take over'}>
         Hand over
       </button>
     );

@@ -1,11 +1,11 @@
 /** The cluster map. Its layout is stable, so an offline host keeps its position. Selecting a box shows its connections. */
 import { computed, useSignal } from '@preact/signals';
-import { useEffect } from 'preact/hooks';
 import type { MapAnswer, MapBox, MapFile } from '../../map/response.ts';
 import { boxShapes, headerShapes, laneShapes } from '../../map/scene.ts';
 import { selectionOf } from '../../map/selection.ts';
 import { fittedLength, type Shape } from '../../map/shapes.ts';
-import { ApiError, call } from '../data/api.ts';
+import { call } from '../data/api.ts';
+import { useAbortable, useRequest } from '../data/requests.ts';
 import { save } from '../data/save.ts';
 import { store } from '../data/store.ts';
 import { Problem } from '../parts/problem.tsx';
@@ -22,23 +22,19 @@ const seen = computed(() =>
 
 export default function ClusterMap() {
   const map = useSignal<MapAnswer | null>(null);
-  const problem = useSignal<string | null>(null);
+  const { problem, attempt } = useRequest();
   const { query } = route.value;
   const lane = query.get('lane');
   const selected = query.get('box');
-  useEffect(() => {
-    const ending = new AbortController();
-    void guarded(problem, ending.signal, async () => {
-      const asked = {
-        ...(lane === null ? {} : { lane }),
-        ...(selected === null ? {} : { select: selected }),
-      };
-      map.value = await call<MapAnswer>('cluster/map', asked, { signal: ending.signal });
-    });
-    return () => ending.abort();
-  }, [seen.value, lane, selected]);
-  const savePdf = (): void =>
-    void guarded(problem, null, () => download(map.value?.cluster ?? 'cluster'));
+  const load = async (signal: AbortSignal): Promise<void> => {
+    const asked = {
+      ...(lane === null ? {} : { lane }),
+      ...(selected === null ? {} : { select: selected }),
+    };
+    map.value = await call<MapAnswer>('cluster/map', asked, { signal });
+  };
+  useAbortable((signal) => attempt(() => load(signal), signal), [seen.value, lane, selected]);
+  const savePdf = (): void => void attempt(() => download(map.value?.cluster ?? 'cluster'));
   return (
     <>
       {map.value !== null && <PrintHeading map={map.value} />}
@@ -92,12 +88,7 @@ function PrintHeading({ map }: { readonly map: MapAnswer }) {
   );
 }
 
-interface DiagramProps {
-  readonly map: MapAnswer;
-  readonly selected: string | null;
-}
-
-function Diagram({ map, selected }: DiagramProps) {
+function Diagram({ map, selected }: { readonly map: MapAnswer; readonly selected: string | null }) {
   const selection = selected === null ? null : selectionOf(map, selected);
   return (
     <div class="map" tabIndex={0} role="group" aria-label="Map of the cluster">
@@ -206,19 +197,4 @@ async function download(cluster: string): Promise<void> {
   if (file.format !== 'pdf') return;
   const bytes = Uint8Array.from(atob(file.base64), (char) => char.charCodeAt(0));
   save(`${cluster}.pdf`, new Blob([bytes], { type: 'application/pdf' }));
-}
-
-async function guarded(
-  problem: { value: string | null },
-  signal: AbortSignal | null,
-  work: () => Promise<void>,
-): Promise<void> {
-  try {
-    await work();
-    problem.value = null;
-  } catch (error) {
-    if (signal?.aborted === true) return;
-    if (!(error instanceof ApiError)) throw error;
-    problem.value = error.message;
-  }
 }

@@ -1,18 +1,22 @@
 /** The account page, with the sessions on all hosts, wall displays and browser preferences. */
 import { useSignal } from '@preact/signals';
-import { useEffect } from 'preact/hooks';
+import type { DisplayAnswer, DisplayRow } from '../../operations/cluster/cluster-answers.ts';
 import type { LoginRow, LoginsAnswer } from '../../operations/operators/operator-answers.ts';
 import { ApiError, call } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
 import { missingPermission } from '../data/permissions.ts';
+import { useEditableList } from '../data/requests.ts';
 import { forget, session } from '../data/session.ts';
-import { areKeysOn } from '../keys.ts';
+import { KeysSwitch } from '../frame/key-list.tsx';
+import { Clock } from '../parts/age.tsx';
+import { CopyButton } from '../parts/copy-button.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
+import { bound, submitting } from '../parts/forms.ts';
 import { useLinkTarget } from '../parts/link-target.ts';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { theme, type Theme } from '../theme.ts';
-import { Displays } from './displays.tsx';
 
 const themes: Readonly<Record<Theme, string>> = {
   system: 'System default',
@@ -59,14 +63,9 @@ function Preferences() {
           ))}
         </select>
       </label>
-      <label class="check">
-        <input
-          type="checkbox"
-          checked={areKeysOn.value}
-          onChange={(event) => (areKeysOn.value = event.currentTarget.checked)}
-        />
+      <KeysSwitch>
         Enable single-key shortcuts (press <kbd>?</kbd> to list them)
-      </label>
+      </KeysSwitch>
     </section>
   );
 }
@@ -82,26 +81,14 @@ async function logOut(): Promise<void> {
 }
 
 function Logins() {
-  const answer = useSignal<LoginsAnswer | null>(null);
-  const problem = useSignal<string | null>(null);
-  const act = async (work: () => Promise<unknown>): Promise<void> => {
-    try {
-      await work();
-      answer.value = await call<LoginsAnswer>('operator/logins');
-      problem.value = null;
-    } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
-      problem.value = error.message;
-    }
-  };
-  useEffect(() => void act(() => Promise.resolve()), []);
-  const { logins = [], unheard = [] } = answer.value ?? {};
+  const { list, problem, change } = useEditableList<LoginsAnswer>('operator/logins');
+  const { logins = [], unheard = [] } = list ?? {};
   return (
     <section class="card" aria-labelledby="logins">
       <h2 id="logins">Active sessions</h2>
       <p class="muted">Revoking a session also closes its shells and log streams.</p>
-      <Problem text={problem.value} />
-      {answer.value === null && problem.value === null && <p class="muted">Loading…</p>}
+      <Problem text={problem} />
+      {list === null && problem === null && <p class="muted">Loading…</p>}
       <DataTable label="Sessions" columns={loginColumns}>
         {logins
           .toSorted((a, b) => Number(isThisPage(b)) - Number(isThisPage(a)))
@@ -109,7 +96,7 @@ function Logins() {
             <Login
               key={`${login.id} ${login.host}`}
               login={login}
-              onEnd={(id) => void act(() => call('operator/logout', { login: id }))}
+              onEnd={(id) => change(() => call('operator/logout', { login: id }))}
             />
           ))}
       </DataTable>
@@ -134,11 +121,8 @@ interface LoginProps {
 function Login({ login: { id, operator, host, until, isHeard }, onEnd }: LoginProps) {
   const isThis = isThisPage({ id });
   const isOwn = operator === session.value?.operator;
-  const not = isThis
-    ? 'Use Log out to end this session'
-    : isOwn
-      ? undefined
-      : missingPermission('admin');
+  const notAllowed = isOwn ? undefined : missingPermission('admin');
+  const not = isThis ? 'Use Log out to end this session' : notAllowed;
   const left = duration(Date.parse(until) - nowMs.value);
   return (
     <Row
@@ -152,5 +136,70 @@ function Login({ login: { id, operator, host, until, isHeard }, onEnd }: LoginPr
         </button>,
       ]}
     />
+  );
+}
+
+const displayColumns = ['Display', 'Added', 'Added by', 'Actions'];
+
+/**
+ * Manages wall displays, which are read-only status screens. Each one has a URL that shows the cluster status without a
+ * login until the display is removed.
+ */
+function Displays() {
+  const { list, problem, change } = useEditableList<readonly DisplayRow[]>('display/ls');
+  const made = useSignal<DisplayAnswer | null>(null);
+  const name = useSignal('');
+  const add = async (): Promise<void> => {
+    made.value = await call<DisplayAnswer>('display/add', { name: name.value.trim() });
+    name.value = '';
+  };
+  const remove = (row: DisplayRow): void => change(() => call('display/rm', { name: row.name }));
+  return (
+    <section
+      class="card form"
+      aria-labelledby="displays"
+      ref={useLinkTarget('displays')}
+      tabIndex={-1}
+    >
+      <h2 id="displays">Wall displays</h2>
+      <p class="muted">
+        Each display gets a read-only link that shows the cluster status without a login.
+      </p>
+      <Problem text={problem} />
+      {list !== null && list.length > 0 && (
+        <DataTable label="Wall displays" columns={displayColumns}>
+          {list.map((row) => (
+            <Row
+              key={row.name}
+              cells={[
+                <b>{row.name}</b>,
+                <Clock of={row.since} />,
+                row.operator,
+                <OperatorButton aria-label={`Remove ${row.name}`} onClick={() => remove(row)}>
+                  Remove
+                </OperatorButton>,
+              ]}
+            />
+          ))}
+        </DataTable>
+      )}
+      {made.value !== null && <DisplayLink {...made.value} />}
+      <form class="buttons" onSubmit={submitting(() => change(add))}>
+        <input aria-label="Name of the new display" placeholder="hall" required {...bound(name)} />
+        <OperatorButton type="submit">Add display</OperatorButton>
+      </form>
+    </section>
+  );
+}
+
+function DisplayLink({ name, url }: DisplayAnswer) {
+  return (
+    <div role="status">
+      <p>Open this link in the browser of the display {name}. It will not be shown again.</p>
+      <pre class="line" tabIndex={0}>
+        {url}
+      </pre>
+      <CopyButton text={url} />
+    </div>
   );
 }

@@ -4,17 +4,22 @@
  */
 import { useSignal } from '@preact/signals';
 import type { Finding } from '../../live/topics.ts';
+import { keyOf } from '../activity/entry.ts';
+import { recentActivity } from '../activity/minutes.ts';
 import { cluster, store } from '../data/store.ts';
-import { DataTable } from '../parts/data-table.tsx';
+import { Clock } from '../parts/age.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
+import { editColumns, EditRow, useEdits } from '../parts/edits.tsx';
 import { Marks } from '../parts/marks.tsx';
+import { Problem } from '../parts/problem.tsx';
 import { QuorumStatus } from '../parts/quorum-status.tsx';
+import { capitalizeMessage } from '../parts/sentence.ts';
+import { StatusIcon } from '../parts/status-icon.tsx';
 import { statusLabel, toneOfHost, toneOfWork } from '../parts/tone.ts';
 import { at } from '../route.ts';
 import { counts, totalsOf } from '../services/status-format.ts';
 import { findingColumns, FindingRow } from './finding-row.tsx';
-import { FirstSteps } from './first-steps.tsx';
 import { byHealth, HostTable } from './host-table.tsx';
-import { RecentActivity } from './recent-activity.tsx';
 
 const findingsShown = 7;
 const hostsShown = 8;
@@ -37,6 +42,10 @@ function NeedsAttention() {
   const all = store.findings.all().toSorted(byUrgency);
   const open = all.filter(({ acknowledged }) => acknowledged === null);
   const seen = all.filter(({ acknowledged }) => acknowledged !== null);
+  const shown = [
+    ...(isAll.value ? open : open.slice(0, findingsShown)),
+    ...seen.slice(0, findingsShown),
+  ];
   return (
     <section class="card" aria-labelledby="needs-attention">
       <h2 id="needs-attention">
@@ -44,10 +53,7 @@ function NeedsAttention() {
       </h2>
       {all.length > 0 && (
         <DataTable label="Findings" columns={findingColumns} class="findings">
-          {open.slice(0, isAll.value ? undefined : findingsShown).map((finding) => (
-            <FindingRow key={finding.id} finding={finding} />
-          ))}
-          {seen.slice(0, findingsShown).map((finding) => (
+          {shown.map((finding) => (
             <FindingRow key={finding.id} finding={finding} />
           ))}
         </DataTable>
@@ -119,6 +125,89 @@ function HostResources() {
         {hosts.length > hostsShown && <a href={at(['hosts'])}>View all {hosts.length} hosts</a>}
       </div>
       <HostTable hosts={hosts.slice(0, hostsShown)} />
+    </section>
+  );
+}
+
+/**
+ * The setup checklist for a new cluster. Steps are checked off automatically, and the list disappears when all are
+ * done.
+ */
+function FirstSteps() {
+  const hosts = store.hosts.all();
+  const steps = [
+    {
+      isDone: store.services.all().length > 0,
+      word: 'Add a service',
+      path: ['services', 'new'],
+      command: 'trellis apply -f compose.yaml',
+      why: 'from an image or an existing Compose file',
+    },
+    {
+      isDone: hosts.length > 1,
+      word: 'Invite a host',
+      path: ['hosts', 'invite'],
+      command: 'trellis invite',
+      why: 'so that services can fail over',
+    },
+    {
+      isDone: hosts.length > 1 && hosts.every(({ roles }) => roles.length > 0),
+      word: 'Assign a role to every host',
+      path: ['hosts'],
+      command: 'trellis role add ROLE --host HOST',
+      why: 'to choose which services run on it',
+    },
+  ];
+  if (steps.every(({ isDone }) => isDone)) return null;
+  return (
+    <section class="card" aria-labelledby="first-steps">
+      <h2 id="first-steps">Getting started</h2>
+      <ol class="new-cluster">
+        {steps.map(({ isDone, word, path, command, why }) => (
+          <li key={word}>
+            <StatusIcon tone={isDone ? 'ok' : 'idle'} word={isDone ? 'Done' : 'To do'} />
+            <span>
+              <span>
+                {isDone ? word : <a href={at(path)}>{word}</a>}, {why}
+              </span>
+              <code class="muted">{command}</code>
+            </span>
+          </li>
+        ))}
+      </ol>
+    </section>
+  );
+}
+
+const activityShown = 7;
+
+/** The overview's list of recent events and configuration changes. */
+function RecentActivity() {
+  const { answer, problem } = useEdits(activityShown);
+  const reported = recentActivity(store.events.all(), answer.value ?? [], activityShown);
+  return (
+    <section class="card" aria-labelledby="recent-activity">
+      <div class="over-list">
+        <h2 id="recent-activity">Recent activity</h2>
+        <a href={at(['activity'])}>View all</a>
+      </div>
+      <Problem text={problem.value} />
+      {reported.length === 0 ? (
+        <p class="muted">No activity yet.</p>
+      ) : (
+        <DataTable label="Recent activity" columns={editColumns} class="edits">
+          {reported.map(({ row, hosts }) =>
+            row.edit === null ? (
+              <Row
+                key={keyOf(row)}
+                cells={[<Clock of={row.at} />, hosts.join(', '), capitalizeMessage(row.text)]}
+              />
+            ) : (
+              <EditRow key={keyOf(row)} row={row.edit} />
+            ),
+          )}
+        </DataTable>
+      )}
     </section>
   );
 }

@@ -8,7 +8,7 @@ import { at, route } from '../route.ts';
 import { exportService } from '../services/export-service.ts';
 import { composeProjectOf, projectOf } from '../services/list-order.ts';
 
-export function ServiceEdit() {
+export default function ServiceEdit() {
   const name = route.value.path[1] ?? '';
   const { value: was, problem } = useLoaded(name, `Service not found: ${name}`, (signal) =>
     exportService(name, signal),

@@ -1,64 +1,87 @@
 /**
- * The log of a service, with a button that opens a shell. The selected instance, container run and line are stored in
- * the URL.
+ * The log of a service, with a button that opens a shell. It follows new output until the user scrolls up, and loads
+ * older lines on demand. The selected instance, container run and line are stored in the URL.
  */
 import squareTerminal from 'icon:square-terminal';
 import { useSignal } from '@preact/signals';
+import { useMemo } from 'preact/hooks';
+import { ActivityPanel } from '../activity/activity-panel.tsx';
 import { store } from '../data/store.ts';
+import { LogBar } from '../log/bar.tsx';
+import type { LogViewState } from '../log/block.tsx';
+import { LogLines, LogState } from '../log/lines.tsx';
+import type { LogRow } from '../log/rows.ts';
 import type { LogChoice } from '../log/source.ts';
+import { useFeed } from '../log/use-feed.ts';
 import { Icon } from '../parts/icon.tsx';
-import { Log } from '../parts/log.tsx';
 import { OperatorButton } from '../parts/operator-button.tsx';
 import { Shell } from '../parts/shell.tsx';
-import { route, setQuery } from '../route.ts';
+import { route, setQuery, validTime } from '../route.ts';
 
 /** The URL parameters of a log view, set to null. Used to reset them when another log is opened. */
 export const logNames = { instance: null, try: null, at: null } as const;
 
-interface ServiceLogProps {
-  readonly service: string;
-  /** The initially selected instance. An instance in the URL takes precedence. */
-  readonly instance?: string;
-}
-
-export function ServiceLog({ service, instance }: ServiceLogProps) {
+export function ServiceLog({ service }: { readonly service: string }) {
   const { query } = route.value;
   const attempt = /^\d{1,3}$/.test(query.get('try') ?? '') ? Number(query.get('try')) : null;
-  const choice: LogChoice = {
-    service,
-    instance: query.get('instance') || (instance ?? null),
-    attempt,
-  };
+  const instance = query.get('instance') || null;
+  const choice: LogChoice = { service, instance, attempt };
   const instances = (store.services.row(service)?.marks ?? []).map(({ slot }) => slot);
-  const at = query.get('at');
-  const choose = (next: LogChoice): void =>
-    setQuery({
-      ...logNames,
-      instance: next.instance,
-      try: next.attempt === null ? null : String(next.attempt),
-    });
+  const at = validTime(query.get('at'));
+  const feed = useFeed(choice, instances.length, at);
+  const find = useSignal('');
+  const current = useSignal<LogRow | null>(null);
+  const active = useSignal<LogRow | null>(null);
+  const then = useSignal<string | null>(null);
   const isShellOpen = useSignal(false);
+  const isMany = instance === null && instances.length > 1;
+  const onThen = useMemo(() => (moment: string) => (then.value = moment), []);
+  const look: LogViewState = {
+    service,
+    instance,
+    isMany,
+    active,
+    at,
+    find: find.value,
+    current,
+    onThen,
+  };
   return (
     <>
-      <Log
-        choice={choice}
-        instances={instances}
-        at={at === null || Number.isNaN(Date.parse(at)) ? null : at}
-        onChoose={choose}
-      >
-        <OperatorButton disabled={isShellOpen.value} onClick={() => (isShellOpen.value = true)}>
-          <Icon shapes={squareTerminal} />
-          Shell
-        </OperatorButton>
-      </Log>
+      <div class="log-view">
+        <LogBar
+          choice={choice}
+          instances={instances}
+          feed={feed}
+          find={find}
+          current={current}
+          onChoose={choose}
+        >
+          <OperatorButton disabled={isShellOpen.value} onClick={() => (isShellOpen.value = true)}>
+            <Icon shapes={squareTerminal} />
+            Shell
+          </OperatorButton>
+        </LogBar>
+        <LogState feed={feed} />
+        <div class={then.value === null ? 'log-parts' : 'log-parts two'}>
+          <LogLines feed={feed} look={look} />
+          {then.value !== null && (
+            <ActivityPanel at={then.value} onClose={() => (then.value = null)} />
+          )}
+        </div>
+      </div>
       {isShellOpen.value && (
         <Shell
           service={service}
           instances={instances}
-          instance={choice.instance}
+          instance={instance}
           onClose={() => (isShellOpen.value = false)}
         />
       )}
     </>
   );
+}
+
+function choose({ instance, attempt }: LogChoice): void {
+  setQuery({ ...logNames, instance, try: attempt === null ? null : String(attempt) });
 }

@@ -1,14 +1,14 @@
 /** The page that adds a service, either from an image or from a file. Both methods show a plan before applying it. */
-import { at, route } from '../route.ts';
 import { AddByFile } from '../add/add-by-file.tsx';
 import { AddByForm } from '../add/add-by-form.tsx';
+import { at, route } from '../route.ts';
 
 const ways = [
   { by: 'image', word: 'From an image' },
   { by: 'file', word: 'From a file' },
 ] as const;
 
-export function ServiceNew() {
+export default function ServiceNew() {
   const by = route.value.query.get('by') === 'file' ? 'file' : 'image';
   return (
     <>

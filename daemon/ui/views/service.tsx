@@ -1,19 +1,20 @@
 /** The page of one service, with its status, actions, instances and logs. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { open } from '../data/live.ts';
+import type { InstanceRow } from '../../operations/services/service-answers.ts';
+import { useInstancesOf } from '../data/live.ts';
 import { store } from '../data/store.ts';
-import { Badge } from '../parts/badge.tsx';
+import { Age } from '../parts/age.tsx';
+import { WorkBadge } from '../parts/badge.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { Edits } from '../parts/edits.tsx';
 import { useLinkTarget } from '../parts/link-target.ts';
-import { serviceLines } from '../parts/load-lines.ts';
 import { Load } from '../parts/load.tsx';
-import { sentence } from '../parts/sentence.ts';
-import { statusLabel, toneOfWork } from '../parts/tone.ts';
 import { MessageText } from '../parts/message-text.tsx';
+import { Reason } from '../parts/reason.tsx';
+import { sentence, shortenCause } from '../parts/sentence.ts';
 import { at } from '../route.ts';
-import { useDetails } from '../services/details.ts';
-import { Instances } from '../services/instances.tsx';
+import { useDetails, type Details } from '../services/details.ts';
 import { unpublishedPorts, formatPort } from '../services/open-ports.ts';
 import { CompletedRollout, Progress } from '../services/progress.tsx';
 import { Runs } from '../services/runs.tsx';
@@ -24,10 +25,7 @@ import { ServiceLog } from './service-log.tsx';
 export function Service({ name }: { readonly name: string }) {
   const row = store.services.row(name);
   const details = useDetails(name, row).value;
-  useEffect(() => {
-    open({ service: name });
-    return () => open({});
-  }, [name]);
+  useInstancesOf({ service: name });
   if (row === undefined) return <ServiceNotFound name={name} />;
   const { condition, todo, image, role, change } = row;
   // If a rollout explains the service's status, the explanation is shown in the rollout section and not repeated here.
@@ -40,14 +38,19 @@ export function Service({ name }: { readonly name: string }) {
           <a href={at(['services'])}>Services</a> / {name}
         </h1>
         <span class="state">
-          <Badge tone={toneOfWork(condition)} label={statusLabel(condition)} /> {countsOf(row)}
+          <WorkBadge condition={condition} /> {countsOf(row)}
         </span>
         <ServiceButtons row={row} details={details} />
       </div>
       {change !== undefined && <Progress change={change} />}
       {details?.job !== undefined && <Runs job={name} />}
       <section class="card about" aria-label="Service details">
-        {cause !== null && <CauseAndNextStep cause={cause} todo={todo} />}
+        {cause !== null && (
+          <p>
+            <MessageText text={sentence(cause)} />
+            {todo !== null && <MessageText text={` ${sentence(todo)}`} />}
+          </p>
+        )}
         <p class="facts muted">
           <span>
             Image: <code>{image}</code>
@@ -65,15 +68,9 @@ export function Service({ name }: { readonly name: string }) {
             </span>
           )}
         </p>
-        {details !== null && (
-          <UnpublishedPorts name={name} ports={unpublishedPorts(details.ports)} />
-        )}
+        {details !== null && <UnpublishedPorts details={details} />}
         <Instances service={name} />
-        <Load
-          ask="service/load"
-          params={JSON.stringify({ service: name })}
-          linesOf={serviceLines}
-        />
+        <Load service={name} />
         <div>
           <h2>Last change</h2>
           <Edits object={`service ${name}`} max={1} />
@@ -85,32 +82,10 @@ export function Service({ name }: { readonly name: string }) {
   );
 }
 
-interface CauseAndNextStepProps {
-  readonly cause: string;
-  readonly todo: string | null;
-}
-
-function CauseAndNextStep({ cause, todo }: CauseAndNextStepProps) {
-  return (
-    <p>
-      <MessageText text={sentence(cause)} />
-      {todo !== null && (
-        <>
-          {' '}
-          <MessageText text={sentence(todo)} />
-        </>
-      )}
-    </p>
-  );
-}
-
-interface UnpublishedPortsProps {
-  readonly name: string;
-  readonly ports: ReturnType<typeof unpublishedPorts>;
-}
-
 /** Explains why a service with only unpublished ports has no Open button. */
-function UnpublishedPorts({ name, ports }: UnpublishedPortsProps) {
+function UnpublishedPorts({ details }: { readonly details: Details }) {
+  const { name } = details;
+  const ports = unpublishedPorts(details.ports);
   if (ports.length === 0) return null;
   const numbers = ports.map(({ container }) => container).join(', ');
   return (
@@ -151,13 +126,59 @@ function ServiceNotFound({ name }: { readonly name: string }) {
 }
 
 /** Formats a service's internal address with all of its ports, such as 'mail.prod.internal:25'. */
-function internalAddress({
-  address,
-  ports,
-}: {
-  address: string;
-  ports: readonly { number: number | null; container: number }[];
-}): string {
+function internalAddress({ address, ports }: Details): string {
   const numbers = ports.map(({ number, container }) => number ?? container);
   return numbers.length === 0 ? address : `${address}:${numbers.join(', ')}`;
+}
+
+const columns = ['Instance', 'Status', 'Host', 'Details', 'Since', 'Restarts', 'Last exit'];
+
+/** The table of a service's instances, with their hosts and status. */
+function Instances({ service }: { readonly service: string }) {
+  const rows = store.instances
+    .all()
+    .filter((row) => row.service === service)
+    .toSorted((a, b) => a.instance.localeCompare(b.instance, 'en', { numeric: true }));
+  if (rows.length === 0) {
+    // The instance list arrives later than the service's summary, so use the summary to tell "still loading" from "no
+    // instances".
+    const isPlaced = store.services.row(service)?.marks.some(({ host }) => host !== null) === true;
+    return <p class="muted">{isPlaced ? 'Loading instances…' : 'No instances on any host.'}</p>;
+  }
+  return (
+    <DataTable label="Instances" columns={columns} class="instances">
+      {rows.map((row) => (
+        <Instance key={`${row.instance} ${row.host}`} row={row} />
+      ))}
+    </DataTable>
+  );
+}
+
+function Instance({ row }: { readonly row: InstanceRow }) {
+  const { instance, host, condition, cause, since, restarts, lastEnd, epoch } = row;
+  return (
+    <Row
+      cells={[
+        <b>{instance}</b>,
+        <WorkBadge condition={condition} />,
+        <a href={at(['hosts', host])}>{host}</a>,
+        <>
+          {cause !== null && <Reason text={shortenCause(cause, row)} />}
+          {epoch !== null && <small>Lease holder (epoch {epoch})</small>}
+        </>,
+        since === null ? 'Never started' : <Age of={since} />,
+        restarts,
+        lastEnd !== null && (
+          <>
+            {lastEnd.text}
+            {lastEnd.atMs > 0 && (
+              <small>
+                <Age of={new Date(lastEnd.atMs).toISOString()} /> ago
+              </small>
+            )}
+          </>
+        ),
+      ]}
+    />
+  );
 }

@@ -2,21 +2,31 @@
 import plus from 'icon:plus';
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
+import { count } from '../../../crdt/listed.ts';
 import { store } from '../data/store.ts';
 import { addKeys } from '../keys.ts';
+import { Choice, choicesOf } from '../parts/choice.tsx';
+import { Filter as Words } from '../parts/filter.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { lazy } from '../parts/lazy.tsx';
-import { at, go, route } from '../route.ts';
-import { FilterBar } from '../services/filter-bar.tsx';
-import { filterNames, filterOf, isFiltering, matchesFilter } from '../services/filter.ts';
-import { FirstSteps } from '../services/first-steps.tsx';
-import { arrange, keepOrder, type Group } from '../services/list-order.ts';
+import { statusLabel } from '../parts/tone.ts';
+import { at, go, route, setQuery } from '../route.ts';
+import {
+  filterNames,
+  filterOf,
+  isFiltering,
+  matchesFilter,
+  projectInAddress,
+  anyProblem,
+  type Filter,
+} from '../services/filter.ts';
+import { arrange, keepOrder, projectName, projectOf } from '../services/list-order.ts';
 import { ServiceGroup } from '../services/service-group.tsx';
 import { totalsOf } from '../services/status-format.ts';
 import { Service } from './service.tsx';
 
-const ServiceNew = lazy(async () => (await import('./service-new.tsx')).ServiceNew);
-const ServiceEdit = lazy(async () => (await import('./service-edit.tsx')).ServiceEdit);
+const ServiceNew = lazy(() => import('./service-new.tsx'));
+const ServiceEdit = lazy(() => import('./service-edit.tsx'));
 
 export function Services() {
   const [, name, part] = route.value.path;
@@ -31,7 +41,6 @@ function List() {
   const filter = filterOf(route.value.query);
   useEffect(() => addKeys(rowKeys), []);
   if (all.length === 0) return <FirstSteps />;
-  const found = all.filter((service) => matchesFilter(service, filter));
   return (
     <>
       <div class="over-list">
@@ -45,23 +54,17 @@ function List() {
         </a>
       </div>
       <FilterBar filter={filter} />
-      <Groups
-        wanted={arrange(found)}
-        of={filterNames.map((name) => filter[name]).join('\n')}
-        isFiltered={isFiltering(filter)}
-      />
+      <Groups filter={filter} />
     </>
   );
 }
 
-interface GroupsProps {
-  readonly wanted: readonly Group[];
-  /** A key for the current filter. When it changes, the list is sorted again, and rows that remain are not re-rendered. */
-  readonly of: string;
-  readonly isFiltered: boolean;
-}
-
-function Groups({ wanted, of, isFiltered }: GroupsProps) {
+function Groups({ filter }: { readonly filter: Filter }) {
+  const found = store.services.all().filter((service) => matchesFilter(service, filter));
+  const wanted = arrange(found);
+  const isFiltered = isFiltering(filter);
+  // When the filter changes, the list is sorted again, and rows that remain are not re-rendered.
+  const of = JSON.stringify(filter);
   const shown = useRef(wanted);
   const shownOf = useRef(of);
   if (shownOf.current !== of) shown.current = wanted;
@@ -81,7 +84,7 @@ function Groups({ wanted, of, isFiltered }: GroupsProps) {
       <p class="moved" role="status">
         {moved > 0 && (
           <>
-            {moved === 1 ? '1 row is' : `${moved} rows are`} out of order.{' '}
+            {count(moved, 'row is', 'rows are')} out of order.{' '}
             <button type="button" onClick={sort}>
               Sort again
             </button>
@@ -93,6 +96,7 @@ function Groups({ wanted, of, isFiltered }: GroupsProps) {
           key={source ?? 'wrong'}
           source={source}
           services={services}
+          found={found}
           isOnly={shownGroups.length === 1}
           isFiltered={isFiltered}
         />
@@ -125,4 +129,82 @@ function openLog(): void {
   const row = document.activeElement?.closest('.service-row') ?? links()[0]?.closest('tr');
   const log = row?.querySelector<HTMLAnchorElement>('.log');
   if (log != null) go(log.href);
+}
+
+function FilterBar({ filter }: { readonly filter: Filter }) {
+  const services = store.services.all();
+  const sources = [...new Set(services.map(projectOf))].toSorted();
+  return (
+    <search class="filters">
+      <Words label="Filter services" hint="name, role, project, host, status" />
+      <Choice
+        name="state"
+        all="All statuses"
+        choices={[
+          [anyProblem, 'Any problem'],
+          ...choicesOf(
+            services.map(({ condition }) => condition),
+            statusLabel,
+          ),
+        ]}
+      />
+      <Choice name="role" all="All roles" choices={choicesOf(services.map(({ role }) => role))} />
+      <Choice
+        name="project"
+        all="All projects"
+        choices={sources.map((source) => [projectInAddress(source), projectName(source)])}
+      />
+      <Choice
+        name="host"
+        all="All hosts"
+        choices={choicesOf(store.hosts.all().map(({ name }) => name))}
+      />
+      {isFiltering(filter) && (
+        <button
+          type="button"
+          onClick={() => setQuery(Object.fromEntries(filterNames.map((name) => [name, null])))}
+        >
+          Clear filters
+        </button>
+      )}
+    </search>
+  );
+}
+
+/** The empty state of the service list, which explains how to add the first service. */
+function FirstSteps() {
+  return (
+    <section class="card first-steps">
+      <h1>No services yet</h1>
+      <p>
+        A service is a container image that the cluster keeps running, with as many instances as you
+        choose, on hosts that have a given role. If a host fails, its instances restart on other
+        hosts.
+      </p>
+      <ul>
+        <li>
+          <h2>From an image</h2>
+          <p>Enter an image name, a port and a role.</p>
+          <a class="button main" href={at(['services', 'new'])}>
+            <Icon shapes={plus} />
+            Add service
+          </a>
+        </li>
+        <li>
+          <h2>From a Compose file</h2>
+          <p>
+            Upload or paste the file. A <code>docker run</code> command also works.
+          </p>
+          <a class="button" href={at(['services', 'new'], { by: 'file' })}>
+            Add from a file
+          </a>
+        </li>
+        <li>
+          <h2>From the command line</h2>
+          <p>On any host, run this in the directory of a Compose file:</p>
+          <code>trellis apply --wait</code>
+        </li>
+      </ul>
+    </section>
+  );
 }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { LiveService } from '../../../daemon/live/topics.ts';
 import { filterOf, matchesFilter } from '../../../daemon/ui/services/filter.ts';
-import { arrange, keepOrder } from '../../../daemon/ui/services/list-order.ts';
+import { arrange, keepOrder, projectSummary } from '../../../daemon/ui/services/list-order.ts';
 import { causeOf, countsOf, totalsOf } from '../../../daemon/ui/services/status-format.ts';
 import { describeProjectRemoval } from '../../../daemon/ui/services/removal-notes.ts';
 
@@ -102,6 +102,21 @@ describe('sorting the service list', () => {
     const groups = arrange([service('a'), service('b', { condition: 'down' })]);
     expect(keepOrder(groups, groups)).toEqual({ groups, moved: 0 });
   });
+});
+
+test('counts the unhealthy services of a project in its heading, although they are listed apart', () => {
+  const rows = [
+    service('a', { source: 'shop' }),
+    service('b', { source: 'shop', condition: 'down' }),
+    service('c', { source: 'shop', condition: 'unhealthy' }),
+    service('d', { source: 'command' }),
+    service('e', { condition: 'unhealthy' }),
+    service('f', { source: 'zoo' }),
+  ];
+  expect(arrange(rows)).toContainEqual({ source: 'shop', services: ['a'] });
+  expect(projectSummary(rows, 'shop')).toEqual({ text: '3 services, 2 unhealthy', tone: 'bad' });
+  expect(projectSummary(rows, '')).toEqual({ text: '2 services, 1 unhealthy', tone: 'warn' });
+  expect(projectSummary(rows, 'zoo')).toEqual({ text: '1 service', tone: null });
 });
 
 describe('filtering the service list', () => {
