@@ -48,7 +48,7 @@ export function leaseFactOf(
     unfit: leases
       .filter(isUnfit)
       .slice(0, unfitMax)
-      .map(({ name, why }) => ({ name, why: why.slice(0, whyCharsMax) })),
+      .map(({ name, why }) => ({ name, why: shortened(why) })),
     ...grantedBy(status, self),
   };
 }
@@ -92,6 +92,14 @@ function configToPublish(
 }
 
 const whyCharsMax = 120;
+
+/** Ends a long reason with an ellipsis after its last whole word. Only a first word that is too long is cut. */
+function shortened(why: string): string {
+  if (why.length <= whyCharsMax) return why;
+  const words = /^(.*\S)\s/s.exec(why.slice(0, whyCharsMax))?.[1];
+  return `${words ?? why.slice(0, whyCharsMax - 1)}…`;
+}
+
 /**
  * The maximum number of leases that a host's published status lists as impossible for it to acquire. The status has a
  * size limit, and this list is mainly for display.

@@ -462,6 +462,18 @@ describe('lease status facts', () => {
     });
   });
 
+  test('end a long reason at a word boundary with an ellipsis, within 120 characters', () => {
+    const published = (why: string) =>
+      leaseFactOf(status([lease({ mayAcquire: false, why })]), 7441, h1, []).unfit[0]?.why;
+    const start = 'x'.repeat(110);
+    expect(published(`${start} 123456789`)).toBe(`${start} 123456789`);
+    expect(published(`${start} is downloading`)).toBe(`${start} is…`);
+    expect(published(`${start} is  downloading`)).toBe(`${start} is…`);
+    expect(published(`${start} 12345678 more`)).toBe(`${start} 12345678…`);
+    expect(published(`${start} 123456789 more`)).toBe(`${start}…`);
+    expect(published('x'.repeat(200))).toBe(`${'x'.repeat(119)}…`);
+  });
+
   test('include the voter configuration on voters, and on other hosts only while no voter publishes it', () => {
     const two = [h1, h3];
     const own = chosen(4, 0, two);
