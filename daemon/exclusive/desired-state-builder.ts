@@ -3,7 +3,7 @@
  * acquire now, and which hosts should vote. If this host has to wait for something, the reason is included.
  */
 import type { HostId } from '../../crdt/ids.ts';
-import { nextWanted } from '../lease/chain/voters.ts';
+import { nextWanted, type VoterHost } from '../lease/chain/voters.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { LocalMember } from '../member/local-member.ts';
 import { holdersOf } from '../plan/leases/holders.ts';
@@ -13,15 +13,16 @@ import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
 import { FirstPlacement } from './first-placement.ts';
 import type { Founding } from './founding.ts';
 import { CatchUp, leasesAwaitingCatchUp } from './catch-up.ts';
-import { gatherLeaseInput, leaseFactsOf, rivalsOf, standbyInput } from './input.ts';
+import { gatherLeaseInput, leaseFactsOf, rivalsOf } from './input.ts';
 import type { LeaseLink } from './link.ts';
 import { PrimaryWait } from './primary-wait.ts';
 import type { LeaseProbes } from './probes.ts';
-import { Standbys } from './standbys.ts';
+import { Standbys, type StandbyInput } from './standbys.ts';
 import type { StartWatch } from './start-failures.ts';
 import type { StorageEpochs } from './storage-epochs.ts';
-import { VoterHosts } from './voter-hosts.ts';
 import type { LeaseWorkload } from './workload.ts';
+import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import { envMembers } from './members.ts';
 
 export interface DesiredStateBuilderParts {
   readonly member: LocalMember;
@@ -48,7 +49,7 @@ export class DesiredStateBuilder {
   readonly #standbys = new Standbys();
   readonly #catchUp = new CatchUp();
   readonly #primaryWait = new PrimaryWait();
-  readonly #voterHosts = new VoterHosts();
+  readonly #deadSinceMs = new Map<HostId, number>();
   #startedAtMs = 0;
   #hasScanned = false;
   /** True if this host is about to leave the cluster and so acquires no more leases. */
@@ -164,10 +165,26 @@ export class DesiredStateBuilder {
     });
   }
 
-  #standbyInput(outlooks = evaluateLeases(this.#input())): ReturnType<typeof standbyInput> {
+  #standbyInput(outlooks = evaluateLeases(this.#input())): StandbyInput {
+    const { node } = this.#parts.member;
     const nowMs = this.#parts.clock.monotonicMs();
     const deferredToOthers = this.#deferredToOthers(outlooks);
-    return standbyInput(this.#parts.member.node, outlooks, { nowMs, deferredToOthers });
+    const rival = rivalsOf(node);
+    const plan = node.committedPlan()?.pointerHash;
+    const owners = new Map(node.hosts().map((host) => [host.id, host.node]));
+    return {
+      nowMs,
+      deferredToOthers,
+      self: node.self.host,
+      subjects: outlooks.map(({ subject }) => subject),
+      holders: holdersOf(leaseFactsOf(node)),
+      rival: (id) => {
+        const [found, owner] = [rival(id), owners.get(id)];
+        if (found === null || owner === undefined) return null;
+        const fact = node.fact('host', owner)?.value as HostFact | undefined;
+        return { ...found, isOnPlan: fact?.plan === plan };
+      },
+    };
   }
 
   /** Returns the desired voters, or null while the current ones are unknown to this host. */
@@ -175,11 +192,42 @@ export class DesiredStateBuilder {
     const { member, clock, link } = this.#parts;
     const current = link.status()?.chosen?.config.voters;
     if (current === undefined) return null;
-    const hosts = this.#voterHosts.look(member.node, {
-      current,
-      nowMs: clock.monotonicMs(),
-      isLeaving: this.isLeaving,
-    });
+    const hosts = this.#voterHosts(current, clock.monotonicMs());
     return nextWanted({ hosts, current, operatorChoice: member.node.envView().voters });
+  }
+
+  /** Collects what is needed to choose voters among the environment's hosts, and tracks how long each has been dead. */
+  #voterHosts(current: readonly HostId[], nowMs: number): readonly VoterHost[] {
+    const { node } = this.#parts.member;
+    const facts = leaseFactsOf(node);
+    const guarded = new Set(
+      facts.flatMap(({ host, fact }) => (fact.leasePort === 0 ? [] : [host])),
+    );
+    const lostState = new Set(
+      facts.flatMap(({ host, fact }) => (fact.hasForgotten === true ? [host] : [])),
+    );
+    const members = envMembers(node);
+    const known = new Set(members.map(({ id }) => id));
+    for (const host of this.#deadSinceMs.keys())
+      if (!known.has(host)) this.#deadSinceMs.delete(host);
+    return members.map(({ id, node: owner, meta, liveness }) => {
+      if (liveness !== 'dead') this.#deadSinceMs.delete(id);
+      else if (!this.#deadSinceMs.has(id)) this.#deadSinceMs.set(id, nowMs);
+      const sinceMs = this.#deadSinceMs.get(id);
+      const isSelf = id === node.self.host;
+      const fact = node.fact('host', owner)?.value as Partial<HostFact> | undefined;
+      return {
+        host: id,
+        deadForMs: sinceMs === undefined ? null : nowMs - sinceMs,
+        // Hosts do not report their uptime yet, so voters are chosen by their location and a hash instead.
+        uptimeMs: 0,
+        location: meta['location'] ?? '',
+        isWitness: meta['witness'] === 'true',
+        isNever: meta['voter'] === 'never',
+        isMute: !isSelf && !guarded.has(id) && !current.includes(id),
+        hasForgotten: lostState.has(id),
+        isLeaving: isSelf ? this.isLeaving : fact?.isLeaving === true,
+      };
+    });
   }
 }

@@ -33,6 +33,7 @@ export interface FirstPlacementInput {
  * became exclusive.
  */
 type Stage = 'unheard' | 'ending' | 'preparing' | 'ready' | 'failed';
+type StageReader = (host: HostId, lease: LeaseName, services: readonly ObjectId[]) => Stage;
 
 /** How long to wait for a preferred host that has not reported any progress, or is ready but does not start. */
 const silentMsMax = 5_000;
@@ -67,7 +68,7 @@ export class FirstPlacement {
       return epoch === 0 && history.length === 0 && !input.held.has(lease);
     });
     const { nowMs } = input;
-    const stages = new Stages(input);
+    const stageOf = stageReader(input);
     const waits = new Map<LeaseName, Wait>();
     const refusals = new Map<LeaseName, string>();
     for (const { subject, candidates } of fresh) {
@@ -82,7 +83,7 @@ export class FirstPlacement {
       const place = hosts.indexOf(input.self);
       // If this host is not a candidate, for example because it is missing the files, all candidates take precedence.
       const first = hosts.slice(0, place < 0 ? hosts.length : place).find((host) => {
-        const stage = stages.of(host, lease, services);
+        const stage = stageOf(host, lease, services);
         if (host === home) return isHomeAwaited(stage, wait, nowMs, graceMs);
         const maxMs = stage === 'preparing' ? preparingMsMax : silentMsMax;
         return stage !== 'failed' && nowMs - wait.sinceMs < maxMs;
@@ -110,16 +111,16 @@ function isHomeAwaited(stage: Stage, wait: Wait, nowMs: number, graceMs: number)
 }
 
 /** Determines how far each host is in preparing a workload, parsing the status that the host published only once. */
-class Stages {
-  readonly #rival: FirstPlacementInput['rival'];
-  readonly #byHost = new Map<HostId, ReadonlyMap<string, InstanceFact> | null>();
-
-  constructor({ rival }: FirstPlacementInput) {
-    this.#rival = rival;
-  }
-
-  of(host: HostId, lease: LeaseName, services: readonly ObjectId[]): Stage {
-    const all = this.#reported(host);
+function stageReader({ rival }: FirstPlacementInput): StageReader {
+  // Each host's instances by service (an exclusive service has only one), or null if the host cannot start anything.
+  const byHost = new Map<HostId, ReadonlyMap<string, InstanceFact> | null>();
+  return (host, lease, services) => {
+    if (!byHost.has(host)) {
+      const found = rival(host);
+      const instances = found && reportedInstances(found.docker);
+      byHost.set(host, instances && new Map(instances.map((one) => [one.serviceId, one])));
+    }
+    const all = byHost.get(host) ?? null;
     if (all === null) return 'failed';
     const states = services.map((service) => {
       const instance = all.get(service);
@@ -131,20 +132,5 @@ class Stages {
     if (has('waiting', 'pulling')) return 'preparing';
     if (!states.includes(null)) return 'ready';
     return services.some((service) => all.has(service)) ? 'ending' : 'unheard';
-  }
-
-  /**
-   * Returns the host's instances by service (an exclusive service has only one), or null if the host cannot start
-   * anything.
-   */
-  #reported(host: HostId): ReadonlyMap<string, InstanceFact> | null {
-    const known = this.#byHost.get(host);
-    if (known !== undefined) return known;
-    const rival = this.#rival(host);
-    const all =
-      rival &&
-      new Map(reportedInstances(rival.docker).map((one) => [one.serviceId as string, one]));
-    this.#byHost.set(host, all);
-    return all;
-  }
+  };
 }

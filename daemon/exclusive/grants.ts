@@ -30,23 +30,16 @@ export function grantsOf(
     ({ host, fact }) => voters.includes(host) && fact.granted !== undefined,
   );
   if (voters.length === 0 || reporters.length < majority) return null;
-  const reported = new Map<LeaseName, Holder[]>();
-  for (const { fact } of reporters) {
-    for (const { name, epoch, host } of fact.granted ?? []) {
-      const reports = reported.get(name) ?? [];
-      reports.push({ epoch, host: host as HostId });
-      reported.set(name, reports);
-    }
-  }
+  const granted = reporters.flatMap(({ fact }) => fact.granted ?? []);
   const grants = new Map<LeaseName, Grant>();
-  for (const [name, reports] of reported) {
+  for (const [name, reports] of Map.groupBy(granted, (report) => report.name)) {
     // Find the highest epoch in which the lease may have been granted. Any higher epoch is ruled out, because a
     // majority of voters report lower ones.
     const epoch = reports.map((report) => report.epoch).toSorted((a, b) => a - b)[majority - 1];
     if (epoch === undefined) continue;
     const named = reports.filter((report) => report.epoch === epoch).map(({ host }) => host);
     const host = named.find((one) => named.filter((other) => other === one).length >= majority);
-    grants.set(name, { epoch, host: host ?? null });
+    grants.set(name, { epoch, host: (host ?? null) as HostId | null });
   }
   return grants;
 }

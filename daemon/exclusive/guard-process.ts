@@ -132,9 +132,7 @@ function guardProgram(): string {
 
 function guardEnvironment(): NodeJS.ProcessEnv {
   const kept = ['PATH', 'TRELLIS_BOOT_ID_PATH', 'DOCKER_HOST', 'NODE_COMPILE_CACHE'];
-  const values = kept.flatMap((name) => {
-    const value = process.env[name];
-    return value === undefined ? [] : [[name, value] as const];
-  });
+  // `spawn` leaves out the variables that are undefined.
+  const values = kept.map((name) => [name, process.env[name]] as const);
   return { ...guardMallocSettings, ...Object.fromEntries(values) };
 }

@@ -144,9 +144,9 @@ export class LeaseHolds {
     dueMs: number,
     signal: AbortSignal,
   ): Promise<Epoch> {
-    const { guard, clock } = this.#options;
-    const lease = this.#lease(name, options);
-    const { epochMin = 0 } = options;
+    const { guard, clock, self } = this.#options;
+    const { title = name, profile = 'wan', epochMin = 0 } = options;
+    const lease = leaseByCommand({ name, title, profile, self, hosts: this.#options.hosts() });
     for (;;) {
       const waitMs = Math.max(0, dueMs - clock.monotonicMs());
       const command = { kind: 'acquire', lease, waitMs, epochMin } as const;
@@ -209,11 +209,6 @@ export class LeaseHolds {
   async #pause(forMs: number, signal: AbortSignal): Promise<void> {
     await new Promise<void>((resolve) => this.#options.clock.setTimer(forMs, resolve));
     signal.throwIfAborted();
-  }
-
-  #lease(name: LeaseName, { title = name, profile = 'wan' }: HoldOptions): LeaseDesired {
-    const { self } = this.#options;
-    return leaseByCommand({ name, title, profile, self, hosts: this.#options.hosts() });
   }
 
   #toError(name: LeaseName, reply: GuardReply & { readonly isOk: false }): ClusterError {

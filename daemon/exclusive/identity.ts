@@ -2,14 +2,16 @@
  * Creates the guard's key and certificate. The daemon does this before starting the guard, because signing needs the
  * host key, which the guard must not have.
  */
-import { mkdirSync, readFileSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { hex, unhex, type ClusterId, type HostId } from '../../crdt/ids.ts';
 import { keyPairFromSeed, systemCrypto } from '../crypto.ts';
 import { certifyLeaseKey, readLeaseCertificate } from '../lease/wire/certificate.ts';
 import { guardStateFiles } from '../lease/guard-start.ts';
 import type { KeyPair, Random } from '../ports.ts';
-import { isNotFound, privateDirMode, writeFileDurablySync } from '../store/durable.ts';
+import { privateDirMode, writeFileDurablySync } from '../store/durable.ts';
+import { readText } from '../store/latest-file.ts';
+import { jsonOrNull } from '../guard/json.ts';
 
 /**
  * Creates the key and certificate in `<state>/lease` if they are missing or belong to another member. Losing the key
@@ -31,7 +33,9 @@ export function ensureLeaseIdentity(
   );
   if (saved === null) writeFileDurablySync(keyFile, Buffer.from(`${hex(seed)}\n`));
   const certificateFile = join(dir, guardStateFiles.certificate);
-  if (readCertificate(certificateFile)?.sig !== wanted.sig)
+  // A certificate that is corrupt, perhaps from a power failure, is recreated.
+  const certificate = readLeaseCertificate(jsonOrNull(readText(certificateFile)), systemCrypto);
+  if (certificate?.sig !== wanted.sig)
     writeFileDurablySync(certificateFile, Buffer.from(`${JSON.stringify(wanted)}\n`));
 }
 
@@ -41,24 +45,4 @@ const seedBytes = 32;
 function readSeed(path: string): Uint8Array | null {
   const seed = unhex((readText(path) ?? '').trim());
   return seed?.length === seedBytes ? seed : null;
-}
-
-function readCertificate(path: string): ReturnType<typeof readLeaseCertificate> {
-  const text = readText(path);
-  if (text === null) return null;
-  try {
-    return readLeaseCertificate(JSON.parse(text), systemCrypto);
-  } catch {
-    // The file is corrupt, perhaps from a power failure, and will be recreated.
-    return null;
-  }
-}
-
-function readText(path: string): string | null {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    if (isNotFound(error)) return null;
-    throw error;
-  }
 }

@@ -10,13 +10,12 @@ import { storageFactsOf } from './storage-facts.ts';
 import type { GuardStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { FirstPlacementInput } from './first-placement.ts';
-import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
+import type { LeaseDesiredInput } from './desired.ts';
 import type { LeaseApi } from './api.ts';
 import { leaseTopic, readLeaseFact, type HostLeaseFact } from './facts.ts';
 import { trustedLeaseFact } from './grants.ts';
 import type { TrellisNode } from '../node.ts';
 import type { FactEntry, NodeApi } from '../node-api.ts';
-import type { StandbyInput } from './standbys.ts';
 import { holdersOf, isHeld } from '../plan/leases/holders.ts';
 import { reportedInstances } from '../plan/reported.ts';
 import { envMembers } from './members.ts';
@@ -80,10 +79,8 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
     unready: new Map(),
     isNearlyReady: (lease, others) => {
       const rival = rivalsOf(node);
-      return local.isNearlyReady(
-        lease,
-        others.every((host) => failsWith(lease, rival(host))),
-      );
+      const isSharedFault = others.every((host) => failsWith(lease, rival(host)));
+      return local.isNearlyReady(lease, isSharedFault);
     },
     containers: containersOf(node.fact('docker', self.node)),
   };
@@ -124,29 +121,6 @@ export function rivalsOf(node: TrellisNode): FirstPlacementInput['rival'] {
     const host = hosts.get(id);
     if (host?.liveness !== 'alive' || facts.get(id)?.gateFault !== null) return null;
     return { name: host.name, docker: node.fact('docker', host.node)?.value };
-  };
-}
-
-/** Builds the input for `standbys.ts`, which documents the fields. */
-export function standbyInput(
-  node: TrellisNode,
-  outlooks: readonly LeaseEvaluation[],
-  rest: Pick<StandbyInput, 'nowMs' | 'deferredToOthers'>,
-): StandbyInput {
-  const rival = rivalsOf(node);
-  const plan = node.committedPlan()?.pointerHash;
-  const owners = new Map(node.hosts().map((host) => [host.id, host.node]));
-  return {
-    ...rest,
-    self: node.self.host,
-    subjects: outlooks.map(({ subject }) => subject),
-    holders: holdersOf(leaseFactsOf(node)),
-    rival: (id) => {
-      const [found, owner] = [rival(id), owners.get(id)];
-      if (found === null || owner === undefined) return null;
-      const fact = node.fact('host', owner)?.value as HostFact | undefined;
-      return { ...found, isOnPlan: fact?.plan === plan };
-    },
   };
 }
 

@@ -23,7 +23,6 @@ import { holdersOf, isHeld } from '../plan/leases/holders.ts';
 import { plannerLeaseOf, type Grants, type Holder } from '../plan/leases/leases.ts';
 import type { PlanningLeases } from '../plan/leases/planning-leases.ts';
 import type { Clock, KeyPair, Log, Random, Timer } from '../ports.ts';
-import { diskProgress } from './disk-progress.ts';
 import { Founding } from './founding.ts';
 import { GrantCache } from './grants.ts';
 import { isGuardOfServiceManager, removeGates } from './guard-process.ts';
@@ -37,7 +36,7 @@ import { exitGuard, giveUpLeases } from './leave.ts';
 import { LeaseLink } from './link.ts';
 import { MoveCommands } from './move-commands.ts';
 import { LocalLeaseFact } from './local-fact.ts';
-import { LeaseProbes } from './probes.ts';
+import { LeaseProbes, diskProgress } from './probes.ts';
 import { StartWatch } from './start-failures.ts';
 import { StorageEpochs } from './storage-epochs.ts';
 import { LeaseWorkload, type StorageControl } from './workload.ts';
@@ -314,10 +313,9 @@ export class Leases implements PlanningLeases {
     this.#ownFact.publish();
     const pushed = this.#desiredState.push();
     if (pushed !== null && !this.#desiredState.isLeaving)
-      this.#moves.look(pushed.input, pushed.outlooks, {
-        failing: this.#starts.failing,
-        isBusy: (lease) => this.runner.isBusy(lease),
-      });
+      this.#moves.look(pushed.input, pushed.outlooks, this.#starts.failing, (lease) =>
+        this.runner.isBusy(lease),
+      );
   }
 
   #tick(): void {

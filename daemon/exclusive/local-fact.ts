@@ -12,24 +12,22 @@ import type { LeaseLink } from './link.ts';
 
 const graceMs = 5_000;
 
+interface LocalLeaseFactParts {
+  readonly member: LocalMember;
+  readonly link: Pick<LeaseLink, 'status' | 'leasePort' | 'unguarded'>;
+  readonly clock: Clock;
+}
+
 export class LocalLeaseFact {
-  readonly #member: LocalMember;
-  readonly #link: Pick<LeaseLink, 'status' | 'leasePort' | 'unguarded'>;
-  readonly #clock: Clock;
+  readonly #parts: LocalLeaseFactParts;
   readonly #startedMs: number;
   #isPublished = false;
   #status: GuardStatus | null = null;
   #port = 0;
   #lostAtMs: number | null = null;
 
-  constructor(parts: {
-    readonly member: LocalMember;
-    readonly link: Pick<LeaseLink, 'status' | 'leasePort' | 'unguarded'>;
-    readonly clock: Clock;
-  }) {
-    this.#member = parts.member;
-    this.#link = parts.link;
-    this.#clock = parts.clock;
+  constructor(parts: LocalLeaseFactParts) {
+    this.#parts = parts;
     this.#startedMs = parts.clock.monotonicMs();
   }
 
@@ -43,27 +41,28 @@ export class LocalLeaseFact {
 
   /** Records a new status from the guard, or that the guard has become unreachable. */
   look(): void {
-    const status = this.#link.status();
+    const status = this.#parts.link.status();
     if (status === null) {
-      this.#lostAtMs ??= this.#clock.monotonicMs();
+      this.#lostAtMs ??= this.#parts.clock.monotonicMs();
       return;
     }
     this.#lostAtMs = null;
     this.#status = status;
-    this.#port = this.#link.leasePort;
+    this.#port = this.#parts.link.leasePort;
   }
 
   publish(): void {
+    const { member, link, clock } = this.#parts;
     // After a daemon restart, wait for the guard process's first report. Publishing an empty lease status would make
     // other hosts drop their routes to the services that run here.
-    if (this.#status === null && this.#clock.monotonicMs() - this.#startedMs < graceMs) return;
+    if (this.#status === null && clock.monotonicMs() - this.#startedMs < graceMs) return;
     this.#isPublished = true;
-    const { node } = this.#member;
-    const isLost = this.#lostAtMs !== null && this.#clock.monotonicMs() - this.#lostAtMs >= graceMs;
+    const { node } = member;
+    const isLost = this.#lostAtMs !== null && clock.monotonicMs() - this.#lostAtMs >= graceMs;
     const status = isLost ? null : this.#status;
     const port = status === null ? 0 : this.#port;
     const fact = leaseFactOf(status, port, node.self.host, leaseFactsOf(node));
-    const parked = this.#link.unguarded().map(({ name, epoch, state }) => ({ name, epoch, state }));
+    const parked = link.unguarded().map(({ name, epoch, state }) => ({ name, epoch, state }));
     node.publishFact(leaseTopic, isLost ? { ...fact, held: parked } : fact);
   }
 }

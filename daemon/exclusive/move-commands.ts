@@ -3,7 +3,7 @@
  * may refuse.
  */
 import type { Service } from '../../crdt/objects.ts';
-import type { GuardCommand, GuardStatus } from '../lease/guard-api.ts';
+import type { GuardCommand } from '../lease/guard-api.ts';
 import { isServiceOrStorageLease, type LeaseName } from '../lease/model.ts';
 import { isImmediateDrain } from '../plan/moves/deferred-moves.ts';
 import { waitTogetherUntilMs } from '../plan/schedule/windows.ts';
@@ -14,25 +14,23 @@ import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
 import { eligibilityFromFacts } from './facts.ts';
 import { LeaseMoves, movesWithinHour, type MoveInput } from './moves.ts';
 
+interface MoveCommandsParts {
+  readonly link: Pick<LeaseApi, 'status' | 'command'>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
 export class MoveCommands {
-  readonly #link: Pick<LeaseApi, 'status' | 'command'>;
-  readonly #clock: Clock;
-  readonly #log: Log;
+  readonly #parts: MoveCommandsParts;
   readonly #moves = new LeaseMoves();
 
-  constructor(parts: {
-    readonly link: Pick<LeaseApi, 'status' | 'command'>;
-    readonly clock: Clock;
-    readonly log: Log;
-  }) {
-    this.#link = parts.link;
-    this.#clock = parts.clock;
-    this.#log = parts.log;
+  constructor(parts: MoveCommandsParts) {
+    this.#parts = parts;
   }
 
   /** Whether a handover of the lease was requested and may happen at any time. See `LeaseMoves.isLeaving`. */
   isLeaving(lease: LeaseName): boolean {
-    return this.#moves.isLeaving(lease, this.#clock.monotonicMs());
+    return this.#moves.isLeaving(lease, this.#parts.clock.monotonicMs());
   }
 
   /**
@@ -42,31 +40,32 @@ export class MoveCommands {
   look(
     input: LeaseDesiredInput,
     outlooks: readonly LeaseEvaluation[],
-    {
-      failing,
-      isBusy,
-    }: Pick<MoveInput, 'failing'> & { isBusy(this: void, lease: LeaseName): boolean },
+    failing: MoveInput['failing'],
+    isBusy: (lease: LeaseName) => boolean,
   ): void {
-    const status = this.#link.status();
+    const status = this.#parts.link.status();
     if (status === null) return;
     const active = new Set(
       status.leases.filter(({ state }) => state === 'active').map(({ name }) => name),
     );
     const moves = this.#moves.decide({
-      nowMs: this.#clock.monotonicMs(),
+      nowMs: this.#parts.clock.monotonicMs(),
       self: input.self,
       outlooks,
       active,
       isFit: eligibilityFromFacts(input),
       failing,
-      movesOf: (lease) => this.#movesOf(status, lease),
+      movesOf: (lease) => {
+        const history = status.leases.find(({ name }) => name === lease)?.history ?? [];
+        return movesWithinHour(history, this.#parts.clock.wallMs());
+      },
       isWaiting: ({ services }) => this.#isWaiting(services, input),
       isBusy: (lease) => !isImmediateDrain(input.view, input.self) && isBusy(lease),
       isFrozen: input.view.isFrozen || input.view.hosts.get(input.self)?.isFrozen === true,
     });
     for (const move of moves) {
       const { lease: name, reason } = move;
-      this.#log.info('lease.moving', { name, kind: move.kind, reason });
+      this.#parts.log.info('lease.moving', { name, kind: move.kind, reason });
       if (move.kind === 'release') this.#sendCommand({ kind: 'release', name, reason });
       else this.#sendCommand({ kind: 'switch', name, to: move.to, reason });
     }
@@ -81,27 +80,19 @@ export class MoveCommands {
   }
 
   #isWaiting(services: readonly Service[], { self, view }: LeaseDesiredInput): boolean {
-    const time = { wallMs: this.#clock.wallMs(), offsetOf: zoneOffset };
+    const time = { wallMs: this.#parts.clock.wallMs(), offsetOf: zoneOffset };
     return !isImmediateDrain(view, self) && waitTogetherUntilMs(services, view, time) !== null;
   }
 
-  #movesOf({ leases }: GuardStatus, lease: string): number {
-    const history = leases.find(({ name }) => name === lease)?.history ?? [];
-    return movesWithinHour(history, this.#clock.wallMs());
-  }
-
   #sendCommand(command: GuardCommand): void {
-    this.#link.command(command, new AbortController().signal).then(
+    const { link, log } = this.#parts;
+    const { kind } = command;
+    link.command(command, new AbortController().signal).then(
       (reply) => {
         if (!reply.isOk)
-          this.#log.info('guard.refused', {
-            command: command.kind,
-            failure: reply.code,
-            ...reply.details,
-          });
+          log.info('guard.refused', { command: kind, failure: reply.code, ...reply.details });
       },
-      (error: unknown) =>
-        this.#log.debug('guard.not-told', { command: command.kind, error: String(error) }),
+      (error: unknown) => log.debug('guard.not-told', { command: kind, error: String(error) }),
     );
   }
 }

@@ -234,7 +234,7 @@ export class JobScheduler {
   }
 
   async #held(entry: Entry, tick: number, hold: Hold): Promise<void> {
-    const { id } = entry.job;
+    const { id, everyMs } = entry.job;
     const before = newestRun(id, knownRuns(this.#options.node));
     // The latest run started is either this one or a later one, which a host whose clock is ahead may have started.
     const begun = Math.max(tick, Math.floor((hold.epoch - 1) / epochsPerTick));
@@ -246,7 +246,11 @@ export class JobScheduler {
     this.#record({ id, tick, epoch: hold.epoch, state: 'started' });
     this.#options.log.info('job.begun', { id, tick, epoch: hold.epoch });
     if (before !== null && before.tick < tick) this.#reportSkipped(before, tick);
-    const limit = this.#limit(entry.job);
+    // Abort a run that is still going when the next one is due.
+    const limit = new AbortController();
+    const timer = this.#options.clock.setTimer(everyMs, () =>
+      limit.abort(new Error(`job ${id} took longer than ${everyMs} ms`)),
+    );
     const signal = AbortSignal.any([hold.signal, limit.signal]);
     const { epoch } = hold;
     try {
@@ -266,17 +270,8 @@ export class JobScheduler {
       });
       throw error;
     } finally {
-      limit.timer.cancel();
+      timer.cancel();
     }
-  }
-
-  /** Returns a signal that aborts a run that is still going when the next one is due. */
-  #limit({ id, everyMs }: Job): { readonly signal: AbortSignal; readonly timer: Timer } {
-    const controller = new AbortController();
-    const timer = this.#options.clock.setTimer(everyMs, () =>
-      controller.abort(new Error(`job ${id} took longer than ${everyMs} ms`)),
-    );
-    return { signal: controller.signal, timer };
   }
 
   #record(run: JobRecord): void {

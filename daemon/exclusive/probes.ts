@@ -8,6 +8,7 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock, Log, Timer } from '../ports.ts';
 import { isNotFound } from '../store/durable.ts';
+import { readFileSync, statSync } from 'node:fs';
 
 const probeEveryMs = 1_000;
 /** The disk counts as failing if the probe's write is pending and no other I/O completes for this long. */
@@ -153,3 +154,42 @@ export class LeaseProbes {
 }
 
 const probeFile = 'lease-probe';
+
+/** The indexes of the completed reads and writes in `/sys/dev/block/…/stat`. */
+const finishedFields = [0, 4];
+
+/**
+ * Returns a function that reads the number of completed I/O operations on the directory's disk, or null if the kernel
+ * reports none. A busy disk delays a new write but completes others, whereas a failing disk completes none. Reading the
+ * kernel's counters needs no disk access.
+ */
+export function diskProgress(directory: string): () => number | null {
+  const file = statFileOf(directory);
+  return () => {
+    if (file === null) return null;
+    try {
+      const fields = readFileSync(file, 'latin1').trim().split(/\s+/).map(Number);
+      const sum = finishedFields.reduce((total, field) => total + (fields[field] ?? Number.NaN), 0);
+      return Number.isFinite(sum) ? sum : null;
+    } catch {
+      // The statistics file may be inaccessible if the daemon runs in a container.
+      return null;
+    }
+  };
+}
+
+/**
+ * Returns the path of the disk's statistics file, or null if the file system has no block device (tmpfs, overlay or a
+ * network file system).
+ */
+function statFileOf(directory: string): string | null {
+  try {
+    const { dev } = statSync(directory, { bigint: true });
+    const major = ((dev >> 8n) & 0xfffn) | ((dev >> 32n) & ~0xfffn);
+    const minor = (dev & 0xffn) | ((dev >> 12n) & ~0xffn);
+    return major === 0n ? null : `/sys/dev/block/${major}:${minor}/stat`;
+  } catch {
+    // The directory does not exist yet, so its disk is unknown.
+    return null;
+  }
+}

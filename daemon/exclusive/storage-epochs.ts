@@ -15,6 +15,7 @@ import type { NodeApi } from '../node-api.ts';
 import type { Log } from '../ports.ts';
 import { highestEpochs, storageEpochsTopic, storageTopic } from './storage-facts.ts';
 import { LatestFile } from '../store/latest-file.ts';
+import { jsonOrNull } from '../guard/json.ts';
 
 export interface StorageEpochsOptions {
   readonly node: Pick<NodeApi, 'env' | 'self' | 'facts' | 'publishFact' | 'leaseGrants'>;
@@ -32,7 +33,8 @@ export class StorageEpochs {
   constructor(options: StorageEpochsOptions) {
     this.#options = options;
     this.#file = new LatestFile(join(options.dir, 'storage-epochs.json'));
-    this.#merge(parsed(this.#file.read()));
+    // If the file is corrupt, the epochs are relearned from other hosts.
+    this.#merge(jsonOrNull(this.#file.read()));
     this.#isPublished = this.#epochs.byId.size + this.#uses.byId.size === 0;
   }
 
@@ -113,17 +115,5 @@ class Highest {
   forget(live: ReadonlySet<string>): void {
     for (const id of this.byId.keys())
       if (this.byId.size > storageMax && !live.has(id)) this.byId.delete(id);
-  }
-}
-
-/**
- * Parses the saved storage epochs, or returns null if the file is corrupt. The epochs are then relearned from other
- * hosts.
- */
-function parsed(text: string | null): unknown {
-  try {
-    return text === null ? null : (JSON.parse(text) as unknown);
-  } catch {
-    return null;
   }
 }

@@ -136,10 +136,6 @@ export class LeaseWorkload {
     return isStorage(lease) ? (this.#storage?.problemOf(lease) ?? null) : null;
   }
 
-  #behind(lease: LeaseName): string | null {
-    return isStorage(lease) ? (this.#storage?.behindOf(lease) ?? null) : null;
-  }
-
   /** Gracefully restarts all containers under a lease that this host holds. */
   restart(name: LeaseName): void {
     if (!this.#open().get(name)?.mayStart) return;
@@ -265,7 +261,8 @@ export class LeaseWorkload {
     this.#options.requestReconcile();
     // Also check that the local replica is up to date, because the current lease holder stops its workload as soon as
     // this host reports that it is ready.
-    const check = (): string | null => this.unpreparedReason(name) ?? this.#behind(name);
+    const behind = () => (isStorage(name) ? (this.#storage?.behindOf(name) ?? null) : null);
+    const check = (): string | null => this.unpreparedReason(name) ?? behind();
     let why = check();
     while (why !== null && clock.monotonicMs() < dueMs && !this.#ending.signal.aborted) {
       await new Promise<void>((resolve) => clock.setTimer(preparePollMs, resolve));
@@ -306,16 +303,13 @@ export class LeaseWorkload {
 
   /** Sends a response to the guard. If it is lost, the guard repeats its request or aborts the handover. */
   #sendCommand(command: GuardCommand): void {
-    this.#options.guard.command(command, this.#ending.signal).then(
+    const { guard, log } = this.#options;
+    const { kind } = command;
+    guard.command(command, this.#ending.signal).then(
       (reply) => {
-        if (!reply.isOk)
-          this.#options.log.debug('guard.refused', { command: command.kind, failure: reply.code });
+        if (!reply.isOk) log.debug('guard.refused', { command: kind, failure: reply.code });
       },
-      (error: unknown) =>
-        this.#options.log.debug('guard.not-told', {
-          command: command.kind,
-          error: reasonOf(error),
-        }),
+      (error: unknown) => log.debug('guard.not-told', { command: kind, error: reasonOf(error) }),
     );
   }
 }

@@ -22,6 +22,7 @@ import type { LeaseName } from '../lease/model.ts';
 import type { Log } from '../ports.ts';
 import { validateCommand } from './validation.ts';
 import { GuardSocket, type Connection } from './socket.ts';
+import { version } from '../version.ts';
 
 const statusMs = 50;
 /** Limits status updates to about 5% of the guard's time. */
@@ -43,7 +44,7 @@ export interface ClientEvents {
   /** Called when the client that acquired these leases disconnects. */
   onAbandoned(names: readonly LeaseName[]): void;
   status(): GuardStatus;
-  hello(): Extract<FromGuard, { kind: 'hello' }>;
+  leasePort(): number;
 }
 
 interface Waiting {
@@ -62,12 +63,11 @@ export class Clients {
   #push: NodeJS.Timeout | null = null;
   #statusCostMs = 0;
 
-  constructor(options: { readonly log: Log; readonly events: ClientEvents }) {
-    this.#events = options.events;
+  constructor(log: Log, events: ClientEvents) {
+    this.#events = events;
     this.#socket = new GuardSocket({
-      log: options.log,
+      log,
       events: {
-        onOpen: () => undefined,
         onLine: (connection, line) => this.#onLine(connection, line),
         onUnknown: (connection, kind, id) => this.#onUnknown(connection, kind, id),
         onClose: (connection) => this.#onClose(connection),
@@ -155,7 +155,13 @@ export class Clients {
     switch (line.kind) {
       case 'hello':
         connection.isGreeted = true;
-        connection.send({ ...this.#events.hello(), v: guardApiVersion });
+        connection.send({
+          kind: 'hello',
+          v: guardApiVersion,
+          version,
+          pid: process.pid,
+          leasePort: this.#events.leasePort(),
+        });
         connection.sendText(this.#statusText(null));
         return;
       case 'desired':
@@ -184,40 +190,26 @@ export class Clients {
   }
 
   #onCommand(connection: Connection, id: number, command: GuardCommand): void {
+    const refuse = (code: string, details: Record<string, string | number>): void =>
+      connection.send({ kind: 'reply', id, reply: { isOk: false, code, details } });
     const fault = validateCommand(command);
-    if (fault !== null) {
-      const details = { reason: `the guard process received an invalid command: ${fault}` };
-      connection.send({ kind: 'reply', id, reply: { isOk: false, code: 'INVALID', details } });
-      return;
-    }
-    if (this.#waiting.size >= commandsMax) {
-      const details = { max: commandsMax, what: 'pending guard commands' };
-      connection.send({ kind: 'reply', id, reply: { isOk: false, code: 'BUSY', details } });
-      return;
-    }
-    if (
-      command.kind === 'acquire' &&
-      !connection.isDaemon &&
-      this.#isToolLimitReached(connection)
-    ) {
-      const details = {
-        max: toolsMax,
-        what: 'commands that hold or wait for a lease on this host',
-      };
-      connection.send({ kind: 'reply', id, reply: { isOk: false, code: 'BUSY', details } });
-      connection.end();
-      return;
+    if (fault !== null)
+      return refuse('INVALID', {
+        reason: `the guard process received an invalid command: ${fault}`,
+      });
+    if (this.#waiting.size >= commandsMax)
+      return refuse('BUSY', { max: commandsMax, what: 'pending guard commands' });
+    const isToolAcquiring = command.kind === 'acquire' && !connection.isDaemon;
+    if (isToolAcquiring && this.#isToolLimitReached(connection)) {
+      const what = 'commands that hold or wait for a lease on this host';
+      refuse('BUSY', { max: toolsMax, what });
+      return connection.end();
     }
     // A client may release only a lease that it still holds. Otherwise, a client that had lost its lease could release
     // it after another client has acquired it.
     if (command.kind === 'release' && !this.#mayRelease(connection, command.name)) {
-      const details = { name: command.name, host: '', reason: 'this client did not acquire it' };
-      connection.send({
-        kind: 'reply',
-        id,
-        reply: { isOk: false, code: 'LEASE_NOT_HELD', details },
-      });
-      return;
+      const reason = 'this client did not acquire it';
+      return refuse('LEASE_NOT_HELD', { name: command.name, host: '', reason });
     }
     this.#lastId += 1;
     this.#waiting.set(this.#lastId, { connection, id, command });

@@ -67,7 +67,7 @@ export class Commands {
   /** Releases the leases of clients that have disconnected. */
   abandon(names: readonly LeaseName[]): void {
     for (const name of names)
-      this.#sendInternal({ kind: 'release', name, reason: 'the client that held it disconnected' });
+      void this.ask({ kind: 'release', name, reason: 'the client that held it disconnected' });
   }
 
   /** Forwards a reply from the lease state machine to the client. */
@@ -101,7 +101,7 @@ export class Commands {
     // A client acquired this lease directly, so no daemon will stop its processes gracefully. Report them as stopped,
     // which makes the guard kill them immediately.
     const { name, id } = notice;
-    this.#sendInternal({ kind: 'stopped', name, id, isStopped: true, why: '' });
+    void this.ask({ kind: 'stopped', name, id, isStopped: true, why: '' });
   }
 
   #mayAcquire(id: number, command: Extract<GuardCommand, { kind: 'acquire' }>): boolean {
@@ -145,10 +145,5 @@ export class Commands {
     const gate = this.#parts.table.get(name)?.gate ?? null;
     if (gate === null || gates === null) return {};
     return { gateProcs: gates.procsFiles(gate), leaseDir: dirs.dirOf(gate) };
-  }
-
-  #sendInternal(command: GuardCommand): void {
-    const { clients, run } = this.#parts;
-    run.enqueue({ kind: 'command', id: clients.ask(command), command });
   }
 }

@@ -14,7 +14,6 @@ import { HistoryFile, type HistorySource } from './history-file.ts';
 import type { LeaseTable } from './lease-table.ts';
 import type { Continuity } from './memory/continuity.ts';
 import type { DurableLog } from './memory/durable-state.ts';
-import { emptyStatus } from './status.ts';
 import { EventLoop, type Core } from './event-loop.ts';
 
 export interface CoreRunnerParts {
@@ -41,7 +40,8 @@ export class CoreRunner {
   readonly #history: HistoryFile;
   /** The latest desired state from the daemon, or null if none has been received. */
   desired: GuardDesired | null = null;
-  #core: Core | null = null;
+  /** The lease state machine, or null until it has started. */
+  core: Core | null = null;
   #loop: EventLoop | null = null;
   #isStarting = false;
   #isDaemonThere = false;
@@ -49,11 +49,6 @@ export class CoreRunner {
   constructor(parts: CoreRunnerParts) {
     this.#parts = parts;
     this.#history = new HistoryFile(parts.stateDir, parts.log);
-  }
-
-  /** The lease state machine, or null until it has started. */
-  get core(): Core | null {
-    return this.#core;
   }
 
   get isRunning(): boolean {
@@ -83,10 +78,7 @@ export class CoreRunner {
   }
 
   status(): GuardStatus {
-    return (
-      this.#core?.status(this.#parts.clocks.now(), Date.now()) ??
-      emptyStatus(this.desired?.env ?? '', this.desired?.self ?? ('' as HostId))
-    );
+    return this.core?.status(this.#parts.clocks.now(), Date.now()) ?? emptyStatus(this.desired);
   }
 
   counters(): Record<string, number> {
@@ -98,14 +90,14 @@ export class CoreRunner {
 
   /** Saves the state that the next guard needs to resume. Throws on failure. */
   keep(): void {
-    if (this.#core !== null && this.desired !== null)
-      this.#parts.continuity.keep(this.#core, this.desired);
+    if (this.core !== null && this.desired !== null)
+      this.#parts.continuity.keep(this.core, this.desired);
   }
 
   keepHistory(): void {
-    if (this.#core === null || this.desired === null) return;
+    if (this.core === null || this.desired === null) return;
     const { monoMs } = this.#parts.clocks.now();
-    void this.#history.keep(this.desired, this.#historyOf(this.#core), monoMs);
+    void this.#history.keep(this.desired, this.#historyOf(this.core), monoMs);
   }
 
   /** Stops processing events. */
@@ -115,9 +107,9 @@ export class CoreRunner {
 
   /** Flushes the lease history before the process exits. A hung disk does not prevent the exit. */
   async lastWrites(): Promise<void> {
-    if (this.#core === null || this.desired === null) return;
+    if (this.core === null || this.desired === null) return;
     const { monoMs } = this.#parts.clocks.now();
-    await this.#history.settle(this.desired, this.#historyOf(this.#core), monoMs);
+    await this.#history.settle(this.desired, this.#historyOf(this.core), monoMs);
   }
 
   async #start(desired: GuardDesired): Promise<void> {
@@ -139,7 +131,7 @@ export class CoreRunner {
       remembered: this.#history.read(desired, now, Date.now()),
     };
     const core = this.#parts.makeCore(start);
-    this.#core = core;
+    this.core = core;
     if (kept !== null) await continuity.resumeGates(core, desired, effects);
     fencing.traffic?.follow(table, this.desired ?? desired, core);
     this.#loop = new EventLoop({
@@ -172,4 +164,25 @@ export class CoreRunner {
       leases: () => leases().filter(({ name }) => table.isWanted(name)),
     };
   }
+}
+
+/** The status of a guard whose lease state machine has not started yet. */
+function emptyStatus(desired: GuardDesired | null): GuardStatus {
+  return {
+    v: 1,
+    env: desired?.env ?? '',
+    self: desired?.self ?? ('' as HostId),
+    session: '',
+    pid: 0,
+    version: '',
+    chosen: null,
+    voters: [],
+    hasQuorum: false,
+    silentMs: 0,
+    hasForgotten: false,
+    isParked: false,
+    gateFault: null,
+    leases: [],
+    counters: {},
+  };
 }

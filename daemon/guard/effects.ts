@@ -366,15 +366,7 @@ export class Effects {
     const gate = table.get(name)?.gate ?? null;
     // A lease without a cgroup has no processes to freeze, thaw or kill, so the operation succeeds trivially.
     if (gate === null) return withoutGate[act];
-    if (gates === null) return 'failed';
-    switch (act) {
-      case 'freeze':
-        return gates.freeze(gate);
-      case 'thaw':
-        return gates.thaw(gate);
-      case 'clear':
-        return gates.clear(gate);
-    }
+    return gates === null ? 'failed' : gates[act](gate);
   }
 
   #leaseFile({ name, epoch, authorityUntilMs }: LeaseFile): void {

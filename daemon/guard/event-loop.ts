@@ -37,12 +37,16 @@ interface Queued {
   readonly then: readonly CoreEffect[];
 }
 
+interface EventLoopOptions {
+  readonly core: Core;
+  readonly clocks: Clocks;
+  readonly run: (effects: readonly CoreEffect[]) => void;
+  readonly isGateOpen: () => boolean;
+  readonly afterTick: (events: readonly CoreEvent[], effects: readonly CoreEffect[]) => void;
+}
+
 export class EventLoop {
-  readonly #core: Core;
-  readonly #clocks: Clocks;
-  readonly #run: (effects: readonly CoreEffect[]) => void;
-  readonly #isGateOpen: () => boolean;
-  readonly #afterTurn: (events: readonly CoreEvent[], effects: readonly CoreEffect[]) => void;
+  readonly #options: EventLoopOptions;
   readonly #queue: Queued[] = [];
   #timer: NodeJS.Timeout | null = null;
   #wakeAtMs = 0;
@@ -53,18 +57,8 @@ export class EventLoop {
   turns = 0;
   #wakes = 0;
 
-  constructor(options: {
-    readonly core: Core;
-    readonly clocks: Clocks;
-    readonly run: (effects: readonly CoreEffect[]) => void;
-    readonly isGateOpen: () => boolean;
-    readonly afterTick: (events: readonly CoreEvent[], effects: readonly CoreEffect[]) => void;
-  }) {
-    this.#core = options.core;
-    this.#clocks = options.clocks;
-    this.#run = options.run;
-    this.#isGateOpen = options.isGateOpen;
-    this.#afterTurn = options.afterTick;
+  constructor(options: EventLoopOptions) {
+    this.#options = options;
   }
 
   enqueue(event: CoreEvent, then: readonly CoreEffect[] = []): void {
@@ -96,42 +90,43 @@ export class EventLoop {
   }
 
   #tick(): void {
+    const { core, clocks, run, afterTick } = this.#options;
     this.turns += 1;
     const batch = this.#queue.splice(0, eventsPerTickMax);
     // Handle clock jumps first, so that messages received before a suspend are not mistaken for current ones.
-    const jump = this.#clocks.jump();
+    const jump = clocks.jump();
     if (jump !== null) batch.unshift({ event: { kind: 'clock', what: jump }, then: [] });
     const effects: CoreEffect[] = [];
     for (const { event, then } of batch) {
-      effects.push(...this.#core.handle(event, this.#clocks.now()), ...then);
+      effects.push(...core.handle(event, clocks.now()), ...then);
     }
-    this.#run(effects);
-    this.#afterTurn(
-      batch.map(({ event }) => event),
-      effects,
-    );
+    run(effects);
+    const events = batch.map(({ event }) => event);
+    afterTick(events, effects);
     if (this.#queue.length > 0) this.#schedule();
     this.#setWake();
   }
 
   #setWake(): void {
+    const { core, clocks } = this.#options;
     if (this.#timer !== null) clearTimeout(this.#timer);
-    const nowMs = this.#clocks.monoMs();
-    const ticksMs = this.#isGateOpen() ? tickMs : idleMs;
-    const delayMs = Math.max(0, Math.min(this.#core.nextDeadlineMs() - nowMs, ticksMs));
+    const nowMs = clocks.monoMs();
+    const ticksMs = this.#options.isGateOpen() ? tickMs : idleMs;
+    const delayMs = Math.max(0, Math.min(core.nextDeadlineMs() - nowMs, ticksMs));
     this.#wakeAtMs = nowMs + delayMs;
     this.#timer = setTimeout(() => this.#wake(), Math.ceil(delayMs));
   }
 
   #wake(): void {
+    const { core, clocks } = this.#options;
     this.#timer = null;
-    const nowMs = this.#clocks.monoMs();
+    const nowMs = clocks.monoMs();
     this.latenessMs = Math.max(this.latenessMs, nowMs - this.#wakeAtMs);
     this.#wakes += 1;
     // Most wake-ups find no clock jump and no due deadline. Not running the lease state machine for them reduces their
     // cost from 0.1 ms to microseconds.
-    const isDue = nowMs >= this.#core.nextDeadlineMs() || this.#wakes % wakesPerTick === 0;
-    if (!isDue && this.#queue.length === 0 && !this.#clocks.hasJumped()) {
+    const isDue = nowMs >= core.nextDeadlineMs() || this.#wakes % wakesPerTick === 0;
+    if (!isDue && this.#queue.length === 0 && !clocks.hasJumped()) {
       this.#setWake();
       return;
     }

@@ -14,13 +14,13 @@ import type { Clocks } from './clocks.ts';
 import { Deadman } from './gates/deadman.ts';
 import { GateHealth } from './gates/gate-health.ts';
 import type { Gates } from './gates/gates.ts';
-import { FenceSupport } from './gates/fence-support.ts';
 import { TrafficFilter } from './gates/traffic-filter.ts';
 import { Watchdog } from './gates/watchdog.ts';
 import { LeaseDirs } from './lease-dir.ts';
 import type { LeaseTable } from './lease-table.ts';
 import type { Settings } from './settings.ts';
 import type { Core } from './event-loop.ts';
+import { maskUnavailableFences } from './gates/host-fences.ts';
 
 export interface FencingParts {
   readonly settings: Settings;
@@ -43,13 +43,12 @@ export class Fencing {
   readonly traffic: TrafficFilter | null;
   readonly #parts: FencingParts;
   readonly #watchdog: Watchdog | null;
-  readonly #fenceSupport: FenceSupport;
   readonly #gateHealth: GateHealth;
 
   constructor(parts: FencingParts) {
     this.#parts = parts;
     const { settings, log, clocks, random, bootId, gates, openUntilMs } = parts;
-    const { runDir, watchdogPath } = settings;
+    const { runDir, watchdogPath: path } = settings;
     this.gates = typeof gates === 'string' ? null : gates;
     this.dirs = new LeaseDirs(join(runDir, guardRunFiles.leases));
     this.deadman = new Deadman({
@@ -59,16 +58,8 @@ export class Fencing {
       log,
     });
     this.traffic = settings.hasTraffic ? new TrafficFilter(clocks, log) : null;
-    this.#watchdog =
-      watchdogPath === null
-        ? null
-        : new Watchdog({
-            path: watchdogPath,
-            markPath: join(runDir, 'watchdog'),
-            log,
-            openUntilMs,
-          });
-    this.#fenceSupport = new FenceSupport(this.#watchdog, settings);
+    const markPath = join(runDir, 'watchdog');
+    this.#watchdog = path === null ? null : new Watchdog({ path, markPath, log, openUntilMs });
     this.#gateHealth = new GateHealth({ gates, runDir, bootId, log });
   }
 
@@ -115,7 +106,8 @@ export class Fencing {
    * time.
    */
   mask(desired: GuardDesired): GuardDesired {
-    return this.#fenceSupport.mask(this.#gateHealth.mask(desired));
+    const { sysrqPath } = this.#parts.settings;
+    return maskUnavailableFences(this.#gateHealth.mask(desired), this.#watchdog, sysrqPath);
   }
 
   /**
@@ -166,6 +158,6 @@ export class Fencing {
   close(): void {
     this.deadman.close();
     this.#watchdog?.close();
-    this.traffic?.close();
+    this.traffic?.gate?.close();
   }
 }

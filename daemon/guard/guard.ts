@@ -15,37 +15,25 @@ import type { GuardDesired, GuardReply, GuardStatus } from '../lease/guard-api.t
 import { guardRunFiles } from '../lease/guard-start.ts';
 import type { Message } from '../lease/wire/messages.ts';
 import { reasonOf } from '../errors.ts';
-import type { Log, Random } from '../ports.ts';
+import type { Log } from '../ports.ts';
 import { privateDirMode, writeFileDurablySync } from '../store/durable.ts';
 import { version } from '../version.ts';
 import { Clients } from './clients.ts';
-import type { Clocks } from './clocks.ts';
 import { Commands } from './commands.ts';
 import { CoreRunner } from './core-runner.ts';
-import { validateDesired } from './validation.ts';
+import { validateDesired, withKnownProfiles } from './validation.ts';
 import { Effects } from './effects.ts';
-import { Fencing } from './fencing.ts';
-import type { Gates } from './gates/gates.ts';
+import { Fencing, type FencingParts } from './fencing.ts';
 import { isHostStopping } from './host-stopping.ts';
-import { withKnownProfiles } from './known-profiles.ts';
-import { keepGates, LeaseTable } from './lease-table.ts';
+import { keepGates, LeaseTable, isEndless } from './lease-table.ts';
 import { Continuity } from './memory/continuity.ts';
 import { DesiredFile, DurableLog, isFirstOfBoot } from './memory/durable-state.ts';
 import { VolatileStore } from './memory/volatile-store.ts';
 import { Mesh } from './mesh/mesh.ts';
-import { isEndless } from './open-leases.ts';
-import type { Settings } from './settings.ts';
 import { AutoPark } from './auto-park.ts';
 import type { Core } from './event-loop.ts';
 
-export interface GuardParts {
-  readonly settings: Settings;
-  readonly log: Log;
-  readonly clocks: Clocks;
-  readonly random: Random;
-  readonly bootId: string;
-  /** The manager of the leases' cgroups, or a string that explains why this host cannot freeze cgroups. */
-  readonly gates: Gates | string;
+export interface GuardParts extends Omit<FencingParts, 'table' | 'openUntilMs'> {
   readonly makeCore: (start: CoreStart) => Core;
   /** Exits the process. */
   readonly exit: (status: number) => void;
@@ -252,7 +240,7 @@ export class Guard {
       sysrqPath: this.#parts.settings.sysrqPath,
       traffic: () => this.#fencing.traffic?.gate ?? null,
       keep: () => this.#run.keep(),
-      send: (to: HostId, messages: readonly Message[]) => this.#mesh.send(to, messages),
+      send: (to, messages) => this.#mesh.send(to, messages),
       enqueue: (event, then) => this.#run.enqueue(event, then),
       reply: (id, reply) => this.#commands.reply(id, reply),
       notice: (notice) => this.#commands.notice(notice),
@@ -295,23 +283,14 @@ export class Guard {
   }
 
   #makeClients(): Clients {
-    return new Clients({
-      log: this.#log,
-      events: {
-        onDesired: (desired) => this.#onDesired(desired),
-        onCommand: (id, command) => this.#commands.on(id, command),
-        onTestGate: (answer) => void this.#testGate(answer),
-        onDaemon: (isConnected) => this.#run.onDaemon(isConnected),
-        onAbandoned: (names) => this.#commands.abandon(names),
-        status: () => this.#status(),
-        hello: () => ({
-          kind: 'hello',
-          v: 1,
-          version,
-          pid: process.pid,
-          leasePort: this.#mesh.port,
-        }),
-      },
+    return new Clients(this.#log, {
+      onDesired: (desired) => this.#onDesired(desired),
+      onCommand: (id, command) => this.#commands.on(id, command),
+      onTestGate: (answer) => void this.#testGate(answer),
+      onDaemon: (isConnected) => this.#run.onDaemon(isConnected),
+      onAbandoned: (names) => this.#commands.abandon(names),
+      status: () => this.#status(),
+      leasePort: () => this.#mesh.port,
     });
   }
 

@@ -102,17 +102,13 @@ export class HistoryFile {
         await writeFileDurably(this.#path, [encodeHistory(owner, source)]);
         this.#writtenChanges = changes;
       } catch (error) {
-        this.#failed(error);
+        this.#log.warn('guard.history-not-kept', { path: this.#path, error: reasonOf(error) });
         this.#retryAtMs = nowMs + retryMs;
       }
     };
     this.#writing = write();
     await this.#writing;
     this.#writing = null;
-  }
-
-  #failed(error: unknown): void {
-    this.#log.warn('guard.history-not-kept', { path: this.#path, error: reasonOf(error) });
   }
 }
 

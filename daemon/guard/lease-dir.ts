@@ -6,9 +6,9 @@
  * - `lease.json` contains `{epoch, deadlineBoottimeNs}`. The deadline is a decimal string on CLOCK_BOOTTIME, or '0' if
  *   the lease is not held.
  */
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isNotFound } from '../store/durable.ts';
+import { readText } from '../store/latest-file.ts';
 
 // World-readable, because containers may run as any user. The parent directories keep other users on the host out.
 const dirMode = 0o755;
@@ -69,14 +69,9 @@ export class LeaseDirs {
   #epochOf(gate: string): string | null {
     const known = this.#epochs.get(gate);
     if (known !== undefined) return known;
-    try {
-      const text = readFileSync(join(this.dirOf(gate), 'epoch'), 'utf8');
-      this.#epochs.set(gate, text);
-      return text;
-    } catch (error) {
-      if (isNotFound(error)) return null;
-      throw error;
-    }
+    const text = readText(join(this.dirOf(gate), 'epoch'));
+    if (text !== null) this.#epochs.set(gate, text);
+    return text;
   }
 
   #replace(gate: string, name: string, text: string): void {

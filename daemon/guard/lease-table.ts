@@ -2,18 +2,13 @@
  * The settings, such as the cgroup and fencing method, that the guard process needs to enforce each lease on this host.
  * Covers both the daemon's leases and those that clients acquire directly.
  */
-import type { GuardDesired, LeaseDesired } from '../lease/guard-api.ts';
+import type { GuardDesired, LeaseDesired, LeaseStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
 
-export interface LeaseEntry {
-  readonly name: LeaseName;
-  readonly gate: string | null;
-  readonly traffic: readonly string[];
-  readonly fence: LeaseDesired['fence'];
-  readonly fenceCommand: readonly string[];
-  readonly onLoss: LeaseDesired['onLoss'];
-  readonly profile: LeaseDesired['profile'];
-}
+export type LeaseEntry = Pick<
+  LeaseDesired,
+  'name' | 'gate' | 'traffic' | 'fence' | 'fenceCommand' | 'onLoss' | 'profile'
+>;
 
 /**
  * The maximum number of removed leases whose settings are kept so that their workloads can still be stopped. The oldest
@@ -112,4 +107,30 @@ function entryOf(lease: LeaseDesired): LeaseEntry {
   const { name, traffic, fence, fenceCommand, onLoss, profile } = lease;
   const gate = isGateName(lease.gate) ? lease.gate : null;
   return { name, gate, traffic, fence, fenceCommand, onLoss, profile };
+}
+
+/**
+ * Whether the workload keeps running while the guard process is down, because its lease is parked (held without
+ * renewal) or has `onLoss: keep`.
+ */
+export function isEndless({ state, onLoss }: Pick<LeaseStatus, 'state' | 'onLoss'>): boolean {
+  return state === 'parked' || onLoss === 'keep';
+}
+
+/**
+ * Returns the expiry time of each lease whose workload is allowed to run, on the same clock as `authorityMs`, or
+ * Infinity if the lease has none.
+ */
+export function openUntil(
+  leases: readonly LeaseStatus[],
+  authorityMs: number,
+): ReadonlyMap<LeaseName, number> {
+  return new Map(
+    leases
+      .filter(({ gate }) => gate === 'open')
+      .map((lease) => [
+        lease.name,
+        isEndless(lease) ? Infinity : authorityMs + (lease.remainMs ?? 0),
+      ]),
+  );
 }

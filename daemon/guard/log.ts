@@ -27,7 +27,7 @@ export type GuardLog = Log & {
 export function createGuardLog(nowMs: () => number): GuardLog {
   let file: { readonly path: string; fd: number; bytes: number } | null = null;
   let journal: Socket | null = null;
-  const limiter = new RateLimiter(nowMs);
+  const admit = rateLimiter(nowMs);
   const write = (line: string): void => {
     try {
       if (file === null) {
@@ -44,7 +44,7 @@ export function createGuardLog(nowMs: () => number): GuardLog {
   const at =
     (level: LogLevel) =>
     (event: string, values: Record<string, unknown> = {}): void => {
-      const dropped = limiter.admit(event);
+      const dropped = admit(event);
       if (dropped === null) return;
       const extra = dropped > 0 ? { suppressed: dropped } : {};
       if (journal === null)
@@ -85,22 +85,18 @@ function formatLine(values: Record<string, unknown>): string {
   return `${JSON.stringify({ time: values['time'], level: values['level'], event: values['event'], cut: text.slice(0, lineCharsMax / 2) })}\n`;
 }
 
-/** Limits the log rate, so that a guard under attack or stuck in a loop does not spend its time logging. */
-class RateLimiter {
-  readonly #nowMs: () => number;
-  readonly #counts = new Map<string, { startMs: number; lines: number; dropped: number }>();
-
-  constructor(nowMs: () => number) {
-    this.#nowMs = nowMs;
-  }
-
-  /** Returns null if the line should be suppressed, and otherwise the number of lines suppressed before it. */
-  admit(event: string): number | null {
-    const nowMs = this.#nowMs();
-    const count = this.#counts.get(event);
+/**
+ * Limits the log rate, so that a guard under attack or stuck in a loop does not spend its time logging. The returned
+ * function gives null if a line should be suppressed, and otherwise the number of lines suppressed before it.
+ */
+function rateLimiter(clockMs: () => number): (event: string) => number | null {
+  const counts = new Map<string, { startMs: number; lines: number; dropped: number }>();
+  return (event) => {
+    const nowMs = clockMs();
+    const count = counts.get(event);
     if (count === undefined || nowMs - count.startMs >= 1_000) {
       // Event names are constants in the source, so the map stays small.
-      this.#counts.set(event, { startMs: nowMs, lines: 1, dropped: 0 });
+      counts.set(event, { startMs: nowMs, lines: 1, dropped: 0 });
       return count?.dropped ?? 0;
     }
     if (count.lines < linesPerSecondMax) {
@@ -109,5 +105,5 @@ class RateLimiter {
     }
     count.dropped += 1;
     return null;
-  }
+  };
 }

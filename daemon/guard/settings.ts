@@ -9,7 +9,7 @@ export interface Settings {
   readonly listen: { readonly address: string; readonly port: number };
   /** The directory in which to create the leases' cgroups, or null for the machine's freezer hierarchy. */
   readonly cgroupRoot: string | null;
-  /** The container engine's cgroup driver, or null to detect it from the machine until the daemon reports it. */
+  /** The container engine's cgroup driver, or null to detect it from the machine. */
   readonly cgroupDriver: 'cgroupfs' | 'systemd' | null;
   readonly watchdogPath: string | null;
   readonly sysrqPath: string | null;

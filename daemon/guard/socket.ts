@@ -21,7 +21,6 @@ const passMs = 5;
 const unreadBytesMax = 32 << 20;
 
 export interface SocketEvents {
-  onOpen(connection: Connection): void;
   onLine(connection: Connection, line: ToGuard): void;
   /** Called for a message of an unknown kind, from a newer release. `id` is set if it expects a reply. */
   onUnknown(connection: Connection, kind: string, id: number | null): void;
@@ -135,7 +134,6 @@ export class GuardSocket {
       if (lines === null) this.#giveUp(socket);
       else this.#takeAll(connection, socket, lines);
     });
-    this.#events.onOpen(connection);
   }
 
   /** Processes as many of the lines as the current time budget allows, and queues the rest. */

@@ -41,6 +41,7 @@ import {
   readOutputTail,
   type RunRecord,
 } from './runs.ts';
+import { jsonOrNull } from '../guard/json.ts';
 
 export interface JobRunnerOptions {
   readonly node: Pick<
@@ -94,7 +95,8 @@ export class JobRunner {
   constructor(options: JobRunnerOptions) {
     this.#options = options;
     this.#file = new LatestFile(join(options.stateDir, 'job-runs.json'));
-    this.#history = new Map(readRuns(parsed(this.#file.read())));
+    // A corrupt file is ignored, because other hosts have the run history too.
+    this.#history = new Map(readRuns(jsonOrNull(this.#file.read())));
   }
 
   start(): void {
@@ -375,13 +377,4 @@ function describeClaimedRun(name: string, epoch: Epoch, wallMs: number): string 
     return `another host may have started this run without reporting it; to make sure that it runs, use \`trellis job run ${name}\``;
   const until = new Date(begunMs).toISOString().slice(0, 16);
   return `a host whose clock was ahead already started runs up to ${until}; remove the service and apply it again`;
-}
-
-function parsed(text: string | null): unknown {
-  try {
-    return text === null ? null : JSON.parse(text);
-  } catch {
-    // The file was probably truncated by a power failure. Other hosts have the run history too.
-    return null;
-  }
 }

@@ -15,6 +15,7 @@ import type {
 import type { Config } from '../config.ts';
 import type { Clock, Log, Random, Timer } from '../ports.ts';
 import { reasonOf } from '../errors.ts';
+import type { Started } from './plugin-host.ts';
 
 /** The timeout after which a run is aborted and retried. It is long because a run may pull images. */
 const runLimitMs = 15 * 60_000;
@@ -50,16 +51,13 @@ export class Reconciler {
   readonly #options: ReconcilerOptions;
   readonly #loops: PluginLoop[];
 
-  constructor(
-    plugins: readonly { readonly name: string; readonly running: RunningPlugin }[],
-    options: ReconcilerOptions,
-  ) {
+  constructor(plugins: readonly Started[], options: ReconcilerOptions) {
     this.#options = options;
     this.#loops = plugins.map(({ name, running }) => new PluginLoop(name, running, options));
   }
 
   /** Adds a plugin that started after the others. */
-  add({ name, running }: { readonly name: string; readonly running: RunningPlugin }): void {
+  add({ name, running }: Started): void {
     const loop = new PluginLoop(name, running, this.#options);
     this.#loops.push(loop);
     loop.request();
@@ -67,8 +65,7 @@ export class Reconciler {
 
   /** Requests a run of all plugins because the desired state may have changed, or only of `plugin` if it asked for one. */
   request(plugin?: string): void {
-    for (const loop of this.#loops)
-      if (plugin === undefined || loop.name === plugin) loop.request();
+    this.requestSome((name) => plugin === undefined || name === plugin);
   }
 
   /** Requests a run of the plugins whose names pass the filter. */

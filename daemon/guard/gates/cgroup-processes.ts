@@ -58,6 +58,6 @@ function isThreaded(error: unknown): boolean {
   return codeOf(error) === 'ENOTSUP';
 }
 
-function codeOf(error: unknown): string {
+export function codeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : '';
 }

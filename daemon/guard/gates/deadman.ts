@@ -63,29 +63,27 @@ done`;
 
 const restartMs = 100;
 
+interface DeadmanOptions {
+  /** The path of the deadline file, on tmpfs and private to this guard. */
+  readonly path: string;
+  /** An id without whitespace that is unique to this guard process. */
+  readonly generation: string;
+  /** The cgroup hierarchy, or null if this host cannot freeze cgroups and so never runs exclusive workloads. */
+  readonly tree: CgroupTree | null;
+  readonly log: Log;
+}
+
 export class Deadman {
-  readonly #path: string;
-  readonly #generation: string;
-  readonly #tree: CgroupTree | null;
-  readonly #log: Log;
+  readonly #options: DeadmanOptions;
+  readonly #draftPath: string;
   #text = '';
   #isRunning = false;
   #isClosed = false;
   starts = 0;
 
-  constructor(options: {
-    /** The path of the deadline file, on tmpfs and private to this guard. */
-    readonly path: string;
-    /** An id without whitespace that is unique to this guard process. */
-    readonly generation: string;
-    /** The cgroup hierarchy, or null if this host cannot freeze cgroups and so never runs exclusive workloads. */
-    readonly tree: CgroupTree | null;
-    readonly log: Log;
-  }) {
-    this.#path = options.path;
-    this.#generation = options.generation;
-    this.#tree = options.tree;
-    this.#log = options.log;
+  constructor(options: DeadmanOptions) {
+    this.#options = options;
+    this.#draftPath = `${options.path}.tmp`;
   }
 
   /**
@@ -96,15 +94,15 @@ export class Deadman {
     const lines = entries.map(({ gate, deadlineMs }) => `${Math.floor(deadlineMs / 10)} ${gate}\n`);
     const text = lines.join('');
     if (text === this.#text && this.starts > 0) return;
-    const content = `${this.#generation}\n${text}`;
+    const content = `${this.#options.generation}\n${text}`;
     const hasSpace = this.#draft(content);
     // Start the new watchdog shell before replacing the deadline file. Replacing the file makes the previous shell
     // exit, so in the opposite order, killing this process in between would leave no watchdog.
     if (entries.length > 0) this.#start();
     // If there is no space for a temporary file, overwrite the deadline file in place. At worst, the watchdog shell
     // reads a partial file and freezes a workload for a second, until the next write.
-    if (hasSpace) renameSync(this.#draftPath, this.#path);
-    else overwriteSync(this.#path, content);
+    if (hasSpace) renameSync(this.#draftPath, this.#options.path);
+    else overwriteSync(this.#options.path, content);
     this.#text = text;
   }
 
@@ -118,13 +116,9 @@ export class Deadman {
       return true;
     } catch (error) {
       rmSync(this.#draftPath, { force: true });
-      if (!existsSync(this.#path)) throw error;
+      if (!existsSync(this.#options.path)) throw error;
       return false;
     }
-  }
-
-  get #draftPath(): string {
-    return `${this.#path}.tmp`;
   }
 
   /**
@@ -137,15 +131,16 @@ export class Deadman {
   }
 
   #start(): void {
-    if (this.#isRunning || this.#isClosed || this.#tree === null) return;
+    const { path, generation, tree, log } = this.#options;
+    if (this.#isRunning || this.#isClosed || tree === null) return;
     this.#isRunning = true;
     this.starts += 1;
-    const { root, freezer } = this.#tree;
+    const { root, freezer } = tree;
     const { name, value } = freezer.closing;
-    const args = ['-c', script, 'trellis-deadman', this.#path, this.#generation, name, value];
+    const args = ['-c', script, 'trellis-deadman', path, generation, name, value];
     const child = spawn('/bin/sh', args, { detached: true, stdio: 'ignore', cwd: root });
     child.unref();
-    child.on('error', (error) => this.#log.error('guard.deadman', { error: error.message }));
+    child.on('error', (error) => log.error('guard.deadman', { error: error.message }));
     child.on('exit', () => {
       this.#isRunning = false;
       // The shell exits on its own only when it has no deadlines. If there are any, it was killed and must be
@@ -156,10 +151,11 @@ export class Deadman {
 
   /** Whether the deadline file still belongs to this guard, rather than to a newer one. */
   #isOurs(): boolean {
+    const { path, generation, log } = this.#options;
     try {
-      return readFileSync(this.#path, 'utf8').startsWith(`${this.#generation}\n`);
+      return readFileSync(path, 'utf8').startsWith(`${generation}\n`);
     } catch (error) {
-      this.#log.error('guard.deadman', { error: reasonOf(error) });
+      log.error('guard.deadman', { error: reasonOf(error) });
       return false;
     }
   }

@@ -20,11 +20,16 @@ interface SavedResult {
 const retryFirstMs = 15_000;
 const retryMaxMs = 600_000;
 
+interface GateHealthOptions {
+  readonly gates: Gates | string;
+  readonly runDir: string;
+  readonly bootId: string;
+  readonly log: Log;
+}
+
 export class GateHealth {
-  readonly #gates: Gates | string;
-  readonly #runDir: string;
-  readonly #bootId: string;
-  readonly #log: Log;
+  readonly #options: GateHealthOptions;
+  readonly #path: string;
   #result: GateTest | null = null;
   #running: Promise<void> | null = null;
   #failures = 0;
@@ -34,21 +39,14 @@ export class GateHealth {
    */
   #failedMs: number | null = null;
 
-  constructor(options: {
-    readonly gates: Gates | string;
-    readonly runDir: string;
-    readonly bootId: string;
-    readonly log: Log;
-  }) {
-    this.#gates = options.gates;
-    this.#runDir = options.runDir;
-    this.#bootId = options.bootId;
-    this.#log = options.log;
+  constructor(options: GateHealthOptions) {
+    this.#options = options;
+    this.#path = join(options.runDir, 'gate-test.json');
   }
 
   /** The reason why exclusive workloads cannot be fenced on this host, or null if they can. */
   get fault(): string | null {
-    if (typeof this.#gates === 'string') return this.#gates;
+    if (typeof this.#options.gates === 'string') return this.#options.gates;
     return this.#result === null
       ? 'the guard process has not yet tested whether it can freeze cgroups'
       : this.#result.fault;
@@ -97,24 +95,25 @@ export class GateHealth {
   }
 
   async #try(desired: GuardDesired | null): Promise<void> {
-    if (typeof this.#gates === 'string') return;
+    const { gates, runDir, log } = this.#options;
+    if (typeof gates === 'string') return;
     const cluster8 = desired?.cluster8 ?? '00000000';
     const host6 = desired?.self.slice(0, 6) ?? '000000';
     const gate = `trellis-x-${cluster8}-test${process.pid}-${host6}`;
-    this.#result = await testGate(this.#gates, gate, this.#runDir);
+    this.#result = await testGate(gates, gate, runDir);
     this.#failures = this.#result.fault === null ? 0 : Math.min(this.#failures + 1, 16);
     this.#failedMs = null;
-    this.#log[this.#result.fault === null ? 'info' : 'error']('guard.gate-tried', {
+    log[this.#result.fault === null ? 'info' : 'error']('guard.gate-tried', {
       ...this.#result,
-      version: this.#gates.tree.version,
+      version: gates.tree.version,
     });
     this.#write(this.#result);
   }
 
   #read(): GateTest | null {
     try {
-      const kept = JSON.parse(readFileSync(this.#path(), 'utf8')) as SavedResult;
-      return kept.bootId === this.#bootId && kept.result.fault === null ? kept.result : null;
+      const { bootId, result } = JSON.parse(readFileSync(this.#path, 'utf8')) as SavedResult;
+      return bootId === this.#options.bootId && result.fault === null ? result : null;
     } catch {
       // The file is missing or incomplete, so the self-test runs again.
       return null;
@@ -123,15 +122,11 @@ export class GateHealth {
 
   #write(result: GateTest): void {
     try {
-      const kept: SavedResult = { bootId: this.#bootId, result };
-      writeFileSync(`${this.#path()}.tmp`, JSON.stringify(kept));
-      renameSync(`${this.#path()}.tmp`, this.#path());
+      const kept: SavedResult = { bootId: this.#options.bootId, result };
+      writeFileSync(`${this.#path}.tmp`, JSON.stringify(kept));
+      renameSync(`${this.#path}.tmp`, this.#path);
     } catch (error) {
-      this.#log.warn('guard.gate-result-not-kept', { error: reasonOf(error) });
+      this.#options.log.warn('guard.gate-result-not-kept', { error: reasonOf(error) });
     }
-  }
-
-  #path(): string {
-    return join(this.#runDir, 'gate-test.json');
   }
 }

@@ -12,12 +12,11 @@ import { processesIn } from './cgroup-processes.ts';
 import { cgroupsOf } from './freezer.ts';
 import type { Gates } from './gates.ts';
 
-export interface GateTest {
+type StepTimes = Record<'freezeMs' | 'thawMs' | 'killMs', number | null>;
+
+export interface GateTest extends Readonly<StepTimes> {
   /** A description of the first step that failed, or null if the test passed. */
   readonly fault: string | null;
-  readonly freezeMs: number | null;
-  readonly thawMs: number | null;
-  readonly killMs: number | null;
 }
 
 /** The timeout for each step of the test. It is generous, so that a busy host is not mistaken for a broken one. */
@@ -30,11 +29,7 @@ const stillMs = 60;
  * test processes write marker files under `runDir`. Never rejects.
  */
 export async function testGate(gates: Gates, gate: string, runDir: string): Promise<GateTest> {
-  const times = { freezeMs: null, thawMs: null, killMs: null } as {
-    freezeMs: number | null;
-    thawMs: number | null;
-    killMs: number | null;
-  };
+  const times: StepTimes = { freezeMs: null, thawMs: null, killMs: null };
   const children: ChildProcess[] = [];
   let dir: string | null = null;
   try {
@@ -46,7 +41,12 @@ export async function testGate(gates: Gates, gate: string, runDir: string): Prom
   } finally {
     await gates.clear(gate);
     for (const child of children) child.kill('SIGKILL');
-    tidy(() => gates.remove(gate));
+    try {
+      gates.remove(gate);
+    } catch {
+      // A failed cleanup does not affect the test result. A leftover empty cgroup is harmless and is found at the next
+      // start.
+    }
     if (dir !== null) rmSync(dir, { recursive: true, force: true });
   }
 }
@@ -56,7 +56,7 @@ async function runTest(
   gate: string,
   dir: string,
   children: ChildProcess[],
-  times: { freezeMs: number | null; thawMs: number | null; killMs: number | null },
+  times: StepTimes,
 ): Promise<string | null> {
   const cgroupDir = gates.dirOf(gate);
   if ((await gates.thaw(gate)) !== 'open')
@@ -150,15 +150,5 @@ function cpuTimeOf(pid: number): number {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     return Number(fields[11]) + Number(fields[12]);
-  }
-}
-
-function tidy(act: () => void): void {
-  try {
-    act();
-  } catch {
-    // A failed cleanup does not affect the test result. A leftover empty cgroup is harmless and is found at the next
-    // start.
-    return;
   }
 }

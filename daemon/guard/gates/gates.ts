@@ -24,6 +24,7 @@ import { isNotFound } from '../../store/durable.ts';
 import { CgroupV1 } from './cgroup-v1.ts';
 import { CgroupV2 } from './cgroup-v2.ts';
 import { cgroupsOf, type Freezer } from './freezer.ts';
+import { codeOf } from './cgroup-processes.ts';
 
 /**
  * How long `clear` keeps trying to kill a cgroup's processes. After that, a stronger fencing method, such as rebooting
@@ -101,21 +102,13 @@ export function sliceName(gate: string): string {
 export class Gates {
   readonly tree: CgroupTree;
   readonly #log: Log;
-  #driver: CgroupDriver;
+  readonly #driver: CgroupDriver;
   readonly #operations = new Map<string, number>();
 
   constructor(tree: CgroupTree, options: { readonly log: Log; readonly driver: CgroupDriver }) {
     this.tree = tree;
     this.#log = options.log;
     this.#driver = options.driver;
-  }
-
-  /**
-   * Sets the cgroup driver that the container engine reports. `list` still finds cgroups that were named for the other
-   * driver.
-   */
-  setDriver(driver: CgroupDriver): void {
-    this.#driver = driver;
   }
 
   dirOf(gate: string): string {
@@ -266,7 +259,7 @@ export class Gates {
     const name = this.#driver === 'systemd' ? sliceName(gate) : gate;
     for (const root of [this.tree.root, ...this.tree.others]) removeTree(join(root, name));
     this.#operations.delete(gate);
-    if (this.#driver === 'systemd') this.#dropSlice(gate);
+    if (this.#driver === 'systemd') this.#systemctl('stop', name);
   }
 
   /** Lists the names of the existing lease cgroups, under the naming scheme of either cgroup driver. */
@@ -324,11 +317,6 @@ export class Gates {
     this.#systemctl('start', unit);
   }
 
-  #dropSlice(gate: string): void {
-    const unit = sliceName(gate);
-    this.#systemctl('stop', unit);
-  }
-
   #systemctl(verb: 'start' | 'stop', unit: string): void {
     const arguments_ = ['--no-block', verb, unit];
     execFile('systemctl', arguments_, { timeout: systemctlLimitMs }, (error) => {
@@ -346,10 +334,6 @@ function removeTree(dir: string): void {
     for (const place of cgroupsOf(dir).toReversed()) rmdirSync(place);
   } catch (error) {
     // The directory is missing or still used by the container engine. A leftover empty directory is harmless.
-    if (!isNotFound(error) && !isBusy(error)) throw error;
+    if (!isNotFound(error) && codeOf(error) !== 'EBUSY') throw error;
   }
-}
-
-function isBusy(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && error.code === 'EBUSY';
 }

@@ -1,6 +1,6 @@
 /**
  * Stops a whole host when freezing a workload's cgroup is not enough: the local host by rebooting it, and a remote host
- * by running a command that an operator configured.
+ * by running a command that an operator configured. Also checks that a lease's fencing method is available here.
  */
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -8,6 +8,9 @@ import { reasonOf } from '../../errors.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import type { Log } from '../../ports.ts';
+import type { GuardDesired, LeaseDesired } from '../../lease/guard-api.ts';
+import { profiles } from '../../lease/profiles.ts';
+import type { Watchdog } from './watchdog.ts';
 
 const fenceLimitMs = 30_000;
 const fenceOutputBytesMax = 16 << 10;
@@ -55,4 +58,30 @@ export function runFenceCommand(
       else resolve((stderr.trim().split('\n').at(-1) ?? '') || error.message);
     });
   });
+}
+
+/**
+ * Keeps this host from acquiring a lease whose configured fencing method (a hardware watchdog or a forced reboot) is
+ * unavailable here, even if the daemon allows it.
+ */
+export function maskUnavailableFences(
+  desired: GuardDesired,
+  watchdog: Watchdog | null,
+  sysrqPath: string | null,
+): GuardDesired {
+  const faultOf = ({ fence, profile }: LeaseDesired): string | null => {
+    if (fence === 'panic' && sysrqPath === null)
+      return 'the guard process is not allowed to reset this host (--allow-panic)';
+    if (fence !== 'watchdog') return null;
+    if (watchdog === null)
+      return 'the guard process has no hardware watchdog configured (--watchdog)';
+    return watchdog.faultFor(profiles[profile]);
+  };
+  const leases = desired.leases.map((lease): LeaseDesired => {
+    const fault = faultOf(lease);
+    if (fault === null) return lease;
+    const why = `fence method ${lease.fence} is unavailable: ${fault}`;
+    return { ...lease, mayAcquire: false, why };
+  });
+  return { ...desired, leases };
 }

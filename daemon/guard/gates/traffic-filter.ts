@@ -5,15 +5,15 @@
 import type { Log } from '../../ports.ts';
 import type { GuardDesired, GuardNotice } from '../../lease/guard-api.ts';
 import type { Clocks } from '../clocks.ts';
-import type { LeaseTable } from '../lease-table.ts';
-import { openUntil } from '../open-leases.ts';
+import { openUntil, type LeaseTable } from '../lease-table.ts';
 import { TrafficGate } from './traffic.ts';
 import type { Core } from '../event-loop.ts';
 
 export class TrafficFilter {
   readonly #clocks: Clocks;
   readonly #log: Log;
-  #gate: TrafficGate | null = null;
+  /** The manager of the nftables rules, or null until some lease has container addresses to filter. */
+  gate: TrafficGate | null = null;
   #reportedFault: string | null = null;
 
   constructor(clocks: Clocks, log: Log) {
@@ -21,14 +21,9 @@ export class TrafficFilter {
     this.#log = log;
   }
 
-  /** The manager of the nftables rules, or null until some lease has container addresses to filter. */
-  get gate(): TrafficGate | null {
-    return this.#gate;
-  }
-
   /** The reason why the traffic of expired leases cannot be blocked, or null if blocking works or is not needed. */
   get fault(): string | null {
-    return this.#gate?.fault ?? null;
+    return this.gate?.fault ?? null;
   }
 
   /**
@@ -42,8 +37,8 @@ export class TrafficFilter {
         .filter(({ traffic }) => traffic.length > 0)
         .map(({ name, traffic }) => [name, traffic] as const),
     );
-    if (wanted.size > 0 && this.#gate === null) {
-      this.#gate = new TrafficGate({
+    if (wanted.size > 0 && this.gate === null) {
+      this.gate = new TrafficGate({
         cluster8: desired.cluster8,
         host4: desired.self.slice(0, 4),
         log: this.#log,
@@ -51,7 +46,7 @@ export class TrafficFilter {
       });
     }
     const now = this.#clocks.now();
-    this.#gate?.setLeases(wanted, openUntil(core.status(now, 0).leases, now.authorityMs));
+    this.gate?.setLeases(wanted, openUntil(core.status(now, 0).leases, now.authorityMs));
   }
 
   /**
@@ -72,9 +67,5 @@ export class TrafficFilter {
           ? 'the packet filter rules for exclusive services are working again'
           : `the packet filter cannot block the traffic of exclusive services, so they are only frozen, not cut off from the network, when their lease expires: ${fault}`,
     };
-  }
-
-  close(): void {
-    this.#gate?.close();
   }
 }

@@ -53,7 +53,6 @@ export class TrafficGate {
    * the workload is what guarantees exclusivity.
    */
   fault: string | null = null;
-  lines = 0;
 
   constructor(options: {
     /**
@@ -128,12 +127,6 @@ export class TrafficGate {
     this.#child?.stdin?.end();
   }
 
-  /** Deletes the nftables table, for when this host no longer runs anything exclusive. */
-  remove(): void {
-    this.#write([`delete table ip ${this.#table}`]);
-    this.close();
-  }
-
   #start(): void {
     if (this.#isClosed) return;
     const [program = 'nft', ...args] = this.#command;
@@ -197,24 +190,18 @@ export class TrafficGate {
       `chain ${hook} { type filter hook ${hook} priority ${priority}; policy accept; ${rules.join('; ')}; }`;
     const to = 'ip daddr @exclusive ip daddr != @live drop';
     const from = 'ip saddr @exclusive ip saddr != @live drop';
-    const sets = [
+    const body = [
       'set exclusive { type ipv4_addr; }',
       'set live { type ipv4_addr; flags timeout; }',
-    ];
-    const body = [
-      ...sets,
       chain('forward', [to, from]),
       chain('output', [to]),
       chain('input', [from]),
     ].join('; ');
     // The first `add` ensures that the table exists, so that `delete` cannot fail.
     const lines = [`add table ${table}; delete table ${table}; add table ${table} { ${body}; }`];
-    const fill =
-      all.length === 0
-        ? []
-        : [...chunksOf(all)].map(
-            (chunk) => `add element ${table} exclusive { ${chunk.join(', ')} }`,
-          );
+    const fill = [...chunksOf(all)].map(
+      (chunk) => `add element ${table} exclusive { ${chunk.join(', ')} }`,
+    );
     const states = [...this.#leases.values()];
     // Use a single transaction, so that no packet sees the rules without the entries that allow it.
     const refresh = this.#refreshLines(states);
@@ -249,7 +236,6 @@ export class TrafficGate {
   #write(lines: readonly string[]): void {
     const stdin = this.#child?.stdin;
     if (stdin === null || stdin === undefined || lines.length === 0) return;
-    this.lines += lines.length;
     stdin.write(lines.map((line) => `${line}\n`).join(''));
     if (stdin.writableLength > unreadBytesMax && this.#child !== null) {
       this.#onExit(this.#child, 'nft is not reading its input');

@@ -11,8 +11,7 @@ import { profiles } from '../../lease/profiles.ts';
 import { jumpMs, type Clocks } from '../clocks.ts';
 import type { Effects } from '../effects.ts';
 import type { Gates } from '../gates/gates.ts';
-import type { LeaseEntry, LeaseTable } from '../lease-table.ts';
-import { openUntil } from '../open-leases.ts';
+import { openUntil, type LeaseEntry, type LeaseTable } from '../lease-table.ts';
 import type { Core } from '../event-loop.ts';
 import type { VolatileStore } from './volatile-store.ts';
 

@@ -34,8 +34,7 @@ import {
   writeFileDurablySync,
 } from '../../store/durable.ts';
 import { LatestFile, readText } from '../../store/latest-file.ts';
-import { validateDesired } from '../validation.ts';
-import { withKnownProfiles } from '../known-profiles.ts';
+import { validateDesired, withKnownProfiles } from '../validation.ts';
 
 /**
  * A separate file that records the newest voter configuration, so that it survives log corruption. It is written after

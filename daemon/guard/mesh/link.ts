@@ -20,6 +20,7 @@ import {
 import type { Message } from '../../lease/wire/messages.ts';
 import { leaseLimits } from '../../lease/model.ts';
 import type { SecureChannel, ChannelEvents, Frame } from './secure-channel.ts';
+import { jsonOrNull } from '../json.ts';
 
 export const frameKinds = { certificate: 0, messages: 1, ping: 2, pong: 3 } as const;
 
@@ -167,7 +168,8 @@ export class Link {
   }
 
   #onFirst({ kind, body }: Frame): void {
-    const first = kind === frameKinds.certificate ? parse(body) : undefined;
+    // Invalid JSON is not an error here, because the peer has not been authenticated yet and may send anything.
+    const first = kind === frameKinds.certificate ? jsonOrNull(Buffer.from(body).toString()) : null;
     const certificate = readLeaseCertificate(first, systemCrypto);
     const host =
       certificate === null ? null : this.#events.admit(certificate, this.#channel.leaseKey);
@@ -202,15 +204,5 @@ export class Link {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#events.onClose(this);
-  }
-}
-
-/** Parses JSON, or returns undefined, which is then rejected as an invalid certificate. */
-function parse(body: Uint8Array): unknown {
-  try {
-    return JSON.parse(Buffer.from(body).toString('utf8')) as unknown;
-  } catch {
-    // Invalid JSON is not an error here, because the peer has not been authenticated yet and may send anything.
-    return undefined;
   }
 }

@@ -7,14 +7,14 @@ import { join } from 'node:path';
 import { hex, unhex, type HostId } from '../../../crdt/ids.ts';
 import { keyPairFromSeed, systemCrypto } from '../../crypto.ts';
 import { reasonOf } from '../../errors.ts';
-import type { Log, Random } from '../../ports.ts';
+import type { Log } from '../../ports.ts';
 import { isNotFound } from '../../store/durable.ts';
 import { readLeaseCertificate, type LeaseCertificate } from '../../lease/wire/certificate.ts';
 import type { GuardDesired } from '../../lease/guard-api.ts';
 import { guardStateFiles } from '../../lease/guard-start.ts';
 import { responseKinds, type Message } from '../../lease/wire/messages.ts';
 import { channelOpener } from './secure-channel.ts';
-import { Transport } from './transport.ts';
+import { Transport, type TransportOptions } from './transport.ts';
 
 const identityRetryMs = 1_000;
 
@@ -23,15 +23,10 @@ interface Identity {
   readonly certificate: LeaseCertificate;
 }
 
-export interface MeshOptions {
+export interface MeshOptions extends Pick<TransportOptions, 'log' | 'random' | 'nowMs' | 'onPeer'> {
   readonly stateDir: string;
   readonly listen: { readonly address: string; readonly port: number };
-  readonly log: Log;
-  readonly random: Random;
-  readonly nowMs: () => number;
   readonly onMessage: (from: HostId, message: Message) => void;
-  /** Called when a peer becomes reachable or unreachable. */
-  readonly onPeer: (host: HostId) => void;
 }
 
 export class Mesh {
@@ -53,7 +48,7 @@ export class Mesh {
    * background.
    */
   async start(): Promise<void> {
-    const { stateDir, log, random, nowMs, onPeer, listen } = this.#options;
+    const { stateDir, log, listen, onMessage } = this.#options;
     const identity = readIdentity(stateDir, log);
     if (identity === null) {
       this.#retry = setTimeout(() => {
@@ -64,13 +59,13 @@ export class Mesh {
       return;
     }
     const transport = new Transport({
+      ...this.#options,
       open: channelOpener(identity.seed),
       certificate: identity.certificate,
-      log,
-      random,
-      nowMs,
-      onMessages: (from, messages) => this.#onMessages(from, messages),
-      onPeer,
+      onMessages: (from, messages) => {
+        this.#messagesIn += messages.length;
+        for (const message of messages) onMessage(from, message);
+      },
     });
     this.port = await transport.listen(listen.address, listen.port);
     this.#transport = transport;
@@ -103,11 +98,6 @@ export class Mesh {
   close(): void {
     if (this.#retry !== null) clearTimeout(this.#retry);
     this.#transport?.close();
-  }
-
-  #onMessages(from: HostId, messages: readonly Message[]): void {
-    this.#messagesIn += messages.length;
-    for (const message of messages) this.#options.onMessage(from, message);
   }
 }
 

@@ -3,11 +3,11 @@ import type { Socket } from 'node:net';
 import { noise } from '@libp2p/noise';
 import { privateKeyFromRaw } from '@libp2p/crypto/keys';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
-import type { MessageStream, StreamMessageEvent } from '@libp2p/interface';
+import type { MessageStream, StreamMessageEvent, Logger } from '@libp2p/interface';
 import { hex } from '../../../crdt/ids.ts';
 import { keyPairFromSeed } from '../../crypto.ts';
 import { noiseCrypto } from './noise-crypto.ts';
-import { SocketStream, noopLogger } from './socket-stream.ts';
+import { AbstractMessageStream, type SendResult } from '@libp2p/utils';
 
 /** The first frame has the same header in every wire version: one byte for the kind and four for the length. */
 const firstHeadBytes = 5;
@@ -92,13 +92,8 @@ function channelOver(
     const bytes = data instanceof Uint8Array ? data : data.subarray();
     if (!reader.push(bytes, events)) socket.destroy();
   });
-  let isClosed = false;
   let isFirst = true;
-  socket.once('close', () => {
-    if (isClosed) return;
-    isClosed = true;
-    events.onClose();
-  });
+  socket.once('close', () => events.onClose());
   // A decryption failure ends the stream but leaves the socket open, so close it here.
   stream.addEventListener('close', () => socket.destroy());
   socket.on('drain', () => events.onDrain());
@@ -178,3 +173,51 @@ function parseHeader(buffer: Buffer): Head | null {
   }
   return null;
 }
+
+/** Maximum number of received bytes that have not been consumed yet. */
+const readBufferBytesMax = 2 << 20;
+
+/** Adapts a TCP socket to the message stream interface that `@libp2p/noise` requires. */
+class SocketStream extends AbstractMessageStream {
+  readonly #socket: Socket;
+
+  constructor(socket: Socket, direction: 'inbound' | 'outbound') {
+    super({ log: noopLogger, direction, maxReadBufferLength: readBufferBytesMax });
+    this.#socket = socket;
+    socket.on('data', (bytes) => this.onData(bytes));
+    socket.on('drain', () => this.safeDispatchEvent('drain'));
+    socket.on('error', (error) => this.abort(error));
+    socket.on('close', () => this.onTransportClosed());
+  }
+
+  // The argument is a Uint8ArrayList, a type that libp2p does not re-export.
+  override sendData(data: Parameters<AbstractMessageStream['sendData']>[0]): SendResult {
+    // Join the list, so that a Noise message's length and body go out in a single write and packet.
+    return { sentBytes: data.byteLength, canSendMore: this.#socket.write(data.subarray()) };
+  }
+
+  override sendReset(): void {
+    this.#socket.destroy();
+  }
+
+  override sendPause(): void {
+    this.#socket.pause();
+  }
+
+  override sendResume(): void {
+    this.#socket.resume();
+  }
+
+  override async close(): Promise<void> {
+    this.#socket.destroySoon();
+  }
+}
+
+const ignore = (): void => undefined;
+/** A no-op logger. Unauthenticated peers can cause any number of errors, and the transport counts those that matter. */
+const noopLogger: Logger = Object.assign(ignore, {
+  enabled: false,
+  error: ignore,
+  trace: ignore,
+  newScope: () => noopLogger,
+});

@@ -41,20 +41,6 @@ const keepaliveTickMs = 200;
  */
 const keepaliveTicks = { pingAfter: 2, closeAfter: 5, idle: 75 };
 
-export interface TransportCounters {
-  framesIn: number;
-  framesOut: number;
-  bytesIn: number;
-  bytesOut: number;
-  framesDropped: number;
-  framesRejected: number;
-  strangers: number;
-  /** The number of connections from or to members that had no wire version in common with this guard. */
-  otherVersions: number;
-  dials: number;
-  linksLost: number;
-}
-
 interface Peer {
   readonly host: HostId;
   entry: GuardPeer;
@@ -67,25 +53,29 @@ interface Peer {
   dialing: AbortController | null;
   redial: NodeJS.Timeout | null;
   failures: number;
-  lastHeardMs: number | null;
   /** The range of wire versions that the peer supports if none is compatible, and otherwise ''. */
   otherVersions: string;
 }
 
+export interface TransportOptions {
+  readonly open: OpenChannel;
+  readonly certificate: LeaseCertificate;
+  readonly log: Log;
+  readonly random: Random;
+  readonly nowMs: () => number;
+  readonly onMessages: (from: HostId, messages: readonly Message[]) => void;
+  /** Called when a peer becomes reachable or unreachable. */
+  readonly onPeer: (host: HostId) => void;
+}
+
 export class Transport {
-  readonly #open: OpenChannel;
-  readonly #certificate: LeaseCertificate;
-  readonly #log: Log;
-  readonly #random: Random;
-  readonly #nowMs: () => number;
-  readonly #onMessages: (from: HostId, messages: readonly Message[]) => void;
-  readonly #onPeer: (host: HostId) => void;
+  readonly #options: TransportOptions;
   readonly #peers = new Map<HostId, Peer>();
   readonly #unproven = new Set<{ readonly from: string; close(): void }>();
   readonly #server: Server;
   readonly #keepaliveTimer: NodeJS.Timeout;
   #isClosed = false;
-  readonly counters: TransportCounters = {
+  readonly counters = {
     framesIn: 0,
     framesOut: 0,
     bytesIn: 0,
@@ -93,28 +83,14 @@ export class Transport {
     framesDropped: 0,
     framesRejected: 0,
     strangers: 0,
+    /** The number of connections from or to members that had no wire version in common with this guard. */
     otherVersions: 0,
     dials: 0,
     linksLost: 0,
   };
 
-  constructor(options: {
-    readonly open: OpenChannel;
-    readonly certificate: LeaseCertificate;
-    readonly log: Log;
-    readonly random: Random;
-    readonly nowMs: () => number;
-    readonly onMessages: (from: HostId, messages: readonly Message[]) => void;
-    /** Called when a peer becomes reachable or unreachable. */
-    readonly onPeer: (host: HostId) => void;
-  }) {
-    this.#open = options.open;
-    this.#certificate = options.certificate;
-    this.#log = options.log;
-    this.#random = options.random;
-    this.#nowMs = options.nowMs;
-    this.#onMessages = options.onMessages;
-    this.#onPeer = options.onPeer;
+  constructor(options: TransportOptions) {
+    this.#options = options;
     this.#server = createServer((socket) => void this.#accept(socket));
     this.#keepaliveTimer = setInterval(() => this.#checkLinks(), keepaliveTickMs);
     this.#keepaliveTimer.unref();
@@ -127,7 +103,7 @@ export class Transport {
       this.#server.listen({ host: address, port, backlog: 128 }, () => {
         this.#server.off('error', reject);
         this.#server.on('error', (error) =>
-          this.#log.error('guard.listen-failed', { error: reasonOf(error) }),
+          this.#options.log.error('guard.listen-failed', { error: reasonOf(error) }),
         );
         const bound = this.#server.address();
         resolve(typeof bound === 'object' && bound !== null ? bound.port : port);
@@ -153,7 +129,6 @@ export class Transport {
           dialing: null,
           redial: null,
           failures: 0,
-          lastHeardMs: null,
           otherVersions: '',
         };
         this.#peers.set(entry.host, peer);
@@ -162,7 +137,8 @@ export class Transport {
       }
       const isMoved = entry.addresses.join() !== known.entry.addresses.join();
       known.entry = entry;
-      if (isMoved && !this.#hasOutbound(known)) this.#dialSoon(known, 0);
+      const hasOutbound = [...known.links].some(({ direction }) => direction === 'outbound');
+      if (isMoved && !hasOutbound) this.#dialSoon(known, 0);
     }
   }
 
@@ -173,7 +149,7 @@ export class Transport {
       this.counters.framesDropped += 1;
       return;
     }
-    peer.queue.push({ messages, isAnswer, atMs: this.#nowMs() });
+    peer.queue.push({ messages, isAnswer, atMs: this.#options.nowMs() });
     this.#flush(peer);
     while (peer.queue.length > queuedFramesMax) {
       peer.queue.shift();
@@ -183,14 +159,6 @@ export class Transport {
 
   isReachable(host: HostId): boolean {
     return [...(this.#peers.get(host)?.links ?? [])].some((link) => !link.isClosed);
-  }
-
-  /** Returns the monotonic time at which anything was last received from the peer. */
-  lastHeardMs(host: HostId): number | null {
-    const peer = this.#peers.get(host);
-    if (peer === undefined) return null;
-    const received = [...peer.links].map((link) => link.lastHeardMs);
-    return received.length === 0 ? peer.lastHeardMs : Math.max(...received);
   }
 
   close(): void {
@@ -219,7 +187,7 @@ export class Transport {
     });
     try {
       const signal = AbortSignal.timeout(authTimeoutMs);
-      const open = await this.#open(socket, 'inbound', signal);
+      const open = await this.#options.open(socket, 'inbound', signal);
       this.#link(open, 'inbound', null, () => {
         clearTimeout(limit);
         this.#unproven.delete(entry);
@@ -254,7 +222,7 @@ export class Transport {
     socket.on('error', abort);
     try {
       await connected(socket);
-      const open = await this.#open(socket, 'outbound', signal);
+      const open = await this.#options.open(socket, 'outbound', signal);
       await new Promise<void>((resolve, reject) => {
         socket.once('close', () =>
           reject(new Error('the connection closed before the peer was authenticated')),
@@ -277,7 +245,7 @@ export class Transport {
   #backoffMs(peer: Peer): number {
     const rounds = Math.floor(peer.failures / Math.max(1, peer.entry.addresses.length));
     const capped = Math.min(backoffMsMax, backoffMsMin * 2 ** Math.min(rounds, 10));
-    return Math.round(capped * (0.5 + this.#random.next() / 2));
+    return Math.round(capped * (0.5 + this.#options.random.next() / 2));
   }
 
   #link(
@@ -296,15 +264,15 @@ export class Transport {
       onMessages: (link, messages, bytes) => {
         this.counters.framesIn += 1;
         this.counters.bytesIn += bytes;
-        if (link.host !== null) this.#onMessages(link.host, messages);
+        if (link.host !== null) this.#options.onMessages(link.host, messages);
       },
       onRejected: (link, why) => {
         this.counters.framesRejected += 1;
-        this.#log.warn('guard.frame-rejected', { from: link.host, why });
+        this.#options.log.warn('guard.frame-rejected', { from: link.host, why });
       },
       onUnauthenticated: () => {
         this.counters.strangers += 1;
-        this.#log.warn('guard.stranger', { direction });
+        this.#options.log.warn('guard.stranger', { direction });
       },
       onClose: (link) => this.#lost(link),
       onDrain: (link) => {
@@ -312,10 +280,10 @@ export class Transport {
         if (peer !== undefined) this.#flush(peer);
       },
     };
-    const certificate = this.#certificate;
+    const { certificate, nowMs } = this.#options;
     // The connection object needs no reference here, because the socket's event listeners keep it from being garbage
     // collected.
-    void new Link({ open, direction, certificate, events, nowMs: this.#nowMs });
+    void new Link({ open, direction, certificate, events, nowMs });
   }
 
   /**
@@ -328,7 +296,7 @@ export class Transport {
     const isGood =
       peer !== undefined &&
       certificate.leaseKey === leaseKey &&
-      clusterId === this.#certificate.clusterId &&
+      clusterId === this.#options.certificate.clusterId &&
       peer.entry.node === node &&
       (expected === null || expected === host);
     return isGood ? host : null;
@@ -341,7 +309,7 @@ export class Transport {
     if (peer === undefined || peer.otherVersions === theirs.join('-')) return;
     peer.otherVersions = theirs.join('-');
     const ours = wireVersions.join('-');
-    this.#log.error('guard.other-version', { host, ours, theirs: peer.otherVersions });
+    this.#options.log.error('guard.other-version', { host, ours, theirs: peer.otherVersions });
   }
 
   #adopt(link: Link): void {
@@ -356,7 +324,7 @@ export class Transport {
     const max = link.direction === 'outbound' ? 1 : inboundPerPeerMax;
     for (const old of same.slice(0, Math.max(0, same.length - max))) old.close();
     this.#flush(peer);
-    this.#onPeer(peer.host);
+    this.#options.onPeer(peer.host);
   }
 
   #lost(link: Link): void {
@@ -364,9 +332,8 @@ export class Transport {
     const peer = this.#peers.get(link.host);
     if (peer === undefined || !peer.links.delete(link)) return;
     this.counters.linksLost += 1;
-    peer.lastHeardMs = Math.max(peer.lastHeardMs ?? 0, link.lastHeardMs);
     if (link.direction === 'outbound') this.#dialSoon(peer, this.#backoffMs(peer));
-    if (peer.links.size === 0) this.#onPeer(peer.host);
+    if (peer.links.size === 0) this.#options.onPeer(peer.host);
   }
 
   #forget(peer: Peer): void {
@@ -376,17 +343,13 @@ export class Transport {
     for (const link of peer.links) link.close();
   }
 
-  #hasOutbound(peer: Peer): boolean {
-    return [...peer.links].some(({ direction }) => direction === 'outbound');
-  }
-
   #flush(peer: Peer): void {
     while (peer.queue.length > 0) {
       const link = bestLink(peer.links);
       if (link === null) break;
       const frame = peer.queue.shift();
       if (frame === undefined) break;
-      if (this.#nowMs() - frame.atMs > queuedMsMax) {
+      if (this.#options.nowMs() - frame.atMs > queuedMsMax) {
         this.counters.framesDropped += 1;
         continue;
       }

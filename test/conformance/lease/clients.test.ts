@@ -159,7 +159,6 @@ describe('a flood of messages', () => {
     const socket = new GuardSocket({
       log: quietLog,
       events: {
-        onOpen: () => undefined,
         onClose: () => undefined,
         onUnknown: () => undefined,
         onLine: () => {

@@ -4,8 +4,7 @@ import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { diskProgress } from '../../../daemon/exclusive/disk-progress.ts';
-import { LeaseProbes } from '../../../daemon/exclusive/probes.ts';
+import { LeaseProbes, diskProgress } from '../../../daemon/exclusive/probes.ts';
 import { eventually } from '../../await.ts';
 import { quietLog } from '../../conformance/lease/scratch-gates.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';

@@ -3,12 +3,12 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { FenceSupport } from '../../../daemon/guard/gates/fence-support.ts';
 import { Watchdog } from '../../../daemon/guard/gates/watchdog.ts';
 import type { LeaseDesired } from '../../../daemon/lease/guard-api.ts';
 import { profiles } from '../../../daemon/lease/profiles.ts';
 import { quietLog } from '../../conformance/lease/scratch-gates.ts';
 import { desiredOf, leaseOf } from '../lease/bench-world.ts';
+import { maskUnavailableFences } from '../../../daemon/guard/gates/host-fences.ts';
 
 let dir: string;
 /** The deadline of each lease's workload. A lease without an entry has a closed gate. */
@@ -66,8 +66,8 @@ test("the watchdog is fed only while every running workload's lease outlasts its
 
 test('a lease is not acquired if its fencing method is unavailable or too slow', () => {
   const why = (timer: Watchdog | null, lease: Partial<LeaseDesired>): string | null => {
-    const resorts = new FenceSupport(timer, { sysrqPath: null });
-    const [masked] = resorts.mask(desiredOf({ leases: [leaseOf(lease)] })).leases;
+    const desired = desiredOf({ leases: [leaseOf(lease)] });
+    const [masked] = maskUnavailableFences(desired, timer, null).leases;
     return masked?.mayAcquire === true ? null : (masked?.why ?? null);
   };
   shown(10);
