@@ -11,7 +11,7 @@ import {
   singleHostWarning,
   requiredHostPaths,
 } from '../../operations/desired/host-path-warnings.ts';
-import { formatReplicaAge, type LostPrimary } from '../../operations/data/lost-primary.ts';
+import { formatReplicaAge, type LostPrimary } from '../../operations/data/storage-copies.ts';
 
 export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
   const leases = new Map(causes.all('lease'));
@@ -23,7 +23,7 @@ export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
   return [
     ...causes.of('itself').map((service) => {
       const waiting = causes.of('service', service.name).map(({ name }) => name);
-      return serviceFinding(service, waiting);
+      return serviceFinding(seen, service, waiting);
     }),
     ...[...leases].map(([title, services]) => leaseFinding(seen, title, services)),
   ];
@@ -38,9 +38,8 @@ export function idleFindings(seen: Situation): Draft[] {
     .filter(({ row }) => hasWarning(row))
     .map(({ row: { name, cause, todo } }) => {
       const own = seen.instances.filter((one) => one.service === name && one.state === 'running');
-      const isJob = seen.world.node.envView().services.get(name)?.run !== undefined;
       return {
-        id: `${isJob ? 'long-run' : 'idle-port'}:${name}`,
+        id: `${isJob(seen, name) ? 'long-run' : 'idle-port'}:${name}`,
         kind: 'service',
         subject: name,
         objects: objectRefs('service', [name]),
@@ -52,10 +51,18 @@ export function idleFindings(seen: Situation): Draft[] {
     });
 }
 
+function isJob({ world }: Situation, name: string): boolean {
+  return world.node.envView().services.get(name)?.run !== undefined;
+}
+
 export const leaseAlertKind = 'all-failed';
 
 /** Creates the finding for a failing service. `waiting` lists the services that depend on it. */
-function serviceFinding(service: UnhealthyService, waiting: readonly string[]): Draft {
+function serviceFinding(
+  seen: Situation,
+  service: UnhealthyService,
+  waiting: readonly string[],
+): Draft {
   const { name, row, alert } = service;
   const running = Math.min(row.running, service.lasting);
   const healthy = Math.min(row.healthy, running);
@@ -68,6 +75,8 @@ function serviceFinding(service: UnhealthyService, waiting: readonly string[]): 
     : healthy < row.desired
       ? ranks.short
       : ranks.warnings;
+  const isTrying = service.judged.isTrying === true;
+  const counts = countsOf({ running, healthy, desired: row.desired }, isTrying);
   const alerts = alert === null ? [] : [alert];
   // While a failed service is being retried, its status only says "starting", so take the last failure from the alert.
   const reported = row.condition === 'starting' && alert !== null ? alert : null;
@@ -79,7 +88,8 @@ function serviceFinding(service: UnhealthyService, waiting: readonly string[]): 
     subject: name,
     objects: [...objectRefs('service', [name, ...waiting]), ...alertRefs(alerts)],
     text: line(
-      countsOf({ running, healthy, desired: row.desired }, service.judged.isTrying === true),
+      // A job is not meant to keep running, so instance counts say nothing about it.
+      isJob(seen, name) ? null : counts,
       reported?.text ?? row.cause,
       statement(waiting, 'is waiting for it', 'are waiting for it'),
     ),
