@@ -11,7 +11,6 @@ import { createApi, type Api } from './api/create-api.ts';
 import { TokenTable } from './api/tokens.ts';
 import { defaultConfig } from './config.ts';
 import { ClusterError } from './errors.ts';
-import { initEnvironment } from './member/init-environment.ts';
 import { createHostTools } from './member/host-tools.ts';
 import { JoinFiles } from './member/join-files.ts';
 import { MemberLifecycle, type DaemonSettings } from './member/lifecycle.ts';
@@ -42,6 +41,9 @@ import type { JoinAttempt } from './trust/join-server.ts';
 import type { Login } from './trust/login-files.ts';
 import { recoveryFileText } from './trust/recovery.ts';
 import { writeSecretFile } from './trust/secret-file.ts';
+import { pinnedScript } from '../bootstrap/join-script.ts';
+import { firstLevel, knownLevel, levelPut } from '../crdt/levels.ts';
+import type { EditSession, NodeApi } from './node-api.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may
@@ -259,7 +261,7 @@ export class Daemon implements Lifecycle {
         settings: this.#settings,
         store: this.#state.store,
         membership,
-        repaired: repaired,
+        repaired,
         api: this.#api,
         bus: this.#bus,
         onJoinAttempt: (attempt) => this.#auditJoin(attempt),
@@ -270,11 +272,8 @@ export class Daemon implements Lifecycle {
       if (!(error instanceof ClusterError) || error.code !== 'ROSTER_LOST') throw error;
     }
     const { store } = this.#state;
-    const { listen, clock, random, log } = this.#settings;
-    const { clusterId, hints } = membership;
     const config = defaultConfig;
-    const fetchOptions = { clusterId, hints, store, listen, clock, random, log, config };
-    const records = await fetchRoster(fetchOptions);
+    const records = await fetchRoster({ ...this.#settings, ...membership, store, config });
     await this.#state.keepRecords(records);
     await this.#state.reopen();
     const life = make();
@@ -347,10 +346,10 @@ export class Daemon implements Lifecycle {
       session: (id) => this.#life?.member.sessions.get(id) ?? null,
       admission: () => this.#life?.member.admission ?? null,
       joinScript: () => this.#joining.script(),
-      pinnedScript: () => this.#joining.pinned(),
+      pinnedScript,
       bundleFile: (path) => this.#joining.file(path),
       pageFile: (name) => this.#page.file(name),
-      metrics: () => collectMetrics({ life: this.#life, api: this.#api }),
+      metrics: () => collectMetrics(this.#life, this.#api.counters()),
       isReady: () => this.#isReady,
     });
   }
@@ -373,4 +372,23 @@ export class Daemon implements Lifecycle {
 async function endFormerLife(life: MemberLifecycle): Promise<Pick<JoinOutcome, 'ended'>> {
   const ended = await life.workload.removePreviousMembership();
   return ended.length === 0 ? {} : { ended };
+}
+
+/**
+ * Sets a new environment's feature level to the highest that this release supports, since it has no hosts with older
+ * releases. Throws DISK_FULL.
+ */
+async function initEnvironment(node: NodeApi, session: EditSession): Promise<void> {
+  if (knownLevel === firstLevel) return;
+  const { env } = node;
+  const edit = {
+    message: `environment ${env}: level ${knownLevel}`,
+    puts: [levelPut(knownLevel)],
+  };
+  const edited = Promise.withResolvers<void>();
+  node.edit(session, `env/${env}`, edit, (result) => {
+    if (result instanceof ClusterError) edited.reject(result);
+    else edited.resolve();
+  });
+  await edited.promise;
 }

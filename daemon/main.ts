@@ -10,7 +10,7 @@ import { systemClock } from './clock.ts';
 import { Daemon } from './daemon.ts';
 import { asClusterError, ClusterError, errorTable, reasonOf } from './errors.ts';
 import { stopContainers } from './exclusive/stop-containers.ts';
-import { formatJournalLine, isJournalStream } from './journal.ts';
+import { formatJournalLine, isJournalStream, type LogLevel } from './journal.ts';
 import { leasePortDefault } from './lease/guard-start.ts';
 import { createLog } from './logger.ts';
 import type { LoginLinkAnswer } from './operations/operators/operator-answers.ts';
@@ -105,16 +105,21 @@ function parse(argv: readonly string[]) {
       },
     });
   } catch (error) {
-    throw new ClusterError('USAGE', { reason: reasonOf(error), command: 'daemon' }, error);
+    throw usageError(reasonOf(error), error);
   }
 }
 
-function logLevel(text: string): 'debug' | 'info' | 'warn' | 'error' {
+function usageError(reason: string, cause?: unknown): ClusterError {
+  return new ClusterError('USAGE', { reason, command: 'daemon' }, cause);
+}
+
+function print(text: string): void {
+  process.stderr.write(`${text}\n`);
+}
+
+function logLevel(text: string): LogLevel {
   if (text === 'debug' || text === 'info' || text === 'warn' || text === 'error') return text;
-  throw new ClusterError('USAGE', {
-    reason: `invalid --log-level ${text}: expected debug, info, warn or error`,
-    command: 'daemon',
-  });
+  throw usageError(`invalid --log-level ${text}: expected debug, info, warn or error`);
 }
 
 function leaseListen(text: string): string {
@@ -129,21 +134,16 @@ function leaseListen(text: string): string {
 function addressOrNull(text: string | undefined): string | null {
   if (text === undefined) return null;
   if (isIP(text) !== 0 && !text.includes('%')) return text;
-  throw new ClusterError('USAGE', {
-    reason: `invalid --advertise ${JSON.stringify(text)}: expected an IP address that other hosts can reach`,
-    command: 'daemon',
-  });
+  throw usageError(
+    `invalid --advertise ${JSON.stringify(text)}: expected an IP address that other hosts can reach`,
+  );
 }
 
 function parseListen(option: string, text: string): { address: string; port: number } {
   const match = /^(?:\[([0-9a-f:]+)\]|([^:]*)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
-  if (match === null || port > 65_535) {
-    throw new ClusterError('USAGE', {
-      reason: `invalid ${option} ${text}: expected ADDRESS:PORT`,
-      command: 'daemon',
-    });
-  }
+  if (match === null || port > 65_535)
+    throw usageError(`invalid ${option} ${text}: expected ADDRESS:PORT`);
   return { address: match[1] ?? (match[2] === '' ? '0.0.0.0' : (match[2] ?? '0.0.0.0')), port };
 }
 
@@ -152,7 +152,6 @@ function parseListen(option: string, text: string): { address: string; port: num
  * terminal, it may be stored or forwarded as a log, so the passphrase and recovery key are written to a file instead.
  */
 async function autoInit(daemon: Daemon, stateDir: string): Promise<void> {
-  const print = (text: string): void => void process.stderr.write(`${text}\n`);
   const control = {
     signal: new AbortController().signal,
     progress: (text: string) => print(`trellis: ${text}`),
@@ -196,7 +195,6 @@ async function autoInit(daemon: Daemon, stateDir: string): Promise<void> {
  * contain credentials.
  */
 async function printLoginLink(socket: string): Promise<void> {
-  const print = (text: string): void => void process.stderr.write(`${text}\n`);
   try {
     const link = (await makeClient(socket).call('operator/link', {})) as LoginLinkAnswer;
     for (const line of loginLinkLines(link)) print(line);

@@ -1,22 +1,19 @@
 /** Collects the values that the `/metrics` endpoint reports. */
-import type { Api } from './api/create-api.ts';
+import type { ApiCounters } from './api/create-api.ts';
 import type { Metric } from './api/metrics.ts';
 import type { MemberLifecycle } from './member/lifecycle.ts';
-import type { NetworkCounters } from './net/peer-network.ts';
 import { openChoices } from './operations/history/conflict-ranges.ts';
+import type { NetworkCounters } from './net/limits.ts';
 
-export function collectMetrics(parts: {
-  readonly life: MemberLifecycle | null;
-  readonly api: Api;
-}): readonly Metric[] {
-  const api = parts.api.counters();
+export function collectMetrics(life: MemberLifecycle | null, api: ApiCounters): readonly Metric[] {
   const memory = process.memoryUsage();
+  const cpu = process.cpuUsage();
   const base: Metric[] = [
     gauge('process_resident_memory_bytes', 'Resident memory of the daemon.', memory.rss),
     gauge(
       'process_cpu_seconds',
       'Total user and system CPU time used by the daemon.',
-      cpuSeconds(),
+      (cpu.user + cpu.system) / 1e6,
     ),
     gauge(
       'trellis_api_connections',
@@ -39,20 +36,18 @@ export function collectMetrics(parts: {
       api.requestsRefused,
     ),
   ];
-  return parts.life === null ? base : [...base, ...memberMetrics(parts.life)];
+  return life === null ? base : [...base, ...memberMetrics(life)];
 }
 
 function memberMetrics({ member, blobs }: MemberLifecycle): Metric[] {
   const { node, network } = member;
-  const liveness = new Map<string, number>();
-  for (const { liveness: status } of node.members())
-    liveness.set(status, (liveness.get(status) ?? 0) + 1);
+  const groups = Map.groupBy(node.members(), ({ liveness }) => liveness);
   return [
     {
       name: 'trellis_members',
       help: 'Number of cluster members in each liveness state, as seen by this host.',
       type: 'gauge',
-      samples: [...liveness].map(([status, value]) => ({ labels: { liveness: status }, value })),
+      samples: [...groups].map(([liveness, all]) => ({ labels: { liveness }, value: all.length })),
     },
     ...networkMetrics(network.counters()),
     counter(
@@ -130,9 +125,4 @@ function gauge(name: string, help: string, value: number): Metric {
 
 function counter(name: string, help: string, value: number): Metric {
   return { name, help, type: 'counter', samples: [{ value }] };
-}
-
-function cpuSeconds(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1e6;
 }

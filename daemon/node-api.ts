@@ -1,6 +1,6 @@
 /**
  * The interface through which the API, operations and the reconciler use the running node. It is implemented in
- * `node-api-impl.ts`. Returned values are snapshots and must not be mutated. Calls are synchronous and cheap unless they
+ * `node.ts`. Returned values are snapshots and must not be mutated. Calls are synchronous and cheap unless they
  * take a callback.
  */
 import type { ClusterId, Hash, HostId, NodeId, ObjectId, SessionId } from '../crdt/ids.ts';
@@ -12,6 +12,7 @@ import type { LeaseName } from './lease/model.ts';
 import type { Grants, Holder } from './plan/leases/leases.ts';
 import type { Damage } from './ports.ts';
 import type { ClusterError } from './errors.ts';
+import type { Problem } from './health/problem.ts';
 
 export interface EditReceipt {
   /** The hash that identifies the edit, or null if nothing had to change. */
@@ -118,13 +119,6 @@ export interface FactEntry {
   readonly run?: number;
 }
 
-export interface AccessProblem {
-  readonly kind: 'late-signature' | 'disputed-operators';
-  readonly subject: string;
-  readonly text: string;
-  readonly todo: string;
-}
-
 export interface EventEntry {
   readonly host: string;
   readonly seq: number;
@@ -215,7 +209,7 @@ export interface NodeApi {
    * Lists security problems with operator access: records signed with a revoked login, and operators who removed each
    * other.
    */
-  accessProblems(): readonly AccessProblem[];
+  accessProblems(): readonly Problem[];
 
   envView(): EnvView;
   hosts(): readonly HostView[];

@@ -1,23 +1,27 @@
 /**
- * The running node. It routes each event to the responsible component and contains no protocol logic itself. Handlers
- * are synchronous and run to completion.
+ * The running node. It routes each event and each `NodeApi` call to the responsible component, and contains no protocol
+ * logic itself. Handlers are synchronous and run to completion.
  */
 import type { Container } from '../crdt/document/document.ts';
-import type { ClusterId, HostId, NodeId } from '../crdt/ids.ts';
+import type { ClusterId, HostId, NodeId, SessionId } from '../crdt/ids.ts';
 import { knownLevel } from '../crdt/levels.ts';
 import { AccessProblems } from './health/alerts/access-problems.ts';
 import type { Config } from './config.ts';
 import { storageFilesOf } from './exclusive/storage-facts.ts';
 import { Exclusions } from './member/exclusion.ts';
 import { Membership, type StatusChange } from './membership/membership.ts';
-import { NodeApiImpl } from './node-api-impl.ts';
-import type { DocName } from './node-api.ts';
+import type { DocName, NodeApi } from './node-api.ts';
 import { isDataKnown, type DataFile, type VolumeData } from './plan/data/volume-data.ts';
 import { noLeases, type PlanningLeases } from './plan/leases/planning-leases.ts';
 import { Planning } from './plan/planning.ts';
 import { rolloutStepsTopic } from './plan/rollout/rollouts.ts';
-import type { KeyPair } from './ports.ts';
-import { EventLog } from './replication/event-log.ts';
+import type { KeyPair, Damage } from './ports.ts';
+import { operatorPrivileges } from './replication/access/operator-privileges.ts';
+import { changesBy } from './replication/changes-by.ts';
+import { createdTogether, listConflicts } from './replication/history.ts';
+import type { RosterOutcome } from './replication/access/roster.ts';
+import { isInSync, spreadOf } from './replication/replication-progress.ts';
+import { EventLog, eventsTopic } from './replication/event-log.ts';
 import { KnownHosts } from './replication/known-hosts.ts';
 import { PastEdits } from './replication/past-edits.ts';
 import { Replica } from './replication/replica.ts';
@@ -25,10 +29,13 @@ import type { Change, Ports, SessionSigner } from './replication/replica-options
 import { decodeMessage, encodeMessage } from './replication/wire.ts';
 import { zoneOffset } from './time-zones.ts';
 import { TickScheduler } from './tick-scheduler.ts';
+import type { SignedBytes } from '../crdt/records.ts';
+import type { DesiredView } from '../plugins/api.ts';
+import { hostNames } from './host-names.ts';
 
 export interface NodeOptions {
   readonly clusterId: ClusterId;
-  readonly self: { readonly node: NodeId; readonly host: HostId };
+  readonly self: NodeApi['self'];
   readonly keys: KeyPair;
   /** A number that identifies this run of the daemon. It must be higher than that of any earlier run. */
   readonly incarnation: number;
@@ -59,60 +66,59 @@ export interface NodeOptions {
  */
 const housekeepingMs = 1_000;
 
-export class TrellisNode extends NodeApiImpl {
+export class TrellisNode implements NodeApi {
   readonly clusterId: ClusterId;
-  readonly self: { readonly node: NodeId; readonly host: HostId };
+  readonly self: NodeApi['self'];
   readonly replica: Replica;
   readonly past: PastEdits;
   readonly membership: Membership;
   readonly exclusions: Exclusions;
   /** Counts of received frames that could not be decoded, by reason. */
   readonly rejectedFrames = new Map<string, number>();
-  protected readonly access: AccessProblems;
-  protected readonly eventLog: EventLog;
-  protected readonly hostList: KnownHosts;
-  protected readonly leases: PlanningLeases;
-  protected readonly level: number;
-  protected readonly planning: Planning;
-  protected readonly turns: TickScheduler;
+  readonly #access: AccessProblems;
+  readonly #eventLog: EventLog;
+  readonly #hostList: KnownHosts;
+  readonly #leases: PlanningLeases;
+  readonly #level: number;
+  readonly #planning: Planning;
+  readonly #turns: TickScheduler;
   readonly #options: NodeOptions;
   #housekeepingAtMs = 0;
 
   constructor(options: NodeOptions) {
-    super();
     const { ports, config, self, incarnation, level = knownLevel, leases = noLeases } = options;
     this.#options = options;
-    [this.level, this.leases] = [level, leases];
+    [this.#level, this.#leases] = [level, leases];
     this.clusterId = options.clusterId;
     this.self = self;
-    this.eventLog = new EventLog({
+    this.#eventLog = new EventLog({
       keptMax: config.eventsKeptMax,
       incarnation,
       self,
       clock: ports.clock,
       log: ports.log,
-      publish: (topic, value) => this.publishFact(topic, value),
+      publish: this.publishFact,
     });
     this.replica = new Replica({
       ...options,
       level,
       self: self.node,
-      computePlan: (inputs) => this.planning.compute(inputs),
-      desired: (env) => (env === this.env ? this.planning.desired() : null),
-      areHosts: (env, hosts) => env === this.env && this.planning.hosts.areAsHere(hosts),
+      computePlan: (inputs) => this.#planning.compute(inputs),
+      desired: (env) => (env === this.env ? this.#planning.desired() : null),
+      areHosts: (env, hosts) => env === this.env && this.#planning.hosts.areAsHere(hosts),
       onChange: (what, touched, doc) => this.#onReplica(what, touched, doc),
       onEvent: (kind, severity, text, details) => {
         this.emit({ kind, severity, text, details });
-        if (kind === 'session.late-signature') this.access.noteLate(text, details, this.nowMs());
+        if (kind === 'session.late-signature') this.#access.noteLate(text, details, this.#nowMs());
       },
     });
     this.past = new PastEdits(this.replica);
-    this.access = new AccessProblems(this.replica.roster);
+    this.#access = new AccessProblems(this.replica.roster);
     this.exclusions = new Exclusions({
       roster: this.replica.roster,
       self: self.node,
-      nowMs: () => this.nowMs(),
-      emit: (event) => this.emit(event),
+      nowMs: () => this.#nowMs(),
+      emit: this.emit,
     });
     this.membership = new Membership({
       self: self.node,
@@ -124,20 +130,20 @@ export class TrellisNode extends NodeApiImpl {
         ports.network.send(to, encodeMessage(this.clusterId, { t: 'swim', b: body })),
       onChange: (change) => this.#onStatus(change),
     });
-    this.hostList = new KnownHosts({
+    this.#hostList = new KnownHosts({
       replica: this.replica,
       self: self.node,
       liveness: this.membership,
       connected: () => ports.network.connected(),
-      nowMs: () => this.nowMs(),
+      nowMs: () => this.#nowMs(),
     });
-    this.turns = new TickScheduler({
+    this.#turns = new TickScheduler({
       clock: ports.clock,
       run: (nowMs) => this.#run(nowMs),
       nextDeadlineMs: () => this.#nextDeadlineMs(),
-      settle: (nowMs) => void this.planning.evaluate(nowMs),
+      settle: (nowMs) => void this.#planning.evaluate(nowMs),
     });
-    this.planning = this.#makePlanning();
+    this.#planning = this.#makePlanning();
   }
 
   #makePlanning(): Planning {
@@ -149,7 +155,7 @@ export class TrellisNode extends NodeApiImpl {
       config,
       crypto: ports.crypto,
       self: self.host,
-      level: this.level,
+      level: this.#level,
       env: () => this.env,
       envView: () => this.envView(),
       hosts: () => this.hosts(),
@@ -164,58 +170,162 @@ export class TrellisNode extends NodeApiImpl {
       filesOf: (storage, members) => storageFilesOf(this, storage, members),
       ...(dataFile === undefined ? {} : { dataFile }),
       isDataKnown: (members) => isDataKnown(this, members),
-      hasLivePeer: () => this.hostList.hasLivePeer(freshMs),
+      hasLivePeer: () => this.#hostList.hasLivePeer(freshMs),
       hasGateway: () => this.#options.hasGateway(),
-      leases: this.leases,
+      leases: this.#leases,
       turns: {
         facts: () => this.facts(rolloutStepsTopic),
         publish: (fact) => this.publishFact(rolloutStepsTopic, fact),
         run: this.#options.incarnation,
       },
-      reach: (host) => this.hostList.reach(host),
+      reach: (host) => this.#hostList.reach(host),
       isOut: () => this.exclusions.isOut(),
       wallTime: () => ({ wallMs: ports.clock.wallMs(), offsetOf: zoneOffset }),
       commit: (proposal) => this.replica.keptPlans.commit(null, this.env, proposal, () => {}),
-      emit: (event) => this.emit(event),
+      emit: this.emit,
     });
+  }
+
+  // ---- NodeApi ----
+
+  get env(): string {
+    return this.replica.roster.memberEver(this.self.node)?.record.env ?? '';
+  }
+
+  get clusterName(): string {
+    return this.replica.roster.authority()?.name ?? '';
+  }
+
+  exclusion: NodeApi['exclusion'] = () => this.exclusions.ofSelf();
+  returned: NodeApi['returned'] = () => this.exclusions.returned();
+  accessProblems: NodeApi['accessProblems'] = () => this.#access.current(this.#nowMs());
+
+  envView: NodeApi['envView'] = () => this.#hostList.envView(this.env);
+  hosts: NodeApi['hosts'] = () => this.#hostList.views();
+  formerHosts: NodeApi['formerHosts'] = () => this.#hostList.former();
+  members: NodeApi['members'] = () => this.#hostList.members();
+  facts: NodeApi['facts'] = (topic) => this.replica.facts.all(topic, this.#nowMs());
+  fact: NodeApi['fact'] = (topic, owner) => this.replica.facts.get(topic, owner, this.#nowMs());
+  publishFact: NodeApi['publishFact'] = (topic, value) => this.replica.publish(topic, value);
+
+  reader: NodeApi['reader'] = (doc) => this.replica.documents.document(doc);
+  readerAtLastApply: NodeApi['readerAtLastApply'] = (doc, source) =>
+    this.replica.documents.lastApply(doc, source);
+  createdTogether: NodeApi['createdTogether'] = (doc, source) =>
+    createdTogether(this.replica, doc, source);
+  edit: NodeApi['edit'] = (session, doc, edit, done) =>
+    this.replica.edits.make(session, doc, edit, done);
+  tryEdit: NodeApi['tryEdit'] = (session, doc, edit) =>
+    this.replica.edits.dryRun(session, doc, edit);
+  spread: NodeApi['spread'] = (hash) => {
+    const asked = { self: this.self.host, hash, nowMs: this.#nowMs() };
+    return spreadOf(this.replica, this.members(), asked);
+  };
+  conflicts: NodeApi['conflicts'] = () => {
+    const names = hostNames(this);
+    return listConflicts(this.replica, (host) => names.get(host) ?? host);
+  };
+  operatorPrivileges: NodeApi['operatorPrivileges'] = () =>
+    operatorPrivileges(this.replica, this.envView());
+  changesBy: NodeApi['changesBy'] = (isMeant) => changesBy(this.replica.documents, isMeant);
+
+  planInputs: NodeApi['planInputs'] = (supposed) => {
+    if (supposed === undefined) return this.#planning.inputs();
+    return this.#planning.inputsOf(supposed.view, this.#hostList.viewsIf(supposed));
+  };
+  committedPlan: NodeApi['committedPlan'] = () =>
+    this.replica.plans.current(this.env)?.committed ?? null;
+  isBehind: NodeApi['isBehind'] = () => {
+    const { plans } = this.replica;
+    return plans.isBehind(this.env) || plans.needs(this.env) > this.#level;
+  };
+  commitPlan: NodeApi['commitPlan'] = (session, proposal, done) =>
+    this.replica.keptPlans.commit(session, this.env, proposal, done);
+  effectivePlacements: NodeApi['effectivePlacements'] = () => this.#planning.effective();
+
+  leaseInputs: NodeApi['leaseInputs'] = () => this.#planning.leases.inputs();
+  leaseHolders: NodeApi['leaseHolders'] = () => this.#leases.holders();
+  leaseGrants: NodeApi['leaseGrants'] = () => this.#leases.grants();
+
+  events: NodeApi['events'] = () =>
+    this.#eventLog.all(
+      this.facts(eventsTopic),
+      (owner) => this.replica.roster.memberEver(owner)?.host ?? null,
+    );
+  emit: NodeApi['emit'] = (event) => this.#eventLog.emit(event);
+  damages: NodeApi['damages'] = () => this.replica.journal.damages();
+  onChange: NodeApi['onChange'] = (handle) => this.#turns.onChange(handle);
+
+  // ---- Calls from the rest of the daemon ----
+
+  /** Adds a signed record that was created on this host: a login session, an invitation, a new member or a removal. */
+  addRecord(signed: SignedBytes, synced?: (error?: Error) => void): RosterOutcome {
+    return this.replica.addRoster(signed, synced);
+  }
+
+  /** Notifies the node that the state of the leases has changed, so that it recomputes what should run. */
+  leasesChanged(): void {
+    this.#turns.changed();
+  }
+
+  /** Returns the desired state for this host's plugins, or null if no plan has been committed yet. */
+  desiredView(advertise: string): DesiredView | null {
+    return this.#planning.view(advertise, this.#nowMs());
+  }
+
+  /** Records that a damaged state file was repaired earlier during startup, so that it is reported to operators. */
+  noteDamage(damage: Damage): void {
+    this.replica.journal.note(damage);
+    this.#eventLog.emitDamage(damage);
+  }
+
+  /**
+   * Whether the given host is alive and its configuration is identical to this host's, which means that every change
+   * signed there has arrived here.
+   */
+  isInStep(host: HostId): boolean {
+    const member = this.members().find((one) => one.host === host);
+    return member !== undefined && isInSync(this.replica, member, this.#nowMs());
+  }
+
+  mayWrite(session: SessionId, doc: DocName): boolean {
+    return this.replica.mayWrite(session, doc);
   }
 
   /** Tracks which hosts have volume data for which instances. */
   get kept(): VolumeData {
-    return this.planning.kept;
+    return this.#planning.kept;
   }
 
   /** Loads the persisted state and starts communicating with peers. */
   start(): void {
     const { network } = this.#options.ports;
     this.replica.load();
-    for (const damage of this.replica.journal.damages()) this.eventLog.emitDamage(damage);
-    this.membership.setRoster(this.replica.roster.members().keys(), this.nowMs());
+    for (const damage of this.replica.journal.damages()) this.#eventLog.emitDamage(damage);
+    this.membership.setRoster(this.replica.roster.members().keys(), this.#nowMs());
     network.onFrame((from, frame) => this.#onFrame(from, frame));
     network.onPeer((peer, isConnected) => this.#onPeer(peer, isConnected));
     for (const peer of network.connected()) this.#onPeer(peer, true);
     this.exclusions.tell();
-    this.turns.run();
+    this.#turns.run();
   }
 
   /** Stops the node and saves the documents to speed up the next start. Nothing is sent or received afterwards. */
   stop(): void {
     this.replica.saveDocuments(true);
-    this.turns.stop();
-    this.eventLog.stop();
+    this.#turns.stop();
+    this.#eventLog.stop();
   }
 
   // ---- External events ----
 
   #onFrame(from: NodeId, frame: Uint8Array): void {
-    if (this.turns.isStopped) return;
-    const nowMs = this.nowMs();
+    if (this.#turns.isStopped) return;
+    const nowMs = this.#nowMs();
     const message = decodeMessage(this.clusterId, frame);
     if ('rejected' in message) {
-      this.rejectedFrames.set(
-        message.rejected,
-        (this.rejectedFrames.get(message.rejected) ?? 0) + 1,
-      );
+      const { rejected } = message;
+      this.rejectedFrames.set(rejected, (this.rejectedFrames.get(rejected) ?? 0) + 1);
       return;
     }
     if (!this.replica.roster.members().has(from)) {
@@ -231,15 +341,15 @@ export class TrellisNode extends NodeApiImpl {
       this.membership.heard(from, nowMs);
       this.replica.onMessage(from, message);
     }
-    this.turns.reschedule();
+    this.#turns.reschedule();
   }
 
   #onPeer(peer: NodeId, isConnected: boolean): void {
-    if (this.turns.isStopped) return;
-    this.membership.onConnection(peer, isConnected, this.nowMs());
+    if (this.#turns.isStopped) return;
+    this.membership.onConnection(peer, isConnected, this.#nowMs());
     this.replica.sync.onPeer(peer, isConnected);
-    this.turns.changed();
-    this.turns.reschedule();
+    this.#turns.changed();
+    this.#turns.reschedule();
   }
 
   #onReplica(
@@ -248,18 +358,18 @@ export class TrellisNode extends NodeApiImpl {
     doc: DocName | undefined,
   ): void {
     if (what === 'roster') {
-      this.hostList.rosterChanged();
-      this.membership.setRoster(this.replica.roster.members().keys(), this.nowMs());
+      this.#hostList.rosterChanged();
+      this.membership.setRoster(this.replica.roster.members().keys(), this.#nowMs());
       this.exclusions.tell();
     }
-    if (doc !== undefined) this.hostList.documentChanged(doc, touched ?? null);
-    this.hostList.changed();
-    this.turns.changed();
-    this.turns.reschedule();
+    if (doc !== undefined) this.#hostList.documentChanged(doc, touched ?? null);
+    this.#hostList.changed();
+    this.#turns.changed();
+    this.#turns.reschedule();
   }
 
   #onStatus(change: StatusChange): void {
-    this.hostList.changed();
+    this.#hostList.changed();
     if (change.status === 'dead') this.#options.onDead?.(change.node);
     this.replica.reviewPlans();
     const host = this.hosts().find((view) => view.node === change.node);
@@ -270,7 +380,7 @@ export class TrellisNode extends NodeApiImpl {
         text: `host ${host?.name ?? change.node.slice(0, 8)} is ${change.status}`,
       });
     }
-    this.turns.changed();
+    this.#turns.changed();
   }
 
   // ---- Timers ----
@@ -282,19 +392,19 @@ export class TrellisNode extends NodeApiImpl {
       this.#housekeepingAtMs = nowMs + housekeepingMs;
       this.replica.facts.forget(nowMs, (node) => this.replica.roster.members().has(node));
     }
-    if (this.planning.evaluate(nowMs)) this.turns.changed();
+    if (this.#planning.evaluate(nowMs)) this.#turns.changed();
   }
 
   #nextDeadlineMs(): number {
     return Math.min(
       this.replica.sync.nextDeadlineMs(),
       this.membership.nextDeadlineMs(),
-      this.planning.nextDeadlineMs(),
+      this.#planning.nextDeadlineMs(),
       this.#housekeepingAtMs,
     );
   }
 
-  protected nowMs(): number {
+  #nowMs(): number {
     return this.#options.ports.clock.monotonicMs();
   }
 }

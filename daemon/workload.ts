@@ -14,43 +14,34 @@ import {
 import type { ContainerRuntime } from '../plugins/container-runtime.ts';
 import type { HostId } from '../crdt/ids.ts';
 import type { InstancesFact } from '../crdt/facts/instances-fact.ts';
-import { BlobCollection } from './member/blob-collection.ts';
 import { BlobReplicas } from './member/blob-replicas.ts';
 import { StartupWait } from './member/startup-wait.ts';
 import type { BlobTransfer } from './net/blob-transfer.ts';
 import { ClusterError } from './errors.ts';
 import type { Symptom } from './health/problem.ts';
 import { hostFaults } from './health/alerts/host-faults.ts';
-import type { LocalMember } from './member/local-member.ts';
-import type { Config } from './config.ts';
-import type { Leases } from './exclusive/leases.ts';
 import { DataDisks } from './load/data-disks.ts';
 import { LoadHistory } from './load/load-history.ts';
-import type { Clock, Log, Random, Timer } from './ports.ts';
+import type { Random, Timer } from './ports.ts';
 import { reportedInstances } from './plan/reported.ts';
 import { writtenDirectories } from './plan/data/written-paths.ts';
 import { PluginHost, type Started } from './reconcile/plugin-host.ts';
 import { Reconciler } from './reconcile/reconciler.ts';
 import { removeGates } from './exclusive/guard-process.ts';
-import type { Store } from './store/open-store.ts';
 import { applyStorageReadiness, storageControl } from './exclusive/storage-readiness.ts';
 import { storageDriver, type StorageDriver } from '../plugins/storage-api.ts';
 import { daemonPlugins } from '../plugins/generated/daemon.ts';
 import type { HostPart, HostContext } from './plugin.ts';
 import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
+import { defaultConfig } from './config.ts';
+import { collectBlobs } from './member/blob-collection.ts';
 
-export interface WorkloadOptions {
-  readonly member: LocalMember;
-  readonly store: Store;
+export interface WorkloadOptions extends Omit<
+  HostContext,
+  'find' | 'requestReconcile' | 'isSynced'
+> {
   readonly blobs: BlobTransfer;
-  readonly leases: Leases;
-  readonly config: Config;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly log: Log;
-  readonly runDir: string;
-  /** Path of the hosts file to maintain, or null to leave it unmodified. */
-  readonly hostsFile: string | null;
 }
 
 const purgeMsMax = 300_000;
@@ -75,7 +66,7 @@ export class Workload {
   #stopListening: () => void = () => {};
   #changeTimer: Timer | null = null;
   readonly #copies: BlobReplicas;
-  readonly #collection: BlobCollection;
+  #stopCollecting: () => void = () => {};
   readonly #initialSync: StartupWait;
   readonly load: LoadHistory;
   readonly disks: DataDisks;
@@ -108,7 +99,6 @@ export class Workload {
       },
     });
     this.#copies = new BlobReplicas({ node: member.node, blobs, clock, log });
-    this.#collection = new BlobCollection({ node: member.node, blobs, clock, log });
     this.#initialSync = new StartupWait({
       node: member.node,
       clock,
@@ -164,7 +154,7 @@ export class Workload {
   }
 
   async start(): Promise<void> {
-    const { member, clock, random, log, config } = this.#options;
+    const { member, blobs, clock, random, log } = this.#options;
     const started = await this.#host.start(this.#parts.map(({ plugin }) => plugin));
     for (const { name, running } of started) this.#services.set(name, running);
     this.isStarted = true;
@@ -181,7 +171,7 @@ export class Workload {
       clock,
       random,
       log,
-      config,
+      config: defaultConfig,
       view: () => this.#view(),
       planKey: () => member.node.committedPlan()?.pointerHash ?? null,
       onOutcome: (plugin, outcome) => this.#onOutcome(plugin, outcome),
@@ -190,7 +180,7 @@ export class Workload {
     this.#attachLeases();
     this.#reconciler.request();
     this.#copies.start();
-    this.#collection.start();
+    this.#stopCollecting = collectBlobs(member.node, blobs, clock, log);
     this.load.start();
     for (const { background } of this.#parts) background?.start?.();
   }
@@ -284,7 +274,7 @@ export class Workload {
     this.#stopListening();
     this.#changeTimer?.cancel();
     this.#copies.stop();
-    this.#collection.stop();
+    this.#stopCollecting();
     this.#initialSync.stop();
     this.load.stop();
     for (const { background } of this.#parts) background?.stop();

@@ -30,11 +30,12 @@ import { guardedServices, worldOf, type LeaseWorld } from '../operations/leases/
 import {
   drainedHosts,
   drainRemarks,
+  waitingMoves,
   type DrainedHost,
+  type WaitingMove,
 } from '../operations/hosts/remaining-instances.ts';
-import { waitingMoves, type WaitingMove } from '../operations/hosts/waiting-moves.ts';
 import { overcommittedHosts, type Overcommitted } from '../plan/explain/overcommitted.ts';
-import { lostPrimaries, type LostPrimary } from '../operations/data/lost-primary.ts';
+import { lostPrimaries, type LostPrimary } from '../operations/data/storage-copies.ts';
 import { isPlanStale, stepsWaiting } from '../operations/planning/planning.ts';
 import { quorumOf } from '../operations/environments/quorum.ts';
 import { roleRows } from '../operations/hosts/role.ts';
@@ -47,8 +48,10 @@ import {
 import type { ServiceStatus } from '../operations/services/service-status.ts';
 import { problemsIn } from './alerts/service-problems.ts';
 import { daemonDownAlertKind, silentSince } from '../operations/hosts/unreachable-since.ts';
-import { withFailoverBlockers } from '../operations/leases/failover-blockers.ts';
-import { markUnknownWithoutQuorum } from '../operations/leases/no-quorum.ts';
+import {
+  markUnknownWithoutQuorum,
+  withFailoverBlockers,
+} from '../operations/services/displayed-status.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { backgroundWork, pluginChecks, problemsOf } from './checks.ts';
 import type { ObjectRef, Problem } from './problem.ts';

@@ -11,8 +11,9 @@ import type { NodeId } from '../../crdt/ids.ts';
 import { reasonOf } from '../errors.ts';
 import type { FactEntry } from '../node-api.ts';
 import type { AuditHead, SeenHead } from '../operations/audit/audit-line.ts';
-import type { Clock, Log, Timer } from '../ports.ts';
+import type { Clock, Log } from '../ports.ts';
 import { writeSecretFile } from '../trust/secret-file.ts';
+import { every } from '../every.ts';
 
 export const watchedMax = 8;
 /**
@@ -48,7 +49,7 @@ export function watchedBy(watcher: NodeId, members: readonly NodeId[]): readonly
 export class AuditHeads {
   readonly #options: AuditHeadsOptions;
   #seen: Readonly<Record<string, readonly SeenHead[]>>;
-  #timer: Timer | null = null;
+  #stopPolling = (): void => {};
 
   constructor(options: AuditHeadsOptions) {
     this.#options = options;
@@ -56,14 +57,11 @@ export class AuditHeads {
   }
 
   start(): void {
-    this.#timer = this.#options.clock.setTimer(pollIntervalMs, () => {
-      this.look();
-      this.start();
-    });
+    this.#stopPolling = every(this.#options.clock, pollIntervalMs, () => this.look());
   }
 
   stop(): void {
-    this.#timer?.cancel();
+    this.#stopPolling();
   }
 
   of(node: NodeId): readonly SeenHead[] {

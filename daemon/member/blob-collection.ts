@@ -6,7 +6,8 @@ import { referencedBlobs } from '../../plugins/docker/images/manifest.ts';
 import { neededBlobs } from './blob-replicas.ts';
 import type { BlobTransfer } from '../net/blob-transfer.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { Clock, Log, Timer } from '../ports.ts';
+import type { Clock, Log } from '../ports.ts';
+import { every } from '../every.ts';
 
 const collectIntervalMs = 10 * 60_000;
 /**
@@ -15,58 +16,41 @@ const collectIntervalMs = 10 * 60_000;
  */
 const graceMs = 60 * 60_000;
 
-export interface BlobCollectionOptions {
-  readonly node: Pick<NodeApi, 'envView' | 'committedPlan'>;
-  readonly blobs: BlobTransfer;
-  readonly clock: Clock;
-  readonly log: Log;
+/** Starts the periodic collection, and returns a function that stops it. */
+export function collectBlobs(
+  node: NodeApi,
+  blobs: BlobTransfer,
+  clock: Clock,
+  log: Log,
+): () => void {
+  return every(clock, collectIntervalMs, () => {
+    const needed = blobsToKeep(node, blobs);
+    blobs
+      .collect((hash) => needed.has(hash), graceMs)
+      .then(
+        ({ removed, freedBytes }) => {
+          if (removed > 0) log.info('blobs.collected', { removed, freedBytes });
+        },
+        (error: unknown) => log.warn('blobs.not-collected', { error: String(error) }),
+      );
+  });
 }
 
-export class BlobCollection {
-  readonly #options: BlobCollectionOptions;
-  #timer: Timer | null = null;
-
-  constructor(options: BlobCollectionOptions) {
-    this.#options = options;
-  }
-
-  start(): void {
-    this.#timer = this.#options.clock.setTimer(collectIntervalMs, () => {
-      const { blobs, log } = this.#options;
-      const needed = this.#needed();
-      blobs
-        .collect((hash) => needed.has(hash), graceMs)
-        .then(
-          ({ removed, freedBytes }) => {
-            if (removed > 0) log.info('blobs.collected', { removed, freedBytes });
-          },
-          (error: unknown) => log.warn('blobs.not-collected', { error: String(error) }),
-        );
-      this.start();
-    });
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
-  }
-
-  /**
-   * Returns the hashes of the data to keep: every image that is available to services or used by the current plan, and
-   * the files bundled with services.
-   */
-  #needed(): ReadonlySet<Hash> {
-    const { node, blobs } = this.#options;
-    const view = node.envView();
-    const committed = node.committedPlan()?.inputs;
-    const images = [...view.images.values(), ...(committed?.images ?? [])];
-    const services = [...view.services.values(), ...(committed?.services ?? [])];
-    const previous = committed === undefined ? [] : neededBlobs(committed);
-    const manifests = [...images.map((image) => image.manifest), ...previous];
-    return new Set([
-      ...referencedBlobs(blobs, manifests),
-      ...services.flatMap(carriedBlobs),
-      ...blobsOf(view.configFiles.values()),
-      ...previous,
-    ]);
-  }
+/**
+ * Returns the hashes of the data to keep: every image that is available to services or used by the current plan, and
+ * the files bundled with services.
+ */
+function blobsToKeep(node: NodeApi, blobs: BlobTransfer): ReadonlySet<Hash> {
+  const view = node.envView();
+  const committed = node.committedPlan()?.inputs;
+  const images = [...view.images.values(), ...(committed?.images ?? [])];
+  const services = [...view.services.values(), ...(committed?.services ?? [])];
+  const previous = committed === undefined ? [] : neededBlobs(committed);
+  const manifests = [...images.map((image) => image.manifest), ...previous];
+  return new Set([
+    ...referencedBlobs(blobs, manifests),
+    ...services.flatMap(carriedBlobs),
+    ...blobsOf(view.configFiles.values()),
+    ...previous,
+  ]);
 }

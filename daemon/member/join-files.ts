@@ -43,19 +43,12 @@ export class JoinFiles {
     const bundle = await this.#bundle.known().catch(warn);
     const codeKey = provenKeyOf(target.code);
     const pins: Pins = {
-      script: hex(systemCrypto.sha256(Buffer.from(this.pinned()))),
+      // The generic join script is identical on every member that runs this release, so its download can be verified.
+      script: hex(systemCrypto.sha256(Buffer.from(pinnedScript()))),
       ...(codeKey === null ? {} : { codeKey }),
       ...(bundle === null ? {} : { bundle }),
     };
     return renderInvitation({ ...target, pins }, form);
-  }
-
-  /**
-   * Returns the generic join script, whose hash is included in invitations so that the download can be verified. It is
-   * identical on every member that runs this release.
-   */
-  pinned(): string {
-    return pinnedScript();
   }
 
   /** Returns the join script for this cluster, or null if this host is not a member. */

@@ -18,52 +18,27 @@ import { BlobTransfer } from '../net/blob-transfer.ts';
 import type { Bus, RemoteCaller } from '../operations/bus.ts';
 import type { ClusterAccess, Control, LeaveRequest } from '../operations/cluster/lifecycle.ts';
 import { createRemoteCaller, serveRemoteCalls } from '../operations/remote.ts';
-import type { Paths } from '../paths.ts';
 import { noLeases, type PlanningLeases } from '../plan/leases/planning-leases.ts';
-import type { Clock, Log, Random } from '../ports.ts';
 import { BlobStore } from '../store/blobs.ts';
-import type { Store } from '../store/open-store.ts';
-import type { Certificate } from '../trust/certificates.ts';
 import type { JoinAttempt } from '../trust/join-server.ts';
 import { Workload } from '../workload.ts';
-import { clusterAccess } from './cluster-access.ts';
-import { LocalMember } from './local-member.ts';
-import type { Membership } from './membership-file.ts';
+import { LocalMember, type MemberSettings, type MemberState } from './local-member.ts';
 import { alertReminder } from '../health/alerts/alert-rows.ts';
+import type { Api } from '../api/create-api.ts';
+import { localAddresses, reachableAt } from '../net/local-addresses.ts';
+import { addressPort } from '../net/format-address.ts';
 
 /** The settings with which the daemon was started. */
-export interface DaemonSettings {
-  readonly paths: Paths;
-  readonly version: string;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly listen: readonly string[];
-  readonly advertise: string | null;
+export interface DaemonSettings extends MemberSettings {
   readonly api: { readonly address: string; readonly port: number };
   readonly hostsFile: string | null;
   readonly guard: GuardOptions;
 }
 
-/** The HTTPS API. It is available only on members, because it needs a certificate from the cluster. */
-export interface HttpsApi {
-  /** Starts listening and returns the port. Port 0 picks a free one. */
-  openHttps(options: {
-    readonly address: string;
-    readonly port: number;
-    readonly certificate: Certificate;
-  }): Promise<number>;
-  closeHttps(): Promise<void>;
-  setCertificate(certificate: Certificate): void;
-}
-
-export interface MemberLifecycleOptions {
+export interface MemberLifecycleOptions extends MemberState {
   readonly settings: DaemonSettings;
-  readonly store: Store;
-  readonly membership: Membership;
-  /** The names of the state files that were restored from their backup copies. */
-  readonly repaired: string[];
-  readonly api: HttpsApi;
+  /** The HTTPS API is available only on members, because it needs a certificate from the cluster. */
+  readonly api: Pick<Api, 'openHttps' | 'closeHttps' | 'setCertificate'>;
   /** Runs the operations that other hosts request from this one. */
   readonly bus: Bus;
   readonly onJoinAttempt: (attempt: JoinAttempt) => void;
@@ -88,8 +63,14 @@ export class MemberLifecycle {
     const { paths, clock, random, log, version, guard, hostsFile } = settings;
     this.#options = options;
     let leases: Leases | null = null;
-    this.member = this.#createMember(() => leases);
-    const { member } = this;
+    const member = new LocalMember({
+      ...options,
+      ...settings,
+      leases: lazyLeases(() => leases, leaseRootOf(paths.run)),
+      apiPort: () => this.#apiPort,
+      onCertificate: (certificate) => options.api.setCertificate(certificate),
+    });
+    this.member = member;
     this.cluster = clusterAccess(member, { ...settings.api, port: () => this.#apiPort });
     this.leases = leases = new Leases({
       member,
@@ -116,7 +97,6 @@ export class MemberLifecycle {
       store,
       blobs: this.blobs,
       leases,
-      config: defaultConfig,
       clock,
       random,
       log,
@@ -199,29 +179,6 @@ export class MemberLifecycle {
     await this.stop();
   }
 
-  #createMember(leases: () => Leases | null): LocalMember {
-    const { settings, store, membership, repaired, api, onJoinAttempt } = this.#options;
-    const { paths, clock, random, log, listen, advertise, version } = settings;
-    return new LocalMember({
-      clusterId: membership.clusterId,
-      store,
-      runDir: paths.run,
-      clock,
-      random,
-      log,
-      config: defaultConfig,
-      listen,
-      advertise,
-      version,
-      hints: membership.hints,
-      repaired,
-      leases: lazyLeases(leases, leaseRootOf(paths.run)),
-      apiPort: () => this.#apiPort,
-      onJoinAttempt,
-      onCertificate: (certificate) => api.setCertificate(certificate),
-    });
-  }
-
   #serveCalls(): void {
     const { settings, store, bus } = this.#options;
     const { node, network, roster } = this.member;
@@ -287,8 +244,49 @@ function makeRemoteCaller({ clock }: DaemonSettings, member: LocalMember): Remot
     clusterId: member.node.clusterId,
     net: member.network,
     nodeOf: (host) => member.nodeOf(host),
-    sessionRecord: (id) => member.sessionRecord(id),
+    sessionRecord: (id) => member.roster.session(id)?.signed ?? null,
     sign: (id, bytes) => member.sessions.sign(id, bytes),
     clock,
   });
+}
+
+/**
+ * Builds the interface through which the `cluster` and `operator` commands access this host's membership, logins and
+ * peers. The port of the HTTPS API is 0 while it is not listening.
+ */
+function clusterAccess(
+  member: LocalMember,
+  api: { readonly address: string; port(): number },
+): ClusterAccess {
+  const { node, roster, logins, sessions, caPem, certificate, ownFact, addresses } = member;
+  return {
+    node,
+    roster,
+    sessions,
+    caPem,
+    mayWrite: (session, doc) => node.mayWrite(session, doc),
+    apiPeers: () => {
+      const isLive = (liveness: string): boolean => liveness === 'alive' || liveness === 'suspect';
+      const others = node.members().filter(({ isSelf, liveness }) => !isSelf && isLive(liveness));
+      const own = addressPort(ownFact.advertise(), api.port());
+      return [own, ...others.flatMap((other) => addresses.apiOf(other.node) ?? [])];
+    },
+    dialAt: (peer, address) => {
+      addresses.give(peer, address);
+      member.network.rosterChanged();
+    },
+    login: (request) => logins.login(request),
+    keep: (record) => member.keep(record),
+    begin: (login, isKept) => logins.begin(login, isKept),
+    openBrowserSession: (loginKey) => logins.openBrowserSession(loginKey),
+    webPage: () => {
+      const all = [ownFact.advertise(), ...localAddresses().map(({ address }) => address)];
+      return {
+        addresses: reachableAt(api.address, all).map((one) => addressPort(one, api.port())),
+        fingerprint: certificate.fingerprint(),
+      };
+    },
+    enter: (request) => logins.enter(request),
+    logout: (operator) => Promise.resolve(logins.logout(operator)),
+  };
 }

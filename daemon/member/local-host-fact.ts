@@ -3,23 +3,28 @@
  * `init` and `join` wait for the host to become ready.
  */
 import { knownLevel } from '../../crdt/levels.ts';
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
-import { localAddresses } from '../net/local-addresses.ts';
+import { readHostFact, type HostFact } from '../../crdt/facts/host-fact.ts';
+import { localAddresses, type LocalAddress } from '../net/local-addresses.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { Clock } from '../ports.ts';
-import { addressToUse } from './last-address.ts';
+import { hex, type NodeId } from '../../crdt/ids.ts';
+import { openAs, type SignedBytes } from '../../crdt/records.ts';
 
-export interface LocalHostFactOptions {
-  readonly node: Pick<NodeApi, 'self' | 'hosts' | 'publishFact'>;
+/** The daemon settings that determine how this host presents itself to the other members. */
+export interface HostSettings {
   readonly version: string;
-  readonly bootId: string;
   /** The multiaddrs to listen on. */
   readonly listen: readonly string[];
   /** The address to advertise, or null to use the first usable address. */
   readonly advertise: string | null;
+  readonly clock: Clock;
+}
+
+export interface LocalHostFactOptions extends HostSettings {
+  readonly node: Pick<NodeApi, 'self' | 'hosts' | 'publishFact'>;
+  readonly bootId: string;
   /** The address that this host advertised before the daemon started, or null if it never did. */
   readonly lastAddress: string | null;
-  readonly clock: Clock;
   readonly peerPort: () => number;
   readonly apiPort: () => number;
 }
@@ -108,4 +113,35 @@ export class LocalHostFact {
     for (const resolve of this.#onReady.splice(0)) resolve();
     this.publish();
   }
+}
+
+/**
+ * Chooses the address to advertise. The current address is kept for as long as it exists, even if a VPN or another
+ * interface adds more. An IPv6 address is used only until an IPv4 address, which supports port forwarding, appears.
+ * With no address at all, the last one is kept because it will most likely return.
+ */
+export function addressToUse(last: string, local: readonly LocalAddress[]): string {
+  const now = local.find(({ address }) => address === last);
+  if (now?.family === 'ip4') return last;
+  return (
+    local.find(({ family }) => family === 'ip4')?.address ??
+    now?.address ??
+    local[0]?.address ??
+    last
+  );
+}
+
+/**
+ * Returns the address that this host last advertised, or null if it never did. `facts` are the stored, signed status
+ * records of this and other hosts. A machine that boots with its network cable unplugged has no usable address, but its
+ * published ports must still be restored on the previous one.
+ */
+export function lastAddressOf(self: NodeId, facts: readonly SignedBytes[]): string | null {
+  for (const signed of facts) {
+    const record = openAs('fact', signed)?.record;
+    if (record === undefined || hex(record.owner) !== self) continue;
+    const advertise = readHostFact(record.body)?.advertise ?? '';
+    if (advertise !== '') return advertise;
+  }
+  return null;
 }

@@ -3,14 +3,13 @@
  * handling of hosts that want to join. `member/lifecycle.ts` creates and stops them.
  */
 import { join } from 'node:path';
-import type { ClusterId, HostId, NodeId, SessionId } from '../../crdt/ids.ts';
+import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
-import type { Config } from '../config.ts';
 import { ClusterError } from '../errors.ts';
 import { Gateway } from '../net/gateway.ts';
 import { localAddresses, watchLocalAddresses } from '../net/local-addresses.ts';
-import type { PeerNetwork } from '../net/peer-network.ts';
+import { createNetwork, type PeerNetwork } from '../net/peer-network.ts';
 import { tcpMultiaddr } from '../net/format-address.ts';
 import type { EditSession, MemberInfo } from '../node-api.ts';
 import type { PlanningLeases } from '../plan/leases/planning-leases.ts';
@@ -19,53 +18,52 @@ import type { Right } from '../replication/access/authorization.ts';
 import type { Store } from '../store/open-store.ts';
 import { ApiCertificate } from '../trust/api-certificate.ts';
 import { pemOf, type Certificate, type CertificateAuthority } from '../trust/certificates.ts';
-import { createRevocation, createLoginRevocation, loginsToRevoke } from '../trust/revocations.ts';
+import {
+  createRevocation,
+  createLoginRevocation,
+  loginsToRevoke,
+  pendingRevocations,
+} from '../trust/revocations.ts';
 import { introduce } from '../trust/introduce.ts';
 import { readIssuingKey } from '../trust/issuing-key.ts';
 import { JoinProgress, progressTopic } from '../trust/join-progress.ts';
 import { Admission, type JoinAttempt } from '../trust/join-server.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
 import { Logins } from '../trust/login.ts';
-import type { RosterAccess } from '../trust/roster-access.ts';
+import { rosterView, type RosterAccess } from '../trust/roster-access.ts';
 import { AuditHeads } from './audit-heads.ts';
 import { Introductions } from './introductions.ts';
-import { lastAddressOf } from './last-address.ts';
-import { LocalHostFact } from './local-host-fact.ts';
+import { LocalHostFact, lastAddressOf, type HostSettings } from './local-host-fact.ts';
 import { PeerAddresses } from './peer-addresses.ts';
-import { rosterView } from './roster-view.ts';
 import { SessionWatch } from './session-watch.ts';
 import { TrellisNode } from '../node.ts';
 import { systemCrypto } from '../crypto.ts';
-import { createNetwork } from '../net/create-network.ts';
 import { LatestFile } from '../store/latest-file.ts';
-import { pendingRevocations } from '../trust/pending-revocations.ts';
 import { every } from '../every.ts';
 import { readFileSync } from 'node:fs';
 import { bootIdPath } from '../../crdt/facts/boot-id.ts';
+import { defaultConfig } from '../config.ts';
+import type { Paths } from '../paths.ts';
+import type { Membership } from './membership-file.ts';
 
-export interface LocalMemberOptions {
-  readonly clusterId: ClusterId;
-  readonly store: Store;
-  readonly runDir: string;
-  readonly clock: Clock;
+export interface MemberSettings extends HostSettings {
+  readonly paths: Paths;
   readonly random: Random;
   readonly log: Log;
-  readonly config: Config;
-  /** The multiaddrs to listen on. */
-  readonly listen: readonly string[];
-  /** The address to advertise, or null to use the first usable address. */
-  readonly advertise: string | null;
-  readonly version: string;
-  /**
-   * The addresses of other members that this host received when it joined. Addresses that the members publish later
-   * take precedence.
-   */
-  readonly hints: readonly PeerHint[];
+}
+
+/** The stored state from which a member starts. */
+export interface MemberState {
+  readonly store: Store;
+  readonly membership: Membership;
   /**
    * The names of the state files that were restored from their backup copies. Each is reported to operators as a
    * damaged file.
    */
   readonly repaired: string[];
+}
+
+export interface LocalMemberOptions extends MemberSettings, MemberState {
   readonly leases: PlanningLeases;
   /** Returns the port of the HTTPS API, or 0 while it is not listening. */
   readonly apiPort: () => number;
@@ -102,10 +100,10 @@ export class LocalMember {
 
   /** Throws ROSTER_LOST or STATE_DAMAGED if the stored state is unusable. */
   constructor(options: LocalMemberOptions) {
-    const { store, clusterId, log, clock } = options;
+    const { store, membership, paths, log, clock } = options;
     this.#options = options;
     this.#gateway = new Gateway(log);
-    this.addresses = new PeerAddresses(options.hints, (node) => this.#hostFactOf(node));
+    this.addresses = new PeerAddresses(membership.hints, (node) => this.#hostFactOf(node));
     [this.node, this.network] = this.#createNode();
     this.roster = rosterView(this.node.replica.roster, {
       add: (signed) => this.node.addRecord(signed),
@@ -117,9 +115,10 @@ export class LocalMember {
     const authority = this.#authority();
     this.sessionWatch = new SessionWatch({ clock, isOver: (session) => this.#isOver(session) });
     this.logins = new Logins({
-      runDir: this.#loginDir(),
+      // The directory is specific to this host, because several daemons may share a run directory.
+      runDir: join(paths.run, store.identity.hostId.slice(0, 8)),
       bootId,
-      clusterId,
+      clusterId: membership.clusterId,
       host: store.identity.hostId,
       roster: this.roster,
       wallMs: () => clock.wallMs(),
@@ -213,10 +212,6 @@ export class LocalMember {
     return host === this.node.self.host && this.logins.isOver(id);
   }
 
-  sessionRecord(id: SessionId): SignedBytes | null {
-    return this.node.replica.roster.anySession(id)?.signed ?? null;
-  }
-
   nodeOf(host: HostId): NodeId | null {
     for (const member of this.node.replica.roster.members().values())
       if (member.host === host) return member.node;
@@ -290,7 +285,8 @@ export class LocalMember {
 
   /** Creates the node and its network together, because each depends on the other. Neither is started. */
   #createNode(): [TrellisNode, PeerNetwork] {
-    const { clusterId, store, listen, config, leases, clock, random, log } = this.#options;
+    const { membership, store, listen, leases, clock, random, log } = this.#options;
+    const { clusterId } = membership;
     const { identity, storage, stateDir } = store;
     const network = createNetwork({
       seed: identity.seed,
@@ -301,7 +297,7 @@ export class LocalMember {
       nameOf: (peer) => node.hosts().find((host) => host.node === peer)?.name ?? null,
       roster: () => [...node.replica.roster.members().keys()],
       log,
-      config,
+      config: defaultConfig,
       random,
     });
     const dataFile = new LatestFile(join(stateDir, 'kept-data.json'));
@@ -311,7 +307,7 @@ export class LocalMember {
       keys: identity.keyPair,
       incarnation: identity.incarnation,
       ports: { clock, random, network, storage, crypto: systemCrypto, log },
-      config,
+      config: defaultConfig,
       signer: {
         sign: (session, bytes) => this.sessions.sign(session, bytes),
         retire: (session) => this.logins.retire(session),
@@ -328,18 +324,13 @@ export class LocalMember {
   }
 
   #createHostFact(bootId: string): LocalHostFact {
-    const { version, listen, advertise, clock, apiPort } = this.#options;
     const known = this.node.replica.journal.addresses();
     return new LocalHostFact({
+      ...this.#options,
       node: this.node,
-      version,
       bootId,
-      listen,
-      advertise,
       lastAddress: lastAddressOf(this.node.self.node, known),
-      clock,
       peerPort: () => this.network.port(),
-      apiPort,
     });
   }
 
@@ -447,14 +438,6 @@ export class LocalMember {
 
   #hostFactOf(node: NodeId): HostFact | undefined {
     return this.node.fact('host', node)?.value as HostFact | undefined;
-  }
-
-  /**
-   * Returns the directory for login files. It is specific to this host, because several daemons may share a run
-   * directory.
-   */
-  #loginDir(): string {
-    return join(this.#options.runDir, this.#options.store.identity.hostId.slice(0, 8));
   }
 }
 

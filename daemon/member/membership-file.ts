@@ -16,6 +16,7 @@ export const membershipFile = 'cluster.json';
 export interface Membership {
   readonly v: 1;
   readonly clusterId: ClusterId;
+  /** The other members' addresses when this host joined. Addresses that they publish later take precedence. */
   readonly hints: readonly PeerHint[];
 }
 

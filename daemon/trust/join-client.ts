@@ -71,10 +71,7 @@ export async function join(options: JoinOptions): Promise<Joined> {
   const keys = systemCrypto.keyPair(options.hostKeySeed);
   return eachPeer(options, async (peer) => {
     options.progress?.(`joining the cluster through ${peer}`);
-    const check = await checkAt(options, peer, {
-      hostKey: hex(keys.publicKey),
-      name: options.name,
-    });
+    const check = await checkAt(options, peer, hex(keys.publicKey));
     const clusterId = check.clusterId as ClusterId;
     const hostId = options.hostId ?? (check.hostId as HostId);
     const { invite } = check;
@@ -93,19 +90,8 @@ export async function join(options: JoinOptions): Promise<Joined> {
       meta: options.meta,
       addresses: options.listenAddresses,
     });
-    return accept(joinAnswerSchema.parse(answer), {
-      clusterId,
-      hostId,
-      hostKey: keys.publicKey,
-      caPem: options.caPem,
-      peer,
-    });
+    return accept(joinAnswerSchema.parse(answer), { ...host, caPem: options.caPem, peer });
   });
-}
-
-/** Checks whether an invitation code is valid, without consuming a use. Throws the same errors as `join`. */
-export function checkInvite(options: PeerOptions): Promise<CheckAnswer & { peer: string }> {
-  return eachPeer(options, async (peer) => ({ ...(await checkAt(options, peer, {})), peer }));
 }
 
 /**
@@ -117,9 +103,7 @@ function presentCode(code: string): PresentedCode {
   return codeKey === null ? { code } : { codeKey };
 }
 
-type PeerOptions = Pick<JoinOptions, 'peers' | 'caPem' | 'code' | 'signal'>;
-
-async function eachPeer<T>(options: PeerOptions, ask: (peer: string) => Promise<T>): Promise<T> {
+async function eachPeer<T>(options: JoinOptions, ask: (peer: string) => Promise<T>): Promise<T> {
   if (options.peers.length === 0)
     throw new ClusterError('INVALID', { reason: 'no peer was specified; use --peer ADDR:PORT' });
   const failures: string[] = [];
@@ -164,8 +148,8 @@ function describeFailure(error: unknown): string {
  * Asks one peer to validate the code, and verifies that its cluster's founding record is self-signed and contains the CA
  * certificate from the invitation.
  */
-async function checkAt(options: PeerOptions, peer: string, host: object): Promise<CheckAnswer> {
-  const body = { ...presentCode(options.code), ...host };
+async function checkAt(options: JoinOptions, peer: string, hostKey: string): Promise<CheckAnswer> {
+  const body = { ...presentCode(options.code), hostKey, name: options.name };
   const check = checkAnswerSchema.parse(await postToPeer(options, peer, joinCheckPath, body));
   const authority = openAuthority(fromBase64(check.authority), options.caPem);
   if (authority?.record.clusterId === check.clusterId) return check;

@@ -14,6 +14,7 @@ import type { Log } from '../ports.ts';
 import type { RosterAccess } from './roster-access.ts';
 import { isCode, writeSecretFile } from './secret-file.ts';
 import { readIfExists } from '../store/durable.ts';
+import { base64, fromBase64 } from './text-forms.ts';
 
 /** The maximum number of login files read at startup. Any others are ignored. */
 const loginFilesMax = 100;
@@ -56,7 +57,7 @@ export function writeLogin(
     operator: login.operator,
     boot: bootId,
     seed: hex(login.seed),
-    record: Buffer.from(login.record).toString('base64'),
+    record: base64(login.record),
   };
   writeSecretFile(loginPath(runDir, login.operator), `${JSON.stringify(content)}\n`);
 }
@@ -71,7 +72,7 @@ export function removeLogins(runDir: string, operator: string | null): readonly 
 /** Deletes a login's file, unless a newer login by the same operator has replaced it. */
 export function dropLogin(runDir: string, operator: string, loginKey: string): void {
   const path = loginPath(runDir, operator);
-  const content = parseLoginJson(readIfExists(path));
+  const content = readLoginJson(path);
   const seed = typeof content === 'string' ? null : unhex(String(content['seed']));
   if (seed?.length !== 32 || hex(systemCrypto.keyPair(seed).publicKey) !== loginKey) return;
   rmSync(path, { force: true });
@@ -98,16 +99,17 @@ export function readLogins(files: LoginFiles): {
   readonly live: readonly Login[];
   readonly expired: readonly Login[];
 } {
-  const { runDir, clusterId, bootId = '', roster, wallMs, log } = files;
+  const { runDir, bootId = '', wallMs, log } = files;
   const live: Login[] = [];
   const expired: Login[] = [];
   for (const name of loginFiles(runDir)) {
     const path = loginPath(runDir, name);
-    const login = parseLogin(readIfExists(path), { clusterId, roster, nowWallMs: wallMs() });
+    const content = readLoginJson(path);
+    const login = parseLogin(content, files);
     if (typeof login === 'string') {
       log.info('login.dropped', { operator: name, reason: login });
       rmSync(path, { force: true });
-    } else if (login.expiresAtWallMs <= wallMs() || isFromOtherBoot(path, bootId)) {
+    } else if (login.expiresAtWallMs <= wallMs() || isFromOtherBoot(content, bootId)) {
       expired.push(login);
       rmSync(path, { force: true });
     } else {
@@ -117,22 +119,17 @@ export function readLogins(files: LoginFiles): {
   return { live, expired };
 }
 
-function isFromOtherBoot(path: string, bootId: string): boolean {
-  const content = parseLoginJson(readIfExists(path));
+function isFromOtherBoot(content: LoginJson, bootId: string): boolean {
   const boot = typeof content === 'string' ? undefined : content['boot'];
   return typeof boot === 'string' && boot !== '' && bootId !== '' && boot !== bootId;
 }
 
 /** Parses and verifies a login file. Returns the login, or the reason why it is invalid. */
-function parseLogin(
-  bytes: Buffer | null,
-  context: { clusterId: ClusterId; roster: RosterAccess; nowWallMs: number },
-): Login | string {
-  const content = parseLoginJson(bytes);
+function parseLogin(content: LoginJson, context: LoginFiles): Login | string {
   if (typeof content === 'string') return content;
   if (content['clusterId'] !== context.clusterId) return 'the saved login is for another cluster';
   const seed = unhex(String(content['seed']));
-  const opened = openAs('login', new Uint8Array(Buffer.from(String(content['record']), 'base64')));
+  const opened = openAs('login', fromBase64(String(content['record'])));
   if (seed?.length !== 32 || opened === null) return 'damaged';
   const reason = loginProblem(opened, context);
   if (reason !== null) return reason;
@@ -151,8 +148,11 @@ function parseLogin(
   };
 }
 
-/** Parses a login file as JSON. Returns an error message if that fails. */
-function parseLoginJson(bytes: Buffer | null): Record<string, unknown> | string {
+/** The content of a login file, or an error message if it is not JSON. */
+type LoginJson = Record<string, unknown> | string;
+
+function readLoginJson(path: string): LoginJson {
+  const bytes = readIfExists(path);
   try {
     return (JSON.parse(String(bytes)) ?? {}) as Record<string, unknown>;
   } catch (error) {
@@ -160,12 +160,9 @@ function parseLoginJson(bytes: Buffer | null): Record<string, unknown> | string 
   }
 }
 
-function loginProblem(
-  login: Opened<'login'>,
-  context: { roster: RosterAccess; nowWallMs: number },
-): string | null {
+function loginProblem(login: Opened<'login'>, context: LoginFiles): string | null {
   const { expiresAt, operator, loginKey } = login.record;
-  if (expiresAt > context.nowWallMs + defaultConfig.sessionMaxMs)
+  if (expiresAt > context.wallMs() + defaultConfig.sessionMaxMs)
     return 'login is valid for longer than the allowed maximum';
   if (context.roster.isRemoved('operator', hex(operator)) !== null) return 'operator was removed';
   if (context.roster.isLoginOver(hex(loginKey))) return 'login was revoked';

@@ -17,7 +17,7 @@ import { ClusterError } from '../errors.ts';
 import type { EditSession } from '../node-api.ts';
 import type { KeyPair } from '../ports.ts';
 import { systemRandom } from '../random.ts';
-import { createLoginRevocation, createSessionRevocation } from './revocations.ts';
+import { createLoginRevocation, createRevocation } from './revocations.ts';
 import { sessionIdOf } from './identity.ts';
 import { dropLogin, readLogins, removeLogins, writeLogin } from './login-files.ts';
 import type { Login, LoginFiles } from './login-files.ts';
@@ -243,7 +243,7 @@ export class Logins {
     const sign = (bytes: Uint8Array): Uint8Array => keys.sign(bytes);
     const ending = { by: session.id, reason, sign };
     const end = isBeside
-      ? createSessionRevocation(roster, session.id, ending)
+      ? createRevocation(roster, { subject: 'session', id: session.id }, ending)
       : createLoginRevocation(roster, known, ending);
     const outcome = roster.add(end);
     if ('reason' in outcome) log.warn('login.end-not-told', { reason: outcome.reason });

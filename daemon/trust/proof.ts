@@ -124,35 +124,26 @@ function summaries(roster: RosterAccess): readonly Summary[] {
 
 export function summarize(signed: SignedBytes): Summary | null {
   const record = open(signed)?.record;
-  switch (record?.kind) {
+  if (record === undefined) return null;
+  const summary = (id: string, signer = ''): Summary => ({ kind: record.kind, id, signer, signed });
+  switch (record.kind) {
     case 'authority':
-      return { kind: record.kind, id: record.clusterId, signer: '', signed };
+      return summary(record.clusterId);
     case 'operator':
-      return {
-        kind: record.kind,
-        id: hex(record.publicKey),
-        signer: record.signedBy ?? '',
-        signed,
-      };
+      return summary(hex(record.publicKey), record.signedBy);
     case 'session':
-      return { kind: record.kind, id: sessionIdOf(record.sessionKey), signer: '', signed };
+      return summary(sessionIdOf(record.sessionKey));
     case 'invite':
-      return { kind: record.kind, id: record.id, signer: record.session, signed };
+      return summary(record.id, record.session);
     case 'member':
-      return { kind: record.kind, id: hex(record.hostKey), signer: '', signed };
+      return summary(hex(record.hostKey));
     case 'removal':
-      return {
-        kind: record.kind,
-        id: record.id,
-        signer: record.by === 'self' || record.by === 'authority' ? '' : record.by,
-        signed,
-      };
+      return summary(record.id, record.by === 'self' || record.by === 'authority' ? '' : record.by);
     case 'login':
     case 'envelope':
     case 'fact':
     case 'plan':
     case 'call':
-    case undefined:
       return null;
   }
 }

@@ -2,22 +2,22 @@
  * Creates the revocation records for logins, hosts, invitations and operators. Each revocation lists what the revoked
  * key is known to have signed, so that every host can reject anything signed with that key afterward.
  */
-import { unhex, type SessionId } from '../../crdt/ids.ts';
+import { unhex, type SessionId, type HostId } from '../../crdt/ids.ts';
 import { seal, type RemovalRecord, type SignedBytes } from '../../crdt/records.ts';
 import type { RosterAccess, RosterSession } from './roster-access.ts';
-
-type Sign = (bytes: Uint8Array) => Uint8Array;
+import { codesToRevoke } from './operator-codes.ts';
 
 /** The signer and reason of a revocation. The signer is a session, the host that is leaving, or the recovery key. */
 export interface RevocationSigner {
   readonly by: SessionId | 'self' | 'authority';
   readonly reason: string;
-  readonly sign: Sign;
+  readonly sign: (bytes: Uint8Array) => Uint8Array;
 }
 
+/** Revokes a host, invitation, operator or single session. Other sessions of the same login stay valid. */
 export function createRevocation(
   roster: Pick<RosterAccess, 'authority' | 'knownOf'>,
-  { subject, id }: { readonly subject: 'member' | 'invite' | 'operator'; readonly id: string },
+  { subject, id }: Pick<RemovalRecord, 'subject' | 'id'>,
   ending: RevocationSigner,
 ): SignedBytes {
   return signRevocation(roster, { subject, id, knew: roster.knownOf({ [subject]: id }) }, ending);
@@ -33,19 +33,6 @@ export function createLoginRevocation(
   const login = unhex(loginKey) ?? new Uint8Array();
   const knew = roster.knownOf({ login: loginKey });
   return signRevocation(roster, { subject: 'session', id, login, knew }, ending);
-}
-
-/** Creates a revocation for a single session. Other sessions of the same login stay valid. */
-export function createSessionRevocation(
-  roster: Pick<RosterAccess, 'authority' | 'knownOf'>,
-  id: SessionId,
-  ending: RevocationSigner,
-): SignedBytes {
-  return signRevocation(
-    roster,
-    { subject: 'session', id, knew: roster.knownOf({ session: id }) },
-    ending,
-  );
 }
 
 /**
@@ -79,4 +66,43 @@ function signRevocation(
     { kind: 'removal', v: 1, clusterId, ...ended, by, reason: reason.slice(0, 200) },
     sign,
   );
+}
+
+/**
+ * How long after a login expires other hosts may revoke it. The delay allows for clock skew, and lets the login's own
+ * host revoke it first.
+ */
+const graceMs = 3_600_000;
+/** The maximum number of revocations per pass. The rest follow in the next pass. */
+const revocationsMax = 100;
+
+/**
+ * Revokes keys that should have been revoked already: used or expired operator invitation codes, and logins whose host
+ * was powered off when they expired. Otherwise copies of these keys would stay usable forever. Any daemon with a
+ * logged-in operator does this cleanup.
+ */
+export function pendingRevocations(
+  roster: RosterAccess,
+  options: {
+    readonly session: SessionId;
+    readonly sign: (bytes: Uint8Array) => Uint8Array;
+    readonly nowWallMs: number;
+    /**
+     * Whether this host has received everything that was signed on the given host. Until then, that host's logins must
+     * not be revoked, because the changes not yet received would become invalid.
+     */
+    isHeard(host: HostId): boolean;
+  },
+): readonly SignedBytes[] {
+  const { session, sign, nowWallMs } = options;
+  const ending: RevocationSigner = { by: session, reason: 'it was over', sign };
+  const isStale = ({ expiresAtWallMs, host }: RosterSession): boolean =>
+    expiresAtWallMs + graceMs < nowWallMs && options.isHeard(host);
+  const codes = roster.mayRevokeLoginsOf(session, '') ? codesToRevoke(roster, nowWallMs) : [];
+  return [
+    ...codes.map((id) => createRevocation(roster, { subject: 'operator', id }, ending)),
+    ...loginsToRevoke(roster, session, isStale).map((one) =>
+      createLoginRevocation(roster, one, ending),
+    ),
+  ].slice(0, revocationsMax);
 }

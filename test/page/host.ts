@@ -30,7 +30,6 @@ import type { HostTools } from '../../daemon/operations/tools.ts';
 import { plannerLeaseOf } from '../../daemon/plan/leases/leases.ts';
 import type { PlanningLeases } from '../../daemon/plan/leases/planning-leases.ts';
 import type { Clock } from '../../daemon/ports.ts';
-import { rosterView } from '../../daemon/member/roster-view.ts';
 import { SessionWatch } from '../../daemon/member/session-watch.ts';
 import { Displays } from '../../daemon/trust/displays.ts';
 import { provenKeyOf } from '../../daemon/trust/codes.ts';
@@ -40,7 +39,7 @@ import {
   loginsToRevoke,
 } from '../../daemon/trust/revocations.ts';
 import { Logins } from '../../daemon/trust/login.ts';
-import type { RosterAccess } from '../../daemon/trust/roster-access.ts';
+import { rosterView, type RosterAccess } from '../../daemon/trust/roster-access.ts';
 import type { KitHost } from '../cluster-kit.ts';
 import type { DaemonComponents } from '../sim/trellis-node.ts';
 import type { PageEngine } from './engine.ts';

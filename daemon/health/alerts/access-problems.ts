@@ -2,8 +2,8 @@
  * Tracks access problems that raise alerts: signatures made after a login was revoked, and operators who removed each
  * other.
  */
-import type { AccessProblem } from '../../node-api.ts';
 import type { Roster } from '../../replication/access/roster.ts';
+import type { Problem } from '../problem.ts';
 
 /** How long the alert stays active after a signature from a revoked login was seen. */
 const rememberedMs = 24 * 3_600_000;
@@ -11,7 +11,7 @@ const subjectsMax = 32;
 
 export class AccessProblems {
   readonly #roster: Roster;
-  readonly #late = new Map<string, { readonly problem: AccessProblem; readonly atMs: number }>();
+  readonly #late = new Map<string, { readonly problem: Problem; readonly atMs: number }>();
 
   constructor(roster: Roster) {
     this.#roster = roster;
@@ -27,7 +27,7 @@ export class AccessProblems {
     ].join('; ');
     this.#late.delete(subject);
     this.#late.set(subject, {
-      problem: { kind: 'late-signature', subject, text, todo },
+      problem: { code: 'late-signature', severity: 'alarm', subject, objects: [], text, todo },
       atMs: nowMs,
     });
     const oldest = this.#late.keys().next();
@@ -50,13 +50,13 @@ export class AccessProblems {
     return steps.join(', then ') || 'the host and the operator have already been removed';
   }
 
-  current(nowMs: number): readonly AccessProblem[] {
+  current(nowMs: number): readonly Problem[] {
     for (const [subject, { atMs }] of this.#late)
       if (nowMs - atMs > rememberedMs) this.#late.delete(subject);
     return [...this.#disputeProblems(), ...[...this.#late.values()].map(({ problem }) => problem)];
   }
 
-  #disputeProblems(): readonly AccessProblem[] {
+  #disputeProblems(): readonly Problem[] {
     const authorization = this.#roster.authorization();
     if (authorization.disputed().size === 0) return [];
     const names = authorization
@@ -66,8 +66,10 @@ export class AccessProblems {
     const subject = names.join(' and ') || 'a login';
     return [
       {
-        kind: 'disputed-operators',
+        code: 'disputed-operators',
+        severity: 'alarm',
         subject,
+        objects: [],
         text: `${subject} removed each other: both are locked out, and automatic planning is paused`,
         todo: 'resolve this with the recovery key: `trellis operator recover --without NAME`',
       },

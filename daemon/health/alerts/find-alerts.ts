@@ -37,7 +37,7 @@ export function findAlerts(seen: AlertSnapshot): readonly Alert[] {
     ...versionAlerts(seen),
     ...releaseAlerts(seen),
     ...returnAlerts(seen),
-    ...seen.access.map(({ kind, subject, ...words }) => alert(kind, subject, words)),
+    ...seen.access,
   ]
     .map(alertOf)
     .toSorted((a, b) => (a.id < b.id ? -1 : 1))

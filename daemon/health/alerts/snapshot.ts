@@ -3,7 +3,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardStatus } from '../../lease/guard-api.ts';
-import type { AccessProblem, NodeApi } from '../../node-api.ts';
+import type { NodeApi } from '../../node-api.ts';
 import { instancesOf } from '../../operations/hosts/host-rows.ts';
 import type { ServiceProblem } from './service-problems.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';
@@ -71,7 +71,7 @@ export interface AlertSnapshot {
   /** Names of hosts that were removed from the cluster but are still online. */
   readonly returned: readonly string[];
   /** Problems with revoked logins and removed operators. */
-  readonly access: readonly AccessProblem[];
+  readonly access: readonly Problem[];
   readonly wallMs: number;
   /** How long this daemon has been checking for alerts. */
   readonly upMs: number;

@@ -4,7 +4,7 @@ import type { AlertRow } from '../../operations/overview/overview-answers.ts';
 import { daemonDownAlertKind } from '../../operations/hosts/unreachable-since.ts';
 import type { Situation } from '../situation.ts';
 import type { Causes, UnhealthyService } from './causes.ts';
-import { hostRemovalAdvice } from '../../operations/environments/lost-majority.ts';
+import { hostRemovalAdvice } from '../../operations/environments/quorum.ts';
 import {
   alertRefs,
   line,

@@ -8,8 +8,8 @@ import {
   todosOf,
   waitsForWindow,
   type DrainedHost,
+  type WaitingMove,
 } from '../../operations/hosts/remaining-instances.ts';
-import type { WaitingMove } from '../../operations/hosts/waiting-moves.ts';
 import type { Situation } from '../situation.ts';
 import { objectRefs } from '../problem.ts';
 

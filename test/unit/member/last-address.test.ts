@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { seal } from '../../../crdt/records.ts';
 import { systemCrypto } from '../../../daemon/crypto.ts';
-import { addressToUse, lastAddressOf } from '../../../daemon/member/last-address.ts';
 import { ClusterKit } from '../../cluster-kit.ts';
+import { addressToUse, lastAddressOf } from '../../../daemon/member/local-host-fact.ts';
 
 test('a host finds its own last address among the facts of all members', () => {
   const kit = new ClusterKit(systemCrypto);

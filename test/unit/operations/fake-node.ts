@@ -25,7 +25,6 @@ import type {
   Exclusion,
   FactEntry,
   RemovedHost,
-  AccessProblem,
   ChangeBy,
   NodeApi,
   EditHistoryReader,
@@ -46,6 +45,7 @@ import type {
 } from '../../../daemon/operations/operation.ts';
 
 import { assertDescribed, assertMessageDescribed } from '../api/openapi-assertions.ts';
+import type { Problem as AccessProblem } from '../../../daemon/health/problem.ts';
 
 export const session: EditSession = {
   id: '5e'.repeat(16) as SessionId,

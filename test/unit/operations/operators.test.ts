@@ -14,9 +14,8 @@ import type { ClusterAccess, Lifecycle } from '../../../daemon/operations/cluste
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { operatorOperations } from '../../../daemon/operations/operators/operator.ts';
 import { operatorsOperations } from '../../../daemon/operations/operators/operators.ts';
-import { createRevocation } from '../../../daemon/trust/revocations.ts';
+import { createRevocation, pendingRevocations } from '../../../daemon/trust/revocations.ts';
 import { createOperatorCode } from '../../../daemon/trust/operator-codes.ts';
-import { pendingRevocations } from '../../../daemon/trust/pending-revocations.ts';
 import { Logins } from '../../../daemon/trust/login.ts';
 import type { Login } from '../../../daemon/trust/login-files.ts';
 import { assertDescribed } from '../api/openapi-assertions.ts';

@@ -8,7 +8,6 @@ import type { KeyPair } from '../../../daemon/ports.ts';
 import { systemRandom } from '../../../daemon/random.ts';
 import { knownOf } from '../../../daemon/replication/access/revocation-scope.ts';
 import { Roster } from '../../../daemon/replication/access/roster.ts';
-import { rosterView } from '../../../daemon/member/roster-view.ts';
 import { bootstrapCluster } from '../../../daemon/trust/authority.ts';
 import type { NewCluster } from '../../../daemon/trust/authority.ts';
 import { randomHostId } from '../../../daemon/trust/identity.ts';
@@ -18,7 +17,7 @@ import { Admission } from '../../../daemon/trust/join-server.ts';
 import type { AdmissionOptions, JoinAttempt } from '../../../daemon/trust/join-server.ts';
 import { SessionKeyring } from '../../../daemon/trust/login.ts';
 import type { EditSession } from '../../../daemon/node-api.ts';
-import type { RosterAccess } from '../../../daemon/trust/roster-access.ts';
+import { rosterView, type RosterAccess } from '../../../daemon/trust/roster-access.ts';
 
 export const passphrase = 'violet-anchor-9-mustard-lamp';
 

@@ -14,13 +14,14 @@ import { proofOfCode } from '../../../daemon/trust/invites.ts';
 import { nodeIdOf } from '../../../daemon/trust/identity.ts';
 import { acceptIntroduction, introduce } from '../../../daemon/trust/introduce.ts';
 import { readIssuingKey, writeIssuingKey } from '../../../daemon/trust/issuing-key.ts';
-import { checkInvite, join } from '../../../daemon/trust/join-client.ts';
+import { join, postToPeer } from '../../../daemon/trust/join-client.ts';
 import type { Joined, JoinOptions } from '../../../daemon/trust/join-client.ts';
 import { proofOf } from '../../../daemon/trust/proof.ts';
 import { startWorld } from '../api/world.ts';
 import type { World } from '../api/world.ts';
 import { newCluster, newHost, rosterOf } from './cluster.ts';
 import type { TestCluster, TestHost } from './cluster.ts';
+import { joinCheckPath } from '../../../daemon/trust/join-wire.ts';
 
 let cluster: TestCluster;
 let world: World;
@@ -83,11 +84,7 @@ function removal(subject: 'member' | 'invite', id: string): Uint8Array {
 describe('joining', () => {
   test('makes a host with a valid code a member, and gives it the records needed to verify the others', async () => {
     const made = cluster.invite({ roles: ['web', 'lb'], meta: { rack: 'r1' } });
-    const check = await checkInvite({
-      peers: [peer],
-      caPem: cluster.founding.caPem,
-      code: made.code,
-    });
+    const check = await postToPeer(cluster.founding, peer, joinCheckPath, { code: made.code });
     expect(check).toMatchObject({
       clusterName: 'shop',
       env: 'prod',
