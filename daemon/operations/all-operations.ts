@@ -5,7 +5,6 @@
 import { alertOperations } from './overview/alert.ts';
 import { applyOperations } from './desired/apply.ts';
 import { adviceOperations } from './planning/advice.ts';
-import { spreadOperations } from './planning/spread.ts';
 import { auditOperations } from './audit/audit.ts';
 import { clusterOperations } from './cluster/cluster.ts';
 import { conflictsOperations } from './history/conflicts.ts';
@@ -15,7 +14,6 @@ import { envOperations } from './environments/env.ts';
 import { eventsOperations } from './overview/events.ts';
 import { fileOperations } from './desired/file.ts';
 import { removeOperations } from './desired/remove-objects.ts';
-import { findingsOperations } from './overview/findings.ts';
 import { historyOperations } from './history/history.ts';
 import { hostPartOperations } from './hosts/host-parts.ts';
 import { hostOperations } from './hosts/host.ts';
@@ -31,21 +29,16 @@ import { logsOperations } from './logs/logs.ts';
 import { mapOperations } from './overview/map.ts';
 import { momentOperations } from './overview/timeline.ts';
 import type { Operation } from './operation.ts';
-import { operatorOperations } from './operators/operator.ts';
-import type { OperatorDeps } from './operators/operator-deps.ts';
+import { operatorOperations, type OperatorDeps } from './operators/operator.ts';
 import { operatorsOperations } from './operators/operators.ts';
-import { projectListOperations } from './projects/project-list.ts';
-import { projectLifecycleOperations } from './projects/project-lifecycle.ts';
+import { projectServiceOperations } from './projects/project-services.ts';
 import { projectOperations } from './projects/project.ts';
 import { exportOperations } from './desired/export.ts';
-import { progressOperations } from './services/progress.ts';
-import { psOperations } from './services/ps.ts';
 import { rollbackOperations } from './services/rollback.ts';
 import { roleOperations } from './hosts/role.ts';
 import { serviceOperations } from './services/service.ts';
 import { statusOperations } from '../health/status.ts';
 import type { HostTools } from './tools.ts';
-import { updateOperations } from './services/update.ts';
 import { volumeOperations } from './images/volume.ts';
 import { daemonPlugins } from '../../plugins/generated/daemon.ts';
 
@@ -65,18 +58,13 @@ export function allOperations(deps: OperationsDeps): readonly Operation[] {
     ...roleOperations,
     ...applyOperations,
     ...adviceOperations,
-    ...spreadOperations,
     ...projectOperations,
-    ...projectListOperations,
-    ...projectLifecycleOperations,
+    ...projectServiceOperations,
     ...fileOperations,
     ...serviceOperations,
     ...rollbackOperations,
     ...jobOperations,
-    ...progressOperations,
-    ...updateOperations,
     ...exportOperations,
-    ...psOperations,
     ...logsOperations,
     ...imageOperations,
     imageRemoveOperation,
@@ -84,7 +72,6 @@ export function allOperations(deps: OperationsDeps): readonly Operation[] {
     ...statusOperations,
     ...liveOperations,
     ...mapOperations,
-    ...findingsOperations,
     ...doctorOperations(deps.tools),
     ...conflictsOperations,
     ...historyOperations,

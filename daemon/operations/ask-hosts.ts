@@ -2,13 +2,19 @@
 import type { HostView } from '../../crdt/model.ts';
 import { asClusterError, ClusterError, type ErrorCode } from '../errors.ts';
 import type { UnheardHost } from './unreachable-host.ts';
-import type { OperationContext } from './operation.ts';
+import type { OperationContext, Call } from './operation.ts';
+import type { NodeApi } from '../node-api.ts';
+
+/** Returns the other members of the cluster, in all environments. */
+export function otherHosts(node: NodeApi): readonly HostView[] {
+  return node.hosts().filter(({ id, liveness }) => id !== node.self.host && liveness !== 'left');
+}
 
 /** A host that takes longer than `waitMs` counts as unreachable. Without `waitMs`, this function sets no timeout. */
 export async function askHosts(
   context: OperationContext,
   hosts: readonly Pick<HostView, 'id' | 'name' | 'liveness'>[],
-  call: { readonly group: string; readonly command: string; readonly params: unknown },
+  call: Call,
   waitMs?: number,
 ): Promise<{ readonly answers: readonly unknown[]; readonly unheard: readonly UnheardHost[] }> {
   const answers: unknown[] = [];

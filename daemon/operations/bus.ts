@@ -17,23 +17,17 @@ import type { LeaseApi } from '../exclusive/api.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import { assertEnv, removedError } from './member-access.ts';
-import type { Access, Caller, Operation, OperationContext, StreamIo } from './operation.ts';
+import type { Access, Caller, Operation, OperationContext, StreamIo, Call } from './operation.ts';
 import { valueAt, formatIssue } from './param-errors.ts';
 import type { AuditEntry } from './audit/audit-line.ts';
 
 /** Default timeout for non-streaming operations that do not set their own. */
-export const operationTimeLimitMs = 120_000;
+const operationTimeLimitMs = 120_000;
 /** Maximum number of concurrent operations. Further calls are rejected. */
 const runningMax = 512;
 
 /** The permission levels that an operator can have in an environment. */
 export type Right = 'viewer' | 'operator' | 'admin';
-
-export interface Call {
-  readonly group: string;
-  readonly command: string;
-  readonly params: unknown;
-}
 
 export interface CallControl {
   /** Aborted when the caller disconnects or the daemon stops. */

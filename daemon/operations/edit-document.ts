@@ -4,6 +4,7 @@ import { ClusterError, reasonOf } from '../errors.ts';
 import type { DocName, EditReceipt, NodeApi } from '../node-api.ts';
 import type { OperationContext } from './operation.ts';
 import { nodeOf, sessionOf, envDoc } from './member-access.ts';
+import { envMembers } from '../exclusive/members.ts';
 
 /**
  * Writes a configuration change. A large change is split into parts (see `splitIntoParts`), and the returned `hash` is
@@ -113,7 +114,7 @@ export function parsePartMessage(
  * the change until they reconnect. Returns null if a majority of the hosts is reachable.
  */
 function unreplicatedWarning(node: NodeApi): string | null {
-  const all = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+  const all = envMembers(node);
   const unreachable = all.filter(
     ({ id, liveness }) => id !== node.self.host && liveness !== 'alive',
   );

@@ -2,7 +2,7 @@
 import type { HostView } from '../../crdt/model.ts';
 import { ClusterError } from '../errors.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { OperationContext, StreamIo } from './operation.ts';
+import type { OperationContext, StreamIo, Call } from './operation.ts';
 import { removedError } from './member-access.ts';
 
 export const idPrefixCharsMin = 6;
@@ -34,7 +34,7 @@ export function selfHost(node: NodeApi): HostView {
 export async function runOn(
   context: OperationContext,
   host: Pick<HostView, 'id' | 'name'>,
-  call: { group: string; command: string; params: unknown },
+  call: Call,
   io?: StreamIo,
 ): Promise<unknown> {
   try {

@@ -12,6 +12,12 @@ import type { Clock, Log } from '../ports.ts';
 import type { Display } from '../trust/displays.ts';
 import type { PlanRows } from './wire.ts';
 
+export interface Call {
+  readonly group: string;
+  readonly command: string;
+  readonly params: unknown;
+}
+
 /** The caller of an operation. Without a login, the local root user can read everything and act on this host only. */
 export interface Caller {
   readonly via: 'socket' | 'https' | 'peer';
@@ -92,9 +98,5 @@ export interface OperationContext {
    * Runs an operation on the given host, which may be the local one, using the caller's session. Throws
    * HOST_UNREACHABLE if the host does not respond.
    */
-  remote(
-    host: HostId,
-    call: { group: string; command: string; params: unknown },
-    io?: StreamIo,
-  ): Promise<unknown>;
+  remote(host: HostId, call: Call, io?: StreamIo): Promise<unknown>;
 }

@@ -3,10 +3,10 @@
  * still accepted, even after a daemon restart. Each nonce is one line in a file, and a power failure may lose the most
  * recent ones.
  */
-import { appendFileSync, readFileSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
 import { reasonOf } from '../errors.ts';
 import type { Clock, Log } from '../ports.ts';
-import { isNotFound, privateFileMode, writeFileDurablySync } from '../store/durable.ts';
+import { privateFileMode, writeFileDurablySync, readIfExists } from '../store/durable.ts';
 
 export interface PastCallsOptions {
   /** The file that stores the nonces, or null to keep them only in memory. */
@@ -62,7 +62,7 @@ export class PastCalls {
   #read(file: string): void {
     const { clock, keepMs } = this.#options;
     const nowMs = clock.monotonicMs();
-    for (const line of readIfExists(file).split('\n')) {
+    for (const line of (readIfExists(file)?.toString() ?? '').split('\n')) {
       const [, nonce, untilWallMs] = /^([0-9a-f]+) (\d+)$/.exec(line) ?? [];
       if (nonce === undefined) continue;
       this.#lines++;
@@ -85,14 +85,5 @@ export class PastCalls {
    */
   #line(nonce: string, leftMs: number): string {
     return `\n${nonce} ${Math.ceil(this.#options.clock.wallMs() + leftMs)}`;
-  }
-}
-
-function readIfExists(file: string): string {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch (error) {
-    if (isNotFound(error)) return '';
-    throw error;
   }
 }

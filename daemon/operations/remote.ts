@@ -21,16 +21,17 @@ import {
 } from '../../crdt/records.ts';
 import { systemCrypto } from '../crypto.ts';
 import { asClusterError, ClusterError } from '../errors.ts';
-import type { MessageStream, PeerNetwork } from '../net/peer-network.ts';
+import type { PeerNetwork } from '../net/peer-network.ts';
 import type { EditSession } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import { systemRandom } from '../random.ts';
 import type { RosterAccess } from '../trust/roster-access.ts';
-import type { Bus, Call, CallControl, RemoteCaller } from './bus.ts';
-import type { Caller, StreamIo } from './operation.ts';
+import type { Bus, CallControl, RemoteCaller } from './bus.ts';
+import type { Caller, StreamIo, Call } from './operation.ts';
 import { PastCalls } from './past-calls.ts';
 import type { ServerLine } from './wire.ts';
 import { fromWireError, toWireError } from './wire-error.ts';
+import type { MessageStream } from '../net/rpc.ts';
 
 /** Maximum allowed difference between the clocks of two hosts. */
 const clockSkewMsMax = 10 * 60_000;

@@ -1,7 +1,12 @@
 /** Normalizes plan inputs so that the same inputs in any order produce the same hash and the same plan. */
 import { compareText, encode } from '../../crdt/codec.ts';
-import { listedIn, listsOf } from '../../crdt/kinds/kinds.ts';
-import type { ConfigObject, ObjectKind, ObjectLists } from '../../crdt/kinds/kinds.ts';
+import {
+  listedIn,
+  listsOf,
+  type ConfigObject,
+  type ObjectKind,
+  type ObjectLists,
+} from '../../crdt/kinds/kinds.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 

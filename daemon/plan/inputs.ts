@@ -2,8 +2,17 @@
 import { compareText } from '../../crdt/codec.ts';
 import { decidedOf, type DecidedInputs } from '../../crdt/decided.ts';
 import { differsFromDefaults } from '../../crdt/kinds/lease.ts';
-import { listedIn, objectKinds, objectsOf, tableOf, listsOf } from '../../crdt/kinds/kinds.ts';
-import type { ConfigObject, ObjectKind, ObjectLists, ObjectOf } from '../../crdt/kinds/kinds.ts';
+import {
+  listedIn,
+  objectKinds,
+  objectsOf,
+  tableOf,
+  listsOf,
+  type ConfigObject,
+  type ObjectKind,
+  type ObjectLists,
+  type ObjectOf,
+} from '../../crdt/kinds/kinds.ts';
 import { isKnownField } from '../../crdt/kinds/object.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { Service, Storage, ImageEntry } from '../../crdt/objects.ts';

@@ -25,7 +25,7 @@ import type {
   LoginLinkAnswer,
 } from '../../daemon/operations/operators/operator-answers.ts';
 import { yieldToEventLoop } from '../../daemon/operations/yielding.ts';
-import { describeLogin } from '../../daemon/operations/operators/login-link.ts';
+import { describeLogin } from '../../daemon/operations/operators/operator.ts';
 import type { Clock } from '../../daemon/ports.ts';
 import { issueCertificate } from '../../daemon/trust/certificates.ts';
 import { createLogin } from '../../daemon/trust/login.ts';

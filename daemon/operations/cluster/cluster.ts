@@ -7,24 +7,65 @@ import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { ClusterError } from '../../errors.ts';
 import { dnsLabelOf } from '../../trust/identity.ts';
 import { handle } from '../handle.ts';
-import { refuseRemoved, removedError } from '../member-access.ts';
+import { refuseRemoved, removedError, nodeOf } from '../member-access.ts';
 import { apiPortDefault, metaParam, withPort } from './host-params.ts';
 import { inviteOperations, type InviteDeps } from './invite.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';
-import { reconnectOperation } from './reconnect.ts';
 import type { Operation } from '../operation.ts';
 import { localOnlyData } from '../data/storage-copies.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { monitoringCommands } from '../../cli/commands/monitoring.ts';
+import { isIP } from 'node:net';
+import { findHost } from '../find-host.ts';
+import { until } from '../until.ts';
+import { hostCommands, reconnectMsMax } from '../../cli/commands/hosts.ts';
 
 export function clusterOperations(deps: InviteDeps): readonly Operation[] {
   const { lifecycle } = deps;
   return [
     init(lifecycle),
     join(lifecycle),
-    leave(lifecycle),
-    info(lifecycle),
-    reconnectOperation(lifecycle),
+    handle(clusterCommands.leave, async (context, given) => {
+      const { node } = clusterOf(lifecycle);
+      const self = node.hosts().find(({ id }) => id === node.self.host);
+      const files = self === undefined ? [] : localOnlyData(node, self);
+      if (given.dryRun) return { name: node.clusterName, plan: files };
+      const outcome = await lifecycle.leave({ isForced: given.force }, context);
+      return files.length === 0 ? outcome : { ...outcome, files };
+    }),
+    handle(monitoringCommands.info, (context) => {
+      const { host } = lifecycle;
+      const cluster = lifecycle.cluster();
+      if (cluster === null) return { isMember: false, ...host };
+      const { node } = cluster;
+      const self = node.hosts().find(({ id }) => id === node.self.host);
+      const fact = node.fact('host', node.self.node)?.value as HostFact | undefined;
+      const members = node.members();
+      const removed = removedError(node);
+      return {
+        isMember: removed === null,
+        ...(removed === null ? {} : { trouble: removed.message }),
+        ...host,
+        clusterId: node.clusterId,
+        clusterName: node.clusterName,
+        env: node.env,
+        host: { id: node.self.host, node: node.self.node, name: self?.name ?? null },
+        roles: self?.roles ?? [],
+        addresses: fact?.addresses ?? [],
+        advertise: fact?.advertise ?? self?.address ?? null,
+        api: cluster.apiPeers()[0] ?? null,
+        caPem: cluster.caPem,
+        peerPort: fact?.peerPort ?? null,
+        isReady: fact?.isReady ?? false,
+        engine: fact?.engine ?? null,
+        members: {
+          total: members.length,
+          alive: members.filter(({ liveness }) => liveness === 'alive').length,
+        },
+        operator: context.caller.session?.operator ?? null,
+      };
+    }),
+    reconnect(lifecycle),
     ...inviteOperations(deps),
   ];
 }
@@ -92,55 +133,58 @@ function join(lifecycle: Lifecycle): Operation {
   });
 }
 
-function leave(lifecycle: Lifecycle): Operation {
-  return handle(clusterCommands.leave, async (context, given) => {
-    const { node } = clusterOf(lifecycle);
-    const self = node.hosts().find(({ id }) => id === node.self.host);
-    const files = self === undefined ? [] : localOnlyData(node, self);
-    if (given.dryRun) return { name: node.clusterName, plan: files };
-    const outcome = await lifecycle.leave({ isForced: given.force }, context);
-    return files.length === 0 ? outcome : { ...outcome, files };
-  });
-}
-
-function info(lifecycle: Lifecycle): Operation {
-  return handle(monitoringCommands.info, (context) => {
-    const { host } = lifecycle;
-    const cluster = lifecycle.cluster();
-    if (cluster === null) return { isMember: false, ...host };
-    const { node } = cluster;
-    const self = node.hosts().find(({ id }) => id === node.self.host);
-    const fact = node.fact('host', node.self.node)?.value as HostFact | undefined;
-    const members = node.members();
-    const removed = removedError(node);
-    return {
-      isMember: removed === null,
-      ...(removed === null ? {} : { trouble: removed.message }),
-      ...host,
-      clusterId: node.clusterId,
-      clusterName: node.clusterName,
-      env: node.env,
-      host: { id: node.self.host, node: node.self.node, name: self?.name ?? null },
-      roles: self?.roles ?? [],
-      addresses: fact?.addresses ?? [],
-      advertise: fact?.advertise ?? self?.address ?? null,
-      api: cluster.apiPeers()[0] ?? null,
-      caPem: cluster.caPem,
-      peerPort: fact?.peerPort ?? null,
-      isReady: fact?.isReady ?? false,
-      engine: fact?.engine ?? null,
-      members: {
-        total: members.length,
-        alive: members.filter(({ liveness }) => liveness === 'alive').length,
-      },
-      operator: context.caller.session?.operator ?? null,
-    };
-  });
-}
-
 function assertNotMember(lifecycle: Lifecycle): void {
   const cluster = lifecycle.cluster();
   if (cluster === null) return;
   refuseRemoved(cluster.node);
   throw new ClusterError('ALREADY_MEMBER', { cluster: cluster.node.clusterName });
+}
+
+const address = z
+  .string()
+  .max(45)
+  .refine(
+    (text) => isIP(text) !== 0 && !text.includes('%'),
+    'must be an IP address, without a port',
+  );
+
+/** Reconnects to a member after both that member and this host have changed their addresses. */
+function reconnect(lifecycle: Lifecycle): Operation {
+  return handle(hostCommands['host reconnect'], {
+    params: { address },
+    run: async (context, given) => {
+      const node = nodeOf(context, given);
+      const cluster = clusterOf(lifecycle);
+      const { name, node: peer } = findHost(node, given.host);
+      if (peer === node.self.node)
+        throw new ClusterError('INVALID', {
+          reason: `${name} is this host; run the command on another member`,
+        });
+      const isConnected = (): boolean =>
+        node.members().some((member) => member.node === peer && member.isConnected);
+      if (isConnected()) return { host: name, wasConnected: true };
+      if (given.dryRun)
+        return {
+          host: name,
+          wasConnected: false,
+          plan: [`connect to ${name} at ${given.address}`],
+        };
+      context.progress(`connecting to ${name} at ${given.address}`);
+      cluster.dialAt(peer, given.address);
+      try {
+        return await until(context, {
+          timeoutMs: reconnectMsMax,
+          check: () => (isConnected() ? { host: name, wasConnected: false } : null),
+          timedOut: () =>
+            new ClusterError('CONFLICT', {
+              reason: `${name} did not respond at ${given.address} within ${reconnectMsMax / 1000} s`,
+              todo: `run \`trellis info\` on ${name} to check its address, and make sure that this host can reach its peer port`,
+            }),
+        });
+      } catch (error) {
+        cluster.dialAt(peer, null);
+        throw error;
+      }
+    },
+  });
 }

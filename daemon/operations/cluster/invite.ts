@@ -14,20 +14,21 @@ import {
   countInviteUses,
   type InvitationForm,
 } from '../../trust/invites.ts';
-import type { RosterAccess } from '../../trust/roster-access.ts';
+import type { RosterAccess, RosterMember } from '../../trust/roster-access.ts';
 import { handle } from '../handle.ts';
-import { isoOf, roundedSeconds } from '../format-time.ts';
+import { isoOf } from '../format-time.ts';
 import { nodeOf } from '../member-access.ts';
 import { until } from '../until.ts';
 import { firstRoleName } from '../hosts/first-role.ts';
 import { apiPortDefault, metaParam, withPort, ttlParam } from './host-params.ts';
 import type { InvitedHost } from './invite-answers.ts';
-import { invitedHosts } from './invited-hosts.ts';
 import { formatInviteProgress } from './format-invite-progress.ts';
-import { clusterOf, type ClusterAccess, type Lifecycle } from './lifecycle.ts';
+import { clusterOf, signerOf, type ClusterAccess, type Lifecycle } from './lifecycle.ts';
 import type { Operation } from '../operation.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
-import { signerOf } from '../operators/signer.ts';
+import type { HostFact } from '../../../crdt/facts/host-fact.ts';
+import { reportedAttempts, progressTopic, type HostAttempt } from '../../trust/join-progress.ts';
+import { onlyMatch } from '../only-match.ts';
 
 /** Maximum number of peers listed in a join command. The new host tries them in order. */
 const commandPeersMax = 5;
@@ -50,7 +51,55 @@ export interface InviteDeps {
 }
 
 export function inviteOperations(deps: InviteDeps): readonly Operation[] {
-  return [inviteCreate(deps), inviteList(deps), inviteWatch(deps), inviteRevoke(deps)];
+  const { lifecycle } = deps;
+  return [
+    inviteCreate(deps),
+    handle(clusterCommands['invite ls'], ({ clock }) => {
+      const cluster = clusterOf(lifecycle);
+      const { roster } = cluster;
+      const creatorOf = creatorLookup(cluster);
+      const hostsOf = invitedHosts(cluster, clock.wallMs());
+      return roster
+        .invites()
+        .toSorted((a, b) => b.expiresAt - a.expiresAt)
+        .map((record) => ({
+          id: record.id,
+          env: record.env,
+          roles: record.roles,
+          uses: record.uses,
+          used: countInviteUses(roster, record.id),
+          expiresAt: isoOf(record.expiresAt),
+          state: inviteState(roster, record, clock.wallMs()),
+          hostName: record.hostName ?? null,
+          meta: record.meta ?? {},
+          ...creatorOf(record.session),
+          progress: hostsOf(record.id),
+        }));
+    }),
+    inviteWatch(deps),
+    handle(clusterCommands['invite revoke'], (context, given) => {
+      const cluster = clusterOf(lifecycle);
+      const { roster } = cluster;
+      const invite = findInvite(roster, given.id);
+      if (roster.isRemoved('invite', invite.id) !== null) return { id: invite.id };
+      const { session, sign } = signerOf(cluster, context, 'revoking an invitation');
+      if (!cluster.mayWrite(session.id, `env/${invite.env}`))
+        throw new ClusterError('FORBIDDEN', {
+          operator: session.operator,
+          action: `revoke an invitation for environment ${invite.env}`,
+        });
+      const reason = `revoked by ${session.operator}`;
+      publish(
+        cluster,
+        createRevocation(
+          roster,
+          { subject: 'invite', id: invite.id },
+          { by: session.id, reason, sign },
+        ),
+      );
+      return { id: invite.id };
+    }),
+  ];
 }
 
 function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
@@ -130,31 +179,6 @@ function rolesToGive(node: NodeApi, asked: readonly string[]): readonly string[]
   return asked.length === 0 && known.join() === firstRoleName ? known : asked;
 }
 
-function inviteList({ lifecycle }: InviteDeps): Operation {
-  return handle(clusterCommands['invite ls'], ({ clock }) => {
-    const cluster = clusterOf(lifecycle);
-    const { roster } = cluster;
-    const creatorOf = creatorLookup(cluster);
-    const hostsOf = invitedHosts(cluster, clock.wallMs());
-    return roster
-      .invites()
-      .toSorted((a, b) => b.expiresAt - a.expiresAt)
-      .map((record) => ({
-        id: record.id,
-        env: record.env,
-        roles: record.roles,
-        uses: record.uses,
-        used: countInviteUses(roster, record.id),
-        expiresAt: isoOf(record.expiresAt),
-        state: inviteState(roster, record, clock.wallMs()),
-        hostName: record.hostName ?? null,
-        meta: record.meta ?? {},
-        ...creatorOf(record.session),
-        progress: hostsOf(record.id),
-      }));
-  });
-}
-
 function inviteWatch({ lifecycle }: InviteDeps): Operation {
   return handle(clusterCommands['invite watch'], async (context, given) => {
     const cluster = clusterOf(lifecycle);
@@ -174,12 +198,10 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
         }
         return isInviteFinished(cluster.roster, invite, hosts, nowMs()) ? hosts : null;
       },
-      timedOut: () =>
-        new ClusterError('TIMED_OUT', {
-          what: `invitation ${invite.id.slice(0, 8)}`,
-          seconds: roundedSeconds(given.timeoutMs),
-          todo: 'hosts can still join with the invitation; run `trellis invite ls` to check their progress',
-        }),
+      timedOut: () => ({
+        what: `invitation ${invite.id.slice(0, 8)}`,
+        todo: 'hosts can still join with the invitation; run `trellis invite ls` to check their progress',
+      }),
     });
     return { id: invite.id, progress };
   });
@@ -208,16 +230,8 @@ function isInviteFinished(
 
 function findInvite(roster: RosterAccess, id: string): InviteRecord {
   const found = roster.invites().filter((invite) => invite.id.startsWith(id));
-  const [invite] = found;
-  if (invite === undefined)
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'invitation',
-      name: id,
-      list: 'trellis invite ls',
-    });
-  if (found.length === 1) return invite;
-  const choices = found.map((one) => one.id);
-  throw new ClusterError('AMBIGUOUS', { name: id, kind: 'invitation', choices });
+  const wanted = { kind: 'invitation', name: id, list: 'trellis invite ls' };
+  return onlyMatch(found, (one) => one.id, wanted);
 }
 
 /**
@@ -241,31 +255,6 @@ function creatorLookup({
   };
 }
 
-function inviteRevoke({ lifecycle }: InviteDeps): Operation {
-  return handle(clusterCommands['invite revoke'], (context, given) => {
-    const cluster = clusterOf(lifecycle);
-    const { roster } = cluster;
-    const invite = findInvite(roster, given.id);
-    if (roster.isRemoved('invite', invite.id) !== null) return { id: invite.id };
-    const { session, sign } = signerOf(cluster, context, 'revoking an invitation');
-    if (!cluster.mayWrite(session.id, `env/${invite.env}`))
-      throw new ClusterError('FORBIDDEN', {
-        operator: session.operator,
-        action: `revoke an invitation for environment ${invite.env}`,
-      });
-    const reason = `revoked by ${session.operator}`;
-    publish(
-      cluster,
-      createRevocation(
-        roster,
-        { subject: 'invite', id: invite.id },
-        { by: session.id, reason, sign },
-      ),
-    );
-    return { id: invite.id };
-  });
-}
-
 function publish(cluster: ClusterAccess, record: Uint8Array): void {
   const added = cluster.roster.add(record);
   if (added.kind !== 'parked' && added.kind !== 'rejected') return;
@@ -283,4 +272,56 @@ function peersOf(cluster: ClusterAccess, addrs: readonly string[]): readonly str
     0,
     commandPeersMax,
   );
+}
+
+const hostsMax = 32;
+
+/**
+ * Reads the cluster state once and returns a function that lists the hosts of any invitation. Hosts that have joined
+ * are read from the member list, and the rest from the join attempts that members have reported.
+ */
+export function invitedHosts(
+  { node, roster }: Pick<ClusterAccess, 'node' | 'roster'>,
+  nowWallMs: number,
+): (invite: string) => readonly InvitedHost[] {
+  const attempts = Map.groupBy(
+    reportedAttempts(node.facts(progressTopic), nowWallMs),
+    ({ invite }) => invite,
+  );
+  const ever = roster.membersEver();
+  const live = ever.filter((member) => roster.isRemoved('member', member.node) === null);
+  const members = Map.groupBy(live, ({ record }) => record.invite ?? '');
+  const [everNodes, liveNodes] = [ever, live].map(
+    (all) => new Set<string>(all.map((member) => member.node)),
+  );
+  /**
+   * Hide the join attempts of current members, which are already listed. A host that has left is listed again only if
+   * its installer reported why it could not rejoin.
+   */
+  const isShown = ({ node: key, step }: HostAttempt): boolean =>
+    key === null || (step === 'joined' ? everNodes : liveNodes)?.has(key) !== true;
+  const names = hostNames(node);
+  const memberRow = ({ node: key, host, record }: RosterMember): InvitedHost => {
+    const fact = node.fact('host', key)?.value as HostFact | undefined;
+    const seen = attempts.get(record.invite ?? '')?.find((one) => one.node === key);
+    return {
+      host: names.get(host) ?? record.name,
+      address: fact?.advertise ?? seen?.address ?? '',
+      step: fact?.isReady === true ? 'ready' : 'joined',
+      reason: null,
+      todo: null,
+      at: isoOf(record.admittedAt),
+    };
+  };
+  return (invite) =>
+    [
+      ...(members.get(invite) ?? []).map(memberRow),
+      ...(attempts.get(invite) ?? []).filter(isShown).map(attemptRow),
+    ]
+      .toSorted((a, b) => Date.parse(b.at) - Date.parse(a.at))
+      .slice(0, hostsMax);
+}
+
+function attemptRow({ name, address, step, reason, todo, atMs }: HostAttempt): InvitedHost {
+  return { host: name, address, step, reason, todo, at: isoOf(atMs) };
 }

@@ -4,10 +4,12 @@
  */
 import type { NodeId, SessionId } from '../../../crdt/ids.ts';
 import { ClusterError } from '../../errors.ts';
-import type { DocName, NodeApi } from '../../node-api.ts';
+import type { DocName, NodeApi, EditSession } from '../../node-api.ts';
 import type { SignedBytes } from '../../../crdt/records.ts';
 import type { SessionKeyring, Logins } from '../../trust/login.ts';
 import type { RosterAccess } from '../../trust/roster-access.ts';
+import { sessionOf } from '../member-access.ts';
+import type { OperationContext } from '../operation.ts';
 
 export interface Lifecycle {
   /** The cluster that this daemon belongs to. Null before `init` or `join`, and after `leave`. */
@@ -149,4 +151,19 @@ export interface LeaveOutcome {
   readonly name: string;
   /** Number of online members that were notified that this host left. */
   readonly toldPeers: number;
+}
+
+export interface Signing {
+  readonly session: EditSession;
+  readonly sign: (bytes: Uint8Array) => Uint8Array;
+}
+
+/** Returns the means to sign membership and operator records in the caller's name. */
+export function signerOf(
+  cluster: ClusterAccess,
+  context: OperationContext,
+  action: string,
+): Signing {
+  const session = sessionOf(context, action);
+  return { session, sign: (bytes) => cluster.sessions.sign(session.id, bytes) };
 }

@@ -3,7 +3,7 @@
  * so the hosts are queried before anything is written. A non-exclusive service starts wherever the plan places it, and
  * starting empty while another host has the data is worse than not starting at all.
  */
-import type { HostId } from '../../../crdt/ids.ts';
+import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
 import { firstLevel, levelOfPuts } from '../../../crdt/levels.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
@@ -15,6 +15,12 @@ import { findHost, runOn } from '../find-host.ts';
 import type { OperationContext } from '../operation.ts';
 import type { PathContents } from '../../../plugins/storage-api.ts';
 import { envMembers } from '../../exclusive/members.ts';
+import { rememberedNumbers } from '../../exclusive/storage-facts.ts';
+import { envDoc } from '../member-access.ts';
+import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
+import { hostNames } from '../../host-names.ts';
+import { leaseNameOf } from '../../plan/leases/leases.ts';
+import type { SettledStorage } from '../desired/apply-answers.ts';
 
 /** Maximum number of hosts to query. For a larger role, the first hosts by name are used. */
 const hostsMax = 64;
@@ -26,7 +32,7 @@ export type InitialHosts = ReadonlyMap<string, HostId>;
  * Chooses the initial host for each storage that is new or has a new path. If the operator specified a host (`named`),
  * it is used for all of them. Throws CONFLICT if several hosts have files and the operator has not chosen one.
  */
-export async function chooseInitialHosts(
+async function chooseInitialHosts(
   context: OperationContext,
   node: NodeApi,
   views: { readonly before: EnvView; readonly after: EnvView },
@@ -155,4 +161,134 @@ export function initialHostPuts(
   });
   const needed = levelOfPuts(puts, reader);
   return (needed?.level ?? firstLevel) > (after.needs ?? firstLevel) ? [] : puts;
+}
+
+/** For each recreated storage, by name, the ID of the removed storage whose data it reuses. */
+type ResumedStorage = ReadonlyMap<string, ObjectId>;
+
+/**
+ * Finds storage that was removed and is recreated while a host that may have its files is offline. The new storage
+ * gets the ID of the removed one, so that what is known about its files and replicas still applies and no host starts
+ * with empty storage. This is unnecessary if all hosts are online, because they then report their files themselves.
+ */
+async function findResumedStorage(
+  context: OperationContext,
+  node: NodeApi,
+  { reader, before, after }: { reader: LeafReader; before: EnvView; after: EnvView },
+): Promise<ResumedStorage> {
+  const found = new Map<string, ObjectId>();
+  const fresh = [...after.storage.values()].filter(
+    ({ name, isShared }) => isShared !== true && !before.storage.has(name),
+  );
+  for (const storage of fresh) {
+    const previous = newestRemoved(node, reader, storage);
+    const hosts = envMembers(node).filter(({ roles }) => roles.includes(storage.role));
+    const isThere = ({ liveness }: HostView): boolean => liveness === 'alive';
+    const offline = hosts.filter((host) => !isThere(host)).map(({ name }) => name);
+    if (previous === null || offline.length === 0) continue;
+    if ((await withFiles(context, hosts.filter(isThere), storage.path)).length > 0) continue;
+    found.set(storage.name, previous);
+    context.progress(
+      `${storage.name} existed before, and its files may be on an unreachable host (${offline.join(', ')}): it will resume from those files or from a sufficiently recent replica; see \`trellis storage ls\``,
+    );
+  }
+  return found;
+}
+
+/** Finds the most recently used of the removed storage objects with this name and path. */
+function newestRemoved(
+  node: NodeApi,
+  reader: LeafReader,
+  { name, path }: Storage,
+): ObjectId | null {
+  const epochs = rememberedNumbers(node, 'epochs');
+  const uses = rememberedNumbers(node, 'uses');
+  const ageOf = (id: string): number => (epochs.get(id) ?? 0) + (uses.get(id) ?? 0);
+  const ids = [...new Set([...epochs.keys(), ...uses.keys()])].filter((id) => {
+    const leaves = reader.leaves(id as ObjectId);
+    const isIt = leaves.get('/kind') === 'storage' && leaves.get('/deleted') === true;
+    return isIt && leaves.get('/name') === name && leaves.get('/path') === path && ageOf(id) > 0;
+  });
+  return (ids.toSorted((a, b) => ageOf(b) - ageOf(a))[0] as ObjectId | undefined) ?? null;
+}
+
+/** Rewrites a configuration change so that recreated storage gets the ID of the removed storage whose data it reuses. */
+export function redirectPuts(
+  puts: readonly LeafPut[],
+  previous: ResumedStorage,
+  { reader, after }: { reader: LeafReader; after: EnvView },
+): readonly LeafPut[] {
+  const ids = new Map(
+    [...previous].flatMap(([name, id]) => {
+      const made = after.storage.get(name)?.id;
+      return made === undefined || made === id ? [] : [[made as string, id] as const];
+    }),
+  );
+  if (ids.size === 0) return puts;
+  const moved = puts.map((put): LeafPut => {
+    const object = ids.get(put.object) ?? put.object;
+    const value = put.object === 'names' ? (ids.get(String(put.value)) ?? put.value) : put.value;
+    return { object, pointer: put.pointer, value };
+  });
+  const cleared = [...ids.values()].flatMap((object) => {
+    const written = new Set(moved.filter((put) => put.object === object).map((put) => put.pointer));
+    const old = [...reader.leaves(object).keys()].filter((pointer) => !written.has(pointer));
+    return old.map((pointer): LeafPut => ({ object, pointer, value: null }));
+  });
+  return [...moved, ...cleared];
+}
+
+export interface StorageInitialization {
+  readonly hosts: InitialHosts;
+  readonly former: ResumedStorage;
+}
+
+/**
+ * Decides where each new storage is initialized. `named` is the host whose existing files the operator chose to start
+ * from. Throws CONFLICT in the same cases as `chooseInitialHosts`.
+ */
+export async function planInitialization(
+  context: OperationContext,
+  node: NodeApi,
+  views: { readonly before: EnvView; readonly after: EnvView },
+  named: string | undefined,
+): Promise<StorageInitialization> {
+  const hosts = await chooseInitialHosts(context, node, views, named);
+  if (named !== undefined) return { hosts, former: new Map() };
+  const reader = node.reader(envDoc(node));
+  return { hosts, former: await findResumedStorage(context, node, { ...views, reader }) };
+}
+
+/**
+ * Returns a note for each storage in the file that already exists and so is not created on `named`, the host that the
+ * operator requested. Throws NOT_FOUND if that host is unknown.
+ */
+export function existingStorageNotes(
+  node: NodeApi,
+  { storage = [] }: DesiredFile,
+  named: string | undefined,
+): readonly SettledStorage[] {
+  if (named === undefined) return [];
+  const beginOn = findHost(node, named).name;
+  const { storage: before } = node.envView();
+  return storage.flatMap(({ name, path }) => {
+    const known = before.get(name);
+    if (known === undefined || known.path !== path || known.isShared === true) return [];
+    const hosts = hostsOf(node, known);
+    if (hosts.length === 1 && hosts[0] === beginOn) return [];
+    return [{ storage: name, hosts, beginOn, isCopied: known.driver === 'sync' }];
+  });
+}
+
+/** Returns the host that holds the storage's lease, or otherwise the hosts of the services that use it, sorted by name. */
+function hostsOf(node: NodeApi, { id, name }: { id: string; name: string }): readonly string[] {
+  const { services } = node.envView();
+  const owner = { kind: 'storage', id } as Parameters<typeof leaseNameOf>[1];
+  const holder = node.leaseHolders().get(leaseNameOf(node.env, owner))?.host;
+  const places = node
+    .effectivePlacements()
+    .filter(({ serviceName }) => services.get(serviceName)?.follows === name);
+  const names = hostNames(node);
+  const hosts = holder === undefined ? places.map(({ host }) => host) : [holder];
+  return [...new Set(hosts.flatMap((host) => names.get(host) ?? []))].toSorted();
 }

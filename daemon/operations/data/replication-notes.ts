@@ -1,10 +1,14 @@
-/** The replication method that a storage uses or will use, for `plan` and `apply`. */
+/** Tells `plan` and `apply` which replication method a storage uses, and which hosts lack the disk space for it. */
 import { firstLevel, snapshotsLevel } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ApplyNotes, ReplicationNote } from '../desired/apply-answers.ts';
 import { methodIn, reportsOn, snapshotProblems } from './replicas.ts';
+import { freeAt } from '../../../crdt/facts/inventory-fact.ts';
+import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
+import { formatBytes } from '../../../plugins/shared/sizes.ts';
+import type { PlanAnswer } from '../edit-answers.ts';
 
 export function replicationNotes(
   node: NodeApi,
@@ -23,7 +27,7 @@ export function replicationNotes(
   return replication.length === 0 ? {} : { replication };
 }
 
-export function replicationNote(node: NodeApi, storage: Storage): ReplicationNote {
+function replicationNote(node: NodeApi, storage: Storage): ReplicationNote {
   const reports = reportsOn(node, storage);
   const used = methodIn(reports);
   const { name, replication } = storage;
@@ -46,4 +50,58 @@ export function replicationNote(node: NodeApi, storage: Storage): ReplicationNot
         ? `${convert} --to rsync\``
         : null;
   return { storage: name, method, isNew: used === null, reason };
+}
+
+/** These constants must match `plugins/storage/host/disk-space.ts` and `plugins/storage/host/btrfs/pool.ts`. */
+const floorShare = 0.05;
+const floorBytesMax = 1 << 30;
+const poolBytesMin = 512 << 20;
+const changesShare = 0.25;
+
+export function withSpaceWarnings(
+  node: NodeApi,
+  storage: readonly Storage[],
+  answer: PlanAnswer,
+): PlanAnswer {
+  const warnings = storage.flatMap((one) =>
+    one.driver === 'sync' ? spaceWarnings(node, one) : [],
+  );
+  return { ...answer, warnings: [...answer.warnings, ...warnings] };
+}
+
+function spaceWarnings(node: NodeApi, storage: Storage): readonly string[] {
+  const reports = reportsOn(node, storage);
+  const { method } = replicationNote(node, storage);
+  const dataBytes = Math.max(0, ...reports.map(({ row }) => row?.bytes ?? 0));
+  return reports.flatMap(({ host, row }) => {
+    if (host.liveness !== 'alive' || isPinnedAway(storage.placement, host.name)) return [];
+    const inventory = node.fact('inventory', host.node)?.value;
+    const disk = freeAt(inventory, storage.path);
+    const hasData = row?.state === 'active' || row?.state === 'replica';
+    if (disk === null || (hasData && method === 'snapshots')) return [];
+    const poolBytes = poolFreeBytes(inventory, disk.mount);
+    const withChanges = dataBytes * (1 + changesShare);
+    // rsync keeps a second copy of the files on the primary and on each standby.
+    const neededBytes =
+      method === 'rsync'
+        ? dataBytes * (hasData ? 1 : 2)
+        : poolBytes === null
+          ? Math.max(poolBytesMin, withChanges)
+          : withChanges - poolBytes;
+    const floorBytes = Math.min(floorBytesMax, disk.totalBytes * floorShare);
+    const usableBytes = Math.max(0, disk.freeBytes - floorBytes);
+    if (usableBytes > neededBytes) return [];
+    return `${host.name} does not have enough space to replicate ${storage.name}: ${method === 'rsync' ? 'rsync needs up to' : 'snapshots need'} ${formatBytes(neededBytes)} more in ${disk.mount}, but only ${formatBytes(usableBytes)} is available; free up space there`;
+  });
+}
+
+/**
+ * Returns the free space in Trellis's btrfs image file on the file system mounted at `mount`, or null if the host
+ * reports no such file.
+ */
+function poolFreeBytes(inventory: unknown, mount: string): number | null {
+  const isDefault = freeAt(inventory, '/var/lib')?.mount === mount;
+  const path = `${isDefault ? '/var/lib/' : `${mount.replace(/\/$/, '')}/.`}trellis-pool/mnt`;
+  const pool = freeAt(inventory, path);
+  return pool?.mount === path ? pool.freeBytes : null;
 }

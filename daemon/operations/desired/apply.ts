@@ -12,13 +12,11 @@ import type { DiffAnswer } from './desired-answers.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
 import { findHost } from '../find-host.ts';
-import { withSpaceWarnings } from '../data/space-warnings.ts';
-import { replicationNotes } from '../data/replication-notes.ts';
+import { replicationNotes, withSpaceWarnings } from '../data/replication-notes.ts';
 import { pullPoliciesParam } from '../images/apply-images.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { overlay } from '../planning/overlay.ts';
+import { overlay } from '../planning/plan-after.ts';
 import { portWarnings } from '../services/port-warnings.ts';
-import { presentPlan } from '../planning/present-plan.ts';
 import { commit, propose } from '../planning/planning.ts';
 import { waitForServices, watchMsDefault } from '../services/waiting.ts';
 import { changeIsMade } from '../wire.ts';
@@ -28,6 +26,11 @@ import { valueParam } from './file-edits.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
 import { changesOf, foreignFields, namesOf, withOldTextHidden } from './apply-notes.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { zoneOffset } from '../../time-zones.ts';
+import { exclusiveServices } from '../hosts/host-rows.ts';
+import { drainedHosts, isHeldUp, waitingMoves } from '../hosts/remaining-instances.ts';
+import { adviceToSpread } from '../planning/advice.ts';
 
 const namedFilesMax = 2_000;
 
@@ -148,4 +151,24 @@ async function applyPlan(
   await waitForServices(context, { services: null, timeoutMs, watchMs });
   for (const warning of await portWarnings(context, null)) context.progress(`warning: ${warning}`);
   return proposal.answer;
+}
+
+/** Returns the plan for the current state, with the active plan's pending moves and recommendations. */
+export function presentPlan(node: NodeApi, wallMs: number): PlanAnswer {
+  const advice = adviceToSpread(node);
+  const { answer } = propose(node);
+  const waiting = waitingMoves(node, { wallMs, offsetOf: zoneOffset }).map(({ text, todo }) =>
+    todo === null ? text : `${text}: ${todo}`,
+  );
+  const exclusive = exclusiveServices(node);
+  const held = drainedHosts(node, { wallMs, offsetOf: zoneOffset }).flatMap(({ host, left }) =>
+    left
+      .filter((one) => isHeldUp(one) && exclusive.has(one.instance.replace(/-0$/, '')))
+      .map(({ instance, reason }) => `${instance} on ${host.name} ${reason}`),
+  );
+  return {
+    ...answer,
+    warnings: [...answer.warnings, ...waiting, ...held],
+    recommendations: advice === null ? [] : [advice],
+  };
 }

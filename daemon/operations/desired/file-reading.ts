@@ -2,8 +2,11 @@
  * Parses a desired state file, either in the daemon or in a worker thread. This file must not import the rest of the
  * daemon.
  */
-import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
-import type { DesiredFile, ExistingServices } from '../../../crdt/file/desired-file.ts';
+import {
+  parseDesiredFile,
+  type DesiredFile,
+  type ExistingServices,
+} from '../../../crdt/file/desired-file.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { ClusterError } from '../../errors.ts';

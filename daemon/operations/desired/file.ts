@@ -1,14 +1,20 @@
 /**
- * `file put`: uploads an archive of a service's files to the cluster, so that the configuration can then refer to it by
- * its hash.
+ * `file put` uploads an archive of a service's files, so that the configuration can refer to it by its hash. `file
+ * salt` finds a project's salt: the random text at the start of each archive, which keeps anyone from guessing the
+ * contents from the hash.
  */
-import { ClusterError } from '../../errors.ts';
-import { filesOf, saltOf } from './file-salt.ts';
+import { ClusterError, reasonOf } from '../../errors.ts';
 import { nodeOf } from '../member-access.ts';
-import type { Operation, StreamIo } from '../operation.ts';
+import type { Operation, StreamIo, OperationContext } from '../operation.ts';
 import type { ClientLine } from '../wire.ts';
 import { handle } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
+import { open } from 'node:fs/promises';
+import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
+import type { Hash } from '../../../crdt/ids.ts';
+import { saltIn } from '../../compose/salt.ts';
+import { extraEntryBytes } from '../../compose/tar.ts';
+import type { NodeApi } from '../../node-api.ts';
 
 const bytesMax = 32 << 20;
 
@@ -46,4 +52,40 @@ async function* bytesOf(io: StreamIo): AsyncGenerator<Uint8Array> {
     yield bytes;
   }
   throw new ClusterError('INVALID', { reason: 'the upload stream ended unexpectedly' });
+}
+
+/** Returns the hashes of all uploaded file archives that the services of one project use. */
+export function filesOf(node: NodeApi, source: string): readonly Hash[] {
+  const services = [...node.envView().services.values()].filter((one) => one.source === source);
+  return [...new Set(services.flatMap((service) => carriedBlobs(service)))];
+}
+
+/** Returns the salt (the random prefix) of the given file archives, or null if no archive on a reachable host has one. */
+async function saltOf(
+  { blobs, signal, log }: Pick<OperationContext, 'blobs' | 'signal' | 'log'>,
+  names: readonly Hash[],
+): Promise<string | null> {
+  // Read local files first, because a remote file has to be downloaded completely just to read its first bytes.
+  const here = names.filter((name) => blobs.path(name) !== null);
+  for (const name of [...here, ...names.filter((one) => !here.includes(one))]) {
+    try {
+      const salt = saltIn(await headOf(blobs.path(name) ?? (await blobs.fetch(name, { signal }))));
+      if (salt !== null) return salt;
+    } catch (error) {
+      signal.throwIfAborted();
+      log.info('file.not-read', { name, reason: reasonOf(error) });
+    }
+  }
+  return null;
+}
+
+async function headOf(path: string): Promise<Uint8Array> {
+  const file = await open(path, 'r');
+  try {
+    const head = new Uint8Array(extraEntryBytes);
+    const { bytesRead } = await file.read(head, 0, extraEntryBytes, 0);
+    return head.subarray(0, bytesRead);
+  } finally {
+    await file.close();
+  }
 }

@@ -11,6 +11,7 @@ import { leaseSubjects } from '../../plan/leases/leases.ts';
 import { nodeOf } from '../member-access.ts';
 import { lackingParts, partsMax } from '../hosts/host-parts.ts';
 import type { OperationContext } from '../operation.ts';
+import { envMembers } from '../../exclusive/members.ts';
 
 /** Returns the distinct host paths that the services need, excluding those that each host creates for itself. */
 export function requiredHostPaths(services: readonly Service[]): readonly string[] {
@@ -38,9 +39,7 @@ export async function hostPathWarnings(
   });
   if (users.length === 0) return [];
   const node = nodeOf(context);
-  const alive = node
-    .hosts()
-    .filter(({ env, liveness }) => env === node.env && liveness === 'alive');
+  const alive = envMembers(node).filter(({ liveness }) => liveness === 'alive');
   const asked = [...new Set(users.flatMap(({ parts }) => parts))].slice(0, partsMax);
   const lacking = await lackingParts(context, alive, asked);
   return users.flatMap(({ subject, parts }) => {

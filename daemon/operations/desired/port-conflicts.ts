@@ -29,6 +29,7 @@ import type { OperationContext } from '../operation.ts';
 import { sshPort, type OwnPorts, type SshHosts } from './file-reading.ts';
 import { hostFactOf } from '../hosts/host-rows.ts';
 import { entryOf } from '../../../crdt/compose/nodes.ts';
+import { envMembers } from '../../exclusive/members.ts';
 
 interface Views {
   readonly before: EnvView;
@@ -95,7 +96,7 @@ export function refuseManyPorts(given: GivenFile, { needs = firstLevel, services
  * environment.
  */
 export function refuseOwnedPorts(node: NodeApi, given: GivenFile, views: Views): void {
-  const hosts = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+  const hosts = envMembers(node);
   const isWide = isWideIn(views.after);
   refuse(
     given,
@@ -219,7 +220,7 @@ export function ownPortsOf(node: NodeApi): OwnPorts[] {
 
 /** Asks every host of the environment which ports SSH listens on, because a published port is opened on all of them. */
 export async function sshHostsOf(context: OperationContext, node: NodeApi): Promise<SshHosts> {
-  const hosts = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+  const hosts = envMembers(node);
   const ports = await Promise.all(hosts.map((host) => sshPortsOn(context, host)));
   const names = (isMeant: (own: readonly number[] | undefined) => boolean): string[] =>
     hosts.filter((_, i) => isMeant(ports[i])).map(({ name }) => name);

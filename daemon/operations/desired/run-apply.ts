@@ -10,7 +10,6 @@ import type { PlanAnswer } from '../edit-answers.ts';
 import { yieldToEventLoop } from '../yielding.ts';
 import { nodeOf, sessionOf, envDoc } from '../member-access.ts';
 import { waitForSpread } from '../until.ts';
-import { withSpaceWarnings } from '../data/space-warnings.ts';
 import {
   hasRegistry,
   imagesOf,
@@ -19,13 +18,12 @@ import {
   type ImagesOfFile,
 } from '../images/apply-images.ts';
 import { importImages } from '../images/fetch-images.ts';
-import { expectedImages } from '../images/expected-images.ts';
 import { waitForCopies } from '../images/image.ts';
-import { withImagePorts } from '../images/image-ports.ts';
+import { withImagePorts, expectedImages } from '../images/image-config.ts';
 import { editAndRemoveImages } from '../images/unused-images.ts';
 import type { OperationContext } from '../operation.ts';
 import { hostPathWarnings } from './host-path-warnings.ts';
-import { viewAfter } from '../planning/plan-after.ts';
+import { viewAfter, overlay } from '../planning/plan-after.ts';
 import { portWarnings } from '../services/port-warnings.ts';
 import {
   commit,
@@ -50,12 +48,14 @@ import type { EnvView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { rememberedNumbers } from '../../exclusive/storage-facts.ts';
 import type { ApplyNotes } from './apply-answers.ts';
-import { planInitialization, type StorageInitialization } from '../data/initialization.ts';
-import { initialHostPuts } from '../data/initial-hosts.ts';
-import { redirectPuts } from '../data/resumed-storage.ts';
-import { overlay } from '../planning/overlay.ts';
-import { replicationNotes } from '../data/replication-notes.ts';
-import { existingStorageNotes } from '../data/existing-storage.ts';
+import {
+  initialHostPuts,
+  redirectPuts,
+  planInitialization,
+  existingStorageNotes,
+  type StorageInitialization,
+} from '../data/initial-hosts.ts';
+import { replicationNotes, withSpaceWarnings } from '../data/replication-notes.ts';
 
 interface ApplyParams extends FileParams {
   readonly dryRun: boolean;
@@ -82,12 +82,8 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   await yieldToEventLoop();
   const found = await imagesOf(context, node, file, given);
   const images = given.noPush ? [] : found.here;
-  const first = await planInitialization(
-    context,
-    node,
-    appliedTo(node, file, result),
-    given.beginOn,
-  );
+  const views = appliedTo(node, file, result);
+  const first = await planInitialization(context, node, views, given.beginOn);
   await yieldToEventLoop();
   const expected = [...result.edit.puts, ...(await expectedImages(context, images, file.services))];
   const atOnce = given.now ? [...namesIn(file), ...usersIn(node, file, given.set)] : [];
@@ -152,12 +148,8 @@ export async function planFile(
   const { puts } = result.edit;
   const images = await imagesOf(context, node, file, given);
   const expected = await expectedImages(context, images.here, file.services);
-  const first = await planInitialization(
-    context,
-    node,
-    appliedTo(node, file, result),
-    given.beginOn,
-  );
+  const views = appliedTo(node, file, result);
+  const first = await planInitialization(context, node, views, given.beginOn);
   const proposal = proposeAfter(node, withInitialHosts(node, [...puts, ...expected], first));
   const bound = await hostPathWarnings(context, proposal.inputs, {
     names: namesIn(file),

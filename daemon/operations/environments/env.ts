@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { firstLevel } from '../../../crdt/levels.ts';
+import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import {
@@ -19,20 +19,18 @@ import { isTimeZone } from '../../time-zones.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { findHost, idPrefixCharsMin, runOn } from '../find-host.ts';
 import { nodeOf } from '../member-access.ts';
-import { roundedSeconds } from '../format-time.ts';
 import { until } from '../until.ts';
 import type { EnvDetails, EnvRow, ForceVotersAnswer } from './env-answers.ts';
 import { command, leaseWorld } from '../leases/lease-commands.ts';
 import { holderOf, hostName, type LeaseWorld } from '../leases/lease-view.ts';
-import { levelOfAll, raisedLevel } from './level.ts';
-import { forceCommand, lostMajority, type LostMajority } from './lost-majority.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan, isPlanStale } from '../planning/planning.ts';
-import { quorumOf, votersOf } from './quorum.ts';
+import { quorumOf, votersOf, forceCommand, lostMajority, type LostMajority } from './quorum.ts';
 import { chooseVoters, twoHostChoices, namesIn, distinct } from './voters.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';
 import { handle, type ParamsOf } from '../handle.ts';
+import { envMembers } from '../../exclusive/members.ts';
 
 const coreKeys = ['voters', 'frozen', 'auto-apply', 'level', 'window'] as const;
 const pluginSettings = new Map(
@@ -217,12 +215,10 @@ async function waitForVoters(
       const all = wanted.map((id) => hostName(world, id));
       return all.length === names.length && all.every((name) => names.includes(name)) ? true : null;
     },
-    timedOut: () =>
-      new ClusterError('TIMED_OUT', {
-        what: 'changing the voters',
-        seconds: roundedSeconds(timeoutMs),
-        todo: 'the change continues in the background; run `trellis env show` to check its progress',
-      }),
+    timedOut: () => ({
+      what: 'changing the voters',
+      todo: 'the change continues in the background; run `trellis env show` to check its progress',
+    }),
   });
 }
 
@@ -373,4 +369,51 @@ function nameOf({ name }: { readonly name: string }): string {
 
 function refused(env: string, reason: string): ClusterError {
   return new ClusterError('VOTERS_REFUSED', { env, reason });
+}
+
+/** The highest feature level that every host in the environment supports, including offline hosts. */
+function levelOfAll(node: NodeApi): number {
+  return Math.min(knownLevel, ...envMembers(node).map(({ level }) => level ?? firstLevel));
+}
+
+/**
+ * Builds the configuration change that raises the feature level. Throws INVALID for a bad level, or CONFLICT if a host
+ * does not support it or has not reported its level.
+ */
+function raisedLevel(
+  node: NodeApi,
+  value: readonly string[],
+): { readonly put: LeafPut; readonly warnings: readonly string[] } {
+  const now = node.envView().needs ?? firstLevel;
+  const wanted = /^[1-9]\d{0,8}$/.test(value.join(' ')) ? Number(value[0]) : null;
+  if (wanted === null || wanted > knownLevel) {
+    const reason = `level must be a number up to ${knownLevel}, the highest that this release supports, not ${value.join(' ')}`;
+    throw new ClusterError('INVALID', { reason });
+  }
+  if (wanted < now) {
+    const reason = `environment ${node.env} is at feature level ${now}, and the level cannot be lowered`;
+    throw new ClusterError('INVALID', { reason });
+  }
+  const behind = envMembers(node).filter(({ level }) => (level ?? firstLevel) < wanted);
+  if (behind.length > 0) throw levelRefused(wanted, behind);
+  const warnings =
+    wanted === now
+      ? []
+      : [
+          `hosts in ${node.env} can no longer be downgraded to a release with a lower feature level`,
+        ];
+  return { put: levelPut(wanted), warnings };
+}
+
+function levelRefused(wanted: number, behind: readonly HostView[]): ClusterError {
+  const words = behind.map(({ name, level }) =>
+    level === undefined
+      ? `${name} has not reported its feature level`
+      : `${name} supports level ${level}`,
+  );
+  return new ClusterError('CONFLICT', {
+    reason: `not every host supports feature level ${wanted}: ${words.join(', ')}`,
+    todo: 'upgrade and start these hosts, or remove them with `trellis host remove`',
+    hosts: behind.map(({ name }) => name),
+  });
 }

@@ -16,6 +16,7 @@ import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { handle } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
 import { isSecret, shownValue } from './history-changes.ts';
+import { onlyMatch } from '../only-match.ts';
 
 export const conflictsOperations: readonly Operation[] = [
   handle(desiredCommands['conflicts ls'], (context, given) => {
@@ -83,12 +84,8 @@ function findChoice(node: NodeApi, id: string): OpenChoice {
   const found = openChoices(node.conflicts()).filter(({ fields }) =>
     fields.some((field) => field.id.startsWith(id)),
   );
-  if (found.length === 1 && found[0] !== undefined) return found[0];
-  if (found.length > 1) {
-    const choices = found.map(({ entry }) => entry.id);
-    throw new ClusterError('AMBIGUOUS', { name: id, kind: 'conflict', choices });
-  }
-  throw new ClusterError('NOT_FOUND', { kind: 'conflict', name: id, list: 'trellis conflicts ls' });
+  const wanted = { kind: 'conflict', name: id, list: 'trellis conflicts ls' };
+  return onlyMatch(found, ({ entry }) => entry.id, wanted);
 }
 
 /**

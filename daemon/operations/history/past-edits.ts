@@ -2,23 +2,19 @@
  * Helpers for past configuration changes (edits): find one by hash, format it as a history entry, and collect all parts
  * of a large one that was written in several parts.
  */
-import { ClusterError } from '../../errors.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import type { HistoryRow } from './history-answers.ts';
 import { isoOf } from '../format-time.ts';
 import { parsePartMessage } from '../edit-document.ts';
+import { onlyMatch } from '../only-match.ts';
 
 const choicesMax = 5;
 
 /** Finds an edit by its hash or a prefix of it. Throws NOT_FOUND or AMBIGUOUS. */
 export function findEdit(node: NodeApi, hash: string): PastEdit {
   const found = node.past.edits().filter((edit) => edit.hash.startsWith(hash));
-  const [first] = found;
-  if (first === undefined)
-    throw new ClusterError('NOT_FOUND', { kind: 'edit', name: hash, list: 'trellis history' });
-  if (found.length === 1) return first;
-  const choices = found.slice(0, choicesMax).map((edit) => edit.hash);
-  throw new ClusterError('AMBIGUOUS', { name: hash, kind: 'edit', choices });
+  const wanted = { kind: 'edit', name: hash, list: 'trellis history' };
+  return onlyMatch(found.slice(0, choicesMax), (edit) => edit.hash, wanted);
 }
 
 export function rowOf(node: NodeApi, edit: PastEdit): HistoryRow {

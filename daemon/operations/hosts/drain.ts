@@ -29,7 +29,6 @@ import { waitForHost } from './wait.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { activeRollouts } from '../services/rollout-progress.ts';
 import { serviceStatuses } from '../services/service-rows.ts';
-import { roundedSeconds } from '../format-time.ts';
 
 /** The feature level from which a drain can store options, such as its start time. */
 const drainTermsLevel = 5;
@@ -197,12 +196,10 @@ async function untilHealthy(
   await until(context, {
     timeoutMs,
     check: () => (missing().length === 0 ? true : null),
-    timedOut: () =>
-      new ClusterError('TIMED_OUT', {
-        what: `waiting for ${missing().join(', ')}`,
-        seconds: roundedSeconds(timeoutMs),
-        todo: 'the host is drained, and the move continues in the background; check `trellis status`',
-      }),
+    timedOut: () => ({
+      what: `waiting for ${missing().join(', ')}`,
+      todo: 'the host is drained, and the move continues in the background; check `trellis status`',
+    }),
   });
 }
 

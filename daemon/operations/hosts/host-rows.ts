@@ -16,7 +16,6 @@ import type { HostRow, HostState } from './host-answers.ts';
 import type { InstanceRow } from '../services/service-answers.ts';
 import { isoOf } from '../format-time.ts';
 import { activeRollouts, unrecoverableFailure } from '../services/rollout-progress.ts';
-import { asJobInstance } from '../jobs/job-instance.ts';
 import type { RowCache } from '../row-cache.ts';
 import { evaluateInstance, evaluateWaiting, type AwaitedFiles } from '../services/conditions.ts';
 
@@ -440,4 +439,24 @@ function isDone(fact: InstanceFact, mayEnd: boolean): boolean {
  */
 function textIn(value: unknown): string | null {
   return typeof value === 'string' ? value : null;
+}
+
+type Shown = Pick<InstanceRow, 'state' | 'isDue' | 'epoch'>;
+
+/**
+ * Adjusts the row of a job's container, with an optional remark for a job that has no problem. Between runs the
+ * container is created but not started, which is shown as standby.
+ */
+function asJobInstance<Row extends Shown>(
+  row: Row,
+  fact: Pick<InstanceFact, 'instance' | 'state' | 'isDue'>,
+): { readonly row: Row; readonly remark: string | null } {
+  if (row.state === 'running') {
+    const remark = `${fact.instance} is still running the previous version; the change applies from the next run`;
+    return { row: { ...row, isDue: false }, remark: fact.isDue === true ? remark : null };
+  }
+  const isHolder = row.epoch !== null;
+  if (row.state !== 'done' || (isHolder && fact.state === 'exited')) return { row, remark: null };
+  const remark = isHolder ? `${fact.instance} is waiting for its next run` : null;
+  return { row: { ...row, state: 'standby' }, remark };
 }

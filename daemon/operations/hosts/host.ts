@@ -15,10 +15,9 @@ import { drainOperations } from './drain.ts';
 import { waitForHost } from './wait.ts';
 import { leaseWorld } from '../leases/lease-commands.ts';
 import type { LeaseWorld } from '../leases/lease-view.ts';
-import { forceCommand, lostMajority, type LostMajority } from '../environments/lost-majority.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan, refuseUnseen } from '../planning/planning.ts';
-import { votersOf } from '../environments/quorum.ts';
+import { votersOf, forceCommand, lostMajority, type LostMajority } from '../environments/quorum.ts';
 import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 

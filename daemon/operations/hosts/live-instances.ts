@@ -3,20 +3,98 @@ import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { instancesOf } from './host-rows.ts';
+import type { HostId } from '../../../crdt/ids.ts';
+import type { PlanStep } from '../../../crdt/plan.ts';
+import type { PlacedInstance } from '../../plan/explain/planned-actions.ts';
+import type { RunningInstance } from '../../plan/explain/interruptions.ts';
+import { envMembers } from '../../exclusive/members.ts';
 
 export interface LiveInstance {
   readonly host: HostView;
   readonly fact: InstanceFact;
 }
 
+function reachableHosts(node: NodeApi): readonly HostView[] {
+  return envMembers(node).filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect');
+}
+
 export function liveInstances(node: NodeApi): readonly LiveInstance[] {
-  return node
-    .hosts()
-    .filter(({ env, liveness }) => env === node.env && ['alive', 'suspect'].includes(liveness))
-    .flatMap((host) => instancesOf(node, host).instances.map((fact) => ({ host, fact })));
+  return reachableHosts(node).flatMap((host) =>
+    instancesOf(node, host).instances.map((fact) => ({ host, fact })),
+  );
 }
 
 /** Whether the instance is ready to receive traffic. */
 export function isInstanceReady({ state, health, isLeaving }: InstanceFact): boolean {
   return state === 'running' && (health === 'none' || health === 'healthy') && isLeaving !== true;
+}
+
+/**
+ * The longest plausible estimate of an instance's startup time. A longer one is discarded, because it was probably
+ * measured from a status report about something else.
+ */
+const upAfterMsMax = 60_000;
+
+/** Lists the running instances, with how long each took to become healthy. */
+export function runningInstances(node: NodeApi): readonly RunningInstance[] {
+  return reachableHosts(node).flatMap((host) => {
+    const { instances, atMs } = instancesOf(node, host);
+    const newestMs = Math.max(0, ...instances.flatMap(changedAt));
+    // An instance serves no requests until its first health check has passed.
+    return instances
+      .filter(({ state, health }) => state === 'running' && health !== 'starting')
+      .map((fact) => {
+        const { service, slot } = fact;
+        const upAfterMs = atMs === null ? null : upAfter(fact, { atMs, newestMs });
+        return { service, slot, host: host.id, upAfterMs };
+      });
+  });
+}
+
+/**
+ * Returns a function that looks up which revision of its service an instance is running. Hosts are indexed on first
+ * use, because most plans change no service and never call it.
+ */
+export function runningRevisions(node: NodeApi): (instance: PlacedInstance) => string | undefined {
+  let hosts: ReadonlyMap<HostId, HostView> | null = null;
+  return ({ service, slot, host: id }) => {
+    hosts ??= new Map(node.hosts().map((host) => [host.id, host]));
+    const host = hosts.get(id);
+    if (host === undefined) return undefined;
+    const { instances } = instancesOf(node, host);
+    return instances.find((one) => one.service === service && one.slot === slot)?.revision;
+  };
+}
+
+/** Turns a recreate step into a start step if the instance has no container yet, for example after a failed image pull. */
+export function withFirstStarts(node: NodeApi, steps: readonly PlanStep[]): readonly PlanStep[] {
+  if (steps.every(({ effect }) => effect !== 'anew')) return steps;
+  const hasContainer = new Map<string, boolean>();
+  for (const host of node.hosts())
+    for (const { service, slot, containerId } of instancesOf(node, host).instances) {
+      const key = `${service}/${slot}`;
+      hasContainer.set(key, containerId !== '' || hasContainer.get(key) === true);
+    }
+  return steps.map((step) => {
+    const isFirst = hasContainer.get(`${step.service}/${step.slot}`) === false;
+    return step.effect === 'anew' && isFirst ? { ...step, effect: 'start' } : step;
+  });
+}
+
+function changedAt({ sinceMs, lastEnd }: InstanceFact): number[] {
+  return [sinceMs, lastEnd?.atMs ?? 0];
+}
+
+/**
+ * Estimates how long an instance took to become healthy, as the time from its start to the host's last status report.
+ * This is valid only if the instance is healthy and was the last to change on its host, so that its health check
+ * triggered that report. Returns null otherwise.
+ */
+function upAfter(
+  { health, sinceMs }: InstanceFact,
+  { atMs, newestMs }: { readonly atMs: number; readonly newestMs: number },
+): number | null {
+  const ms = Math.round(atMs - sinceMs);
+  const isLast = sinceMs > 0 && sinceMs === newestMs;
+  return health === 'healthy' && isLast && ms > 0 && ms <= upAfterMsMax ? ms : null;
 }

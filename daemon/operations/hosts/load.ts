@@ -4,7 +4,7 @@ import type { LoadHistory } from '../../load/load-history.ts';
 import { stepMs } from '../../load/samples.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { reportedInstances } from '../../plan/reported.ts';
-import { askHosts } from '../ask-hosts.ts';
+import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { handle } from '../handle.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { isoOf } from '../format-time.ts';
@@ -22,21 +22,34 @@ import { hostCommands } from '../../cli/commands/hosts.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 
 export function loadOperations(tools: HostTools): readonly Operation[] {
-  return [hostLoad(tools), serviceLoad(tools)];
-}
-
-function hostLoad(tools: HostTools): Operation {
-  return handle(hostCommands['host load'], async (context, given) => {
-    const node = nodeOf(context, given);
-    const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
-    if (host.id === node.self.host) return loadHere(tools.load(), host.name);
-    const call = { group: 'host', command: 'load', params: {} };
-    return (await runOn(context, host, call).catch((error: unknown) => {
-      if (!(error instanceof ClusterError) || error.code !== 'NOT_FOUND') throw error;
-      const reason = `${host.name} runs an older release that does not record resource usage`;
-      throw new ClusterError('CONFLICT', { reason, todo: 'upgrade Trellis on that host' }, error);
-    })) as HostLoadAnswer;
-  });
+  return [
+    handle(hostCommands['host load'], async (context, given) => {
+      const node = nodeOf(context, given);
+      const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
+      if (host.id === node.self.host) return loadHere(tools.load(), host.name);
+      const call = { group: 'host', command: 'load', params: {} };
+      return (await runOn(context, host, call).catch((error: unknown) => {
+        if (!(error instanceof ClusterError) || error.code !== 'NOT_FOUND') throw error;
+        const reason = `${host.name} runs an older release that does not record resource usage`;
+        throw new ClusterError('CONFLICT', { reason, todo: 'upgrade Trellis on that host' }, error);
+      })) as HostLoadAnswer;
+    }),
+    handle(serviceCommands['service load'], async (context, given) => {
+      const { service: typed } = given;
+      if (context.caller.via === 'peer') {
+        const here = instancesHere(tools.load(), nodeOf(context, given), typed);
+        return { service: typed, instances: here, unheard: [] };
+      }
+      const node = memberOf(context, given);
+      const { name: service } = findService(node, typed);
+      const here = instancesHere(tools.load(), node, service);
+      const call = { group: 'service', command: 'load', params: { service } };
+      const { answers, unheard } = await askHosts(context, othersThatRun(node, service), call);
+      const there = (answers as readonly ServiceLoadAnswer[]).flatMap((one) => one.instances);
+      const instances = [...here, ...there].toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
+      return { service, instances, unheard };
+    }),
+  ];
 }
 
 function loadHere(history: LoadHistory, host: string): HostLoadAnswer {
@@ -56,24 +69,6 @@ function loadHere(history: LoadHistory, host: string): HostLoadAnswer {
   };
 }
 
-function serviceLoad(tools: HostTools): Operation {
-  return handle(serviceCommands['service load'], async (context, given) => {
-    const { service: typed } = given;
-    if (context.caller.via === 'peer') {
-      const here = instancesHere(tools.load(), nodeOf(context, given), typed);
-      return { service: typed, instances: here, unheard: [] };
-    }
-    const node = memberOf(context, given);
-    const { name: service } = findService(node, typed);
-    const here = instancesHere(tools.load(), node, service);
-    const call = { group: 'service', command: 'load', params: { service } };
-    const { answers, unheard } = await askHosts(context, othersThatRun(node, service), call);
-    const there = (answers as readonly ServiceLoadAnswer[]).flatMap((one) => one.instances);
-    const instances = [...here, ...there].toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
-    return { service, instances, unheard };
-  });
-}
-
 function instancesHere(history: LoadHistory, node: NodeApi, service: string): InstanceLoad[] {
   const times = { host: selfHost(node).name, start: isoOf(history.startMs()), stepMs };
   return history.service(service).map(({ instance, cores, memory }) => ({
@@ -85,8 +80,7 @@ function instancesHere(history: LoadHistory, node: NodeApi, service: string): In
 }
 
 function othersThatRun(node: NodeApi, service: string): ReturnType<NodeApi['hosts']> {
-  return node.hosts().filter(({ id, node: key, liveness }) => {
-    if (id === node.self.host || liveness === 'left') return false;
+  return otherHosts(node).filter(({ node: key }) => {
     const instances = reportedInstances(node.fact('docker', key)?.value);
     return instances.some((one) => one.service === service);
   });

@@ -1,6 +1,6 @@
 /**
- * Lists the instances that remain on a drained host, each with the reason, for `trellis host drain` and `trellis
- * status`.
+ * Lists the instances that remain on a host that they are meant to leave, each with the reason, for `trellis host
+ * drain`, `plan` and `status`.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
@@ -9,12 +9,16 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { isImmediateDrain } from '../../plan/moves/deferred-moves.ts';
-import { servicesNeedingWindow, freezeOf, subjectOf } from '../../plan/moves/move-blockers.ts';
-import type { Move } from '../../plan/moves/move-blockers.ts';
+import {
+  servicesNeedingWindow,
+  freezeOf,
+  subjectOf,
+  type Move,
+} from '../../plan/moves/move-blockers.ts';
 import { formatNextWindow, type WallTime } from '../../plan/schedule/windows.ts';
 import type { LeftWork } from './host-answers.ts';
 import { exclusiveServices, hostState, instancesOf } from './host-rows.ts';
-import { replacementAdvice, formatReplacementState } from './replacements.ts';
+import { liveInstances, isInstanceReady } from './live-instances.ts';
 
 /** After this long, `status` reminds the operator that the host is still drained. */
 const forgottenMs = 24 * 3_600_000;
@@ -218,5 +222,87 @@ export function drainRemarks(drained: readonly DrainedHost[], wallMs: number): r
             `host ${name} has been drained for ${days === 1 ? 'a day' : `${days} days`}; run \`trellis host undrain ${name}\` to use it again`,
           ]),
     ];
+  });
+}
+
+/**
+ * Formats the state of the replacement instance, such as ' (pulling)' or ' (unhealthy: 404 for /)'. Empty if it is
+ * ready or unknown.
+ */
+function formatReplacementState(next: InstanceFact | undefined): string {
+  if (next === undefined) return '';
+  const { state, health, reason, healthAnswer } = next;
+  if (state !== 'running') return ` (${reason ?? state})`;
+  if (health === 'none' || health === 'healthy') return '';
+  return health === 'unhealthy' && healthAnswer !== undefined
+    ? ` (${health}: ${healthAnswer})`
+    : ` (${health})`;
+}
+
+/** Returns the operator's next step if the replacement instance is failing, and null otherwise. */
+function replacementAdvice(next: InstanceFact | undefined, from: HostView): string | null {
+  if (next === undefined) return null;
+  const { state, health, reason = '', service } = next;
+  const isFailing =
+    state === 'running'
+      ? health === 'unhealthy'
+      : state === 'failed' || reason.startsWith('CRASH_LOOP');
+  if (!isFailing) return null;
+  const back = from.isDrained ? `; \`trellis host undrain ${from.name}\` cancels the move` : '';
+  return `check \`trellis logs ${service}\`${back}`;
+}
+
+export interface WaitingMove {
+  readonly instance: string;
+  readonly service: string;
+  /** The name of the host on which the instance is still running. */
+  readonly host: string;
+  readonly waitsFor: 'window' | 'successor';
+  /** A sentence that explains what the move is waiting for. */
+  readonly text: string;
+  /** The operator's next step, or null if no action is needed. */
+  readonly todo: string | null;
+}
+
+/** Finds instances whose replacement is not ready or whose maintenance window is closed. */
+export function waitingMoves(node: NodeApi, time: WallTime): readonly WaitingMove[] {
+  const committed = node.committedPlan();
+  if (committed === null) return [];
+  const { inputs, plan } = committed;
+  const homes = new Map(plan.placements.map((one) => [`${one.serviceName}-${one.slot}`, one.host]));
+  const all = liveInstances(node);
+  const away = all.filter(
+    ({ host, fact }) => (homes.get(fact.instance) ?? host.id) !== host.id && isInstanceReady(fact),
+  );
+  if (away.length === 0) return [];
+  const services = new Map(inputs.services.map((service) => [service.name, service]));
+  const alive = new Map(
+    node.hosts().flatMap(({ id, name, liveness }) => (liveness === 'alive' ? [[id, name]] : [])),
+  );
+  const atHome = new Map(
+    all.flatMap(({ host, fact }) =>
+      homes.get(fact.instance) === host.id ? [[fact.instance, fact]] : [],
+    ),
+  );
+  const view = node.envView();
+  return away.flatMap(({ host, fact: { instance, service: name } }): WaitingMove[] => {
+    const [service, home] = [services.get(name), homes.get(instance)];
+    // Skip an instance whose planned host is not alive. It is running as a substitute and is not waiting to move there.
+    const to = home === undefined ? undefined : alive.get(home);
+    if (service === undefined || to === undefined || subjectOf({ service, inputs }) !== null)
+      return [];
+    const next = atHome.get(instance);
+    const known = { instance, service: name, host: host.name };
+    if (next !== undefined) {
+      if (isInstanceReady(next)) return [];
+      const text = `${instance} on ${host.name} keeps running until its replacement on ${to} is ready${formatReplacementState(next)}`;
+      return [{ ...known, waitsFor: 'successor', text, todo: replacementAdvice(next, host) }];
+    }
+    const [opens] = servicesNeedingWindow({ service, from: host, inputs, view }).flatMap(
+      (one) => formatNextWindow(one, view, time) ?? [],
+    );
+    if (opens === undefined) return [];
+    const text = `${instance} will move from ${host.name} to ${to} when its maintenance window opens: ${opens}`;
+    return [{ ...known, waitsFor: 'window', text, todo: null }];
   });
 }

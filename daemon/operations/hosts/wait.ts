@@ -7,7 +7,6 @@ import { zoneOffset } from '../../time-zones.ts';
 import { ClusterError } from '../../errors.ts';
 import { memberOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
-import { roundedSeconds } from '../format-time.ts';
 import { until } from '../until.ts';
 
 const unknownHost = 'not known';
@@ -41,11 +40,10 @@ export async function waitForHost(
             name: given.host,
             list: 'trellis host ls',
           })
-        : new ClusterError('TIMED_OUT', {
+        : {
             what: `waiting for ${given.host} to be ${given.state} (it is ${seen})`,
-            seconds: roundedSeconds(given.timeoutMs),
             todo: timeoutAdvice(context, node, given.host),
-          }),
+          },
   });
   const waitedMs = Math.round(context.clock.monotonicMs() - startedMs);
   return { host: given.host, state: given.state, waitedMs };

@@ -8,7 +8,6 @@ import { memberOf, nodeOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { findService } from '../services/named-service.ts';
-import { roundedSeconds } from '../format-time.ts';
 import { until } from '../until.ts';
 import type { JobHistory, RunRow } from './job-answers.ts';
 import { withoutRuns, jobsOf, waitingMessage } from './job-rows.ts';
@@ -76,11 +75,9 @@ function untilRun(
       const run = runs.find((one) => one.number === number);
       return run === undefined || (isOver && run.state === 'running') ? null : run;
     },
-    timedOut: () =>
-      new ClusterError('TIMED_OUT', {
-        what: `waiting for job ${job.name} to ${isOver ? 'finish' : 'start'}`,
-        seconds: roundedSeconds(timeoutMs),
-        todo: `the job continues in the background; check \`trellis job history ${job.name}\``,
-      }),
+    timedOut: () => ({
+      what: `waiting for job ${job.name} to ${isOver ? 'finish' : 'start'}`,
+      todo: `the job continues in the background; check \`trellis job history ${job.name}\``,
+    }),
   });
 }

@@ -2,6 +2,7 @@
  * Response types for leases, voters and alerts, shared with the CLI's views. These are a stable API: add fields, but
  * never change or remove one. Hosts are identified by name, and durations are in milliseconds.
  */
+import type { LeaseDesired } from '../../lease/guard-api.ts';
 
 export interface LeaseRow {
   /** The lease's full name, such as 'service/prod/0123456789abcdef'. */
@@ -198,4 +199,14 @@ export interface YieldAnswer {
   readonly host: string;
   /** The display names of the leases that the host gave up. */
   readonly leases: readonly string[];
+}
+
+/** What `trellis lock` needs in order to request its lease directly from the guard process. */
+export interface LockTicket {
+  /** Path of the socket on which this host's guard process listens. Only root can connect to it. */
+  readonly socket: string;
+  readonly guardApiVersion: number;
+  readonly lease: LeaseDesired;
+  /** Host names by ID, for displaying the guard's messages. */
+  readonly hosts: Readonly<Record<string, string>>;
 }

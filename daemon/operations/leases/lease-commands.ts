@@ -10,8 +10,15 @@ import type { NodeApi } from '../../node-api.ts';
 import { nodeOf } from '../member-access.ts';
 import { runOn, selfHost } from '../find-host.ts';
 import { until } from '../until.ts';
-import type { Holder, LeaseSubject, LeaseWorld } from './lease-view.ts';
-import { holderOf, hostName, statusOfLease, worldOf } from './lease-view.ts';
+import {
+  holderOf,
+  hostName,
+  statusOfLease,
+  worldOf,
+  type Holder,
+  type LeaseSubject,
+  type LeaseWorld,
+} from './lease-view.ts';
 import type { OperationContext } from '../operation.ts';
 
 /** How long to wait for the guard process. A restarted guard or daemon reconnects within this time. */
@@ -120,7 +127,7 @@ async function sendCommand(
 }
 
 /** Converts a rejection from the guard process to an error, replacing host and lease IDs with names. */
-export function guardError(
+function guardError(
   reply: GuardReply & { readonly isOk: false },
   node: NodeApi,
   about: { readonly name: string },

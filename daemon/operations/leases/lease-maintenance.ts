@@ -23,8 +23,13 @@ import {
 import { findLease, leaseParams, type LeaseParams } from './lease-names.ts';
 import { lostPrimaryOfLease } from './promote-replica.ts';
 import { moveAnswer } from './lease-rows.ts';
-import type { LeaseSubject, LeaseWorld } from './lease-view.ts';
-import { holderOf, hostName, statusOfLease } from './lease-view.ts';
+import {
+  holderOf,
+  hostName,
+  statusOfLease,
+  type LeaseSubject,
+  type LeaseWorld,
+} from './lease-view.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { replicasOf, newer, type HostReplica } from '../data/storage-copies.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';

@@ -20,13 +20,15 @@ import type {
   MoveAnswer,
   QuorumAnswer,
 } from './lease-answers.ts';
-import type { Holder, LeaseSubject, LeaseWorld } from './lease-view.ts';
 import {
   candidatesOfLease,
   holderOf,
   hostName,
   passedOverOf,
   statusOfLease,
+  type Holder,
+  type LeaseSubject,
+  type LeaseWorld,
 } from './lease-view.ts';
 import { quorumOf } from '../environments/quorum.ts';
 import { whyNowhere } from '../services/service-slots.ts';
@@ -36,7 +38,7 @@ export function leaseRows(world: LeaseWorld): LeaseRow[] {
   return world.subjects.map((subject) => leaseRow(world, subject, quorum));
 }
 
-export function leaseRow(
+function leaseRow(
   world: LeaseWorld,
   subject: LeaseSubject,
   quorum: QuorumAnswer = quorumOf(world),
@@ -234,7 +236,7 @@ function addGuardReason(reasons: CandidateReason[], why: string): void {
  * Computes how many more hosts can fail, whichever they are, before a lease needs operator action, and what limits that
  * number.
  */
-export function faultToleranceOf(
+function faultToleranceOf(
   world: LeaseWorld,
   subject: LeaseSubject,
   quorum: QuorumAnswer = quorumOf(world),

@@ -14,8 +14,13 @@ import { command, leaseWorld, onHolder, withSteps } from './lease-commands.ts';
 import { maintenanceOperations } from './lease-maintenance.ts';
 import { findLease, leaseParams, type LeaseParams } from './lease-names.ts';
 import { candidateRows, leaseDetails, leaseRows, moveAnswer, isFrozen } from './lease-rows.ts';
-import type { LeaseSubject, LeaseWorld } from './lease-view.ts';
-import { candidatesOfLease, holderOf, hostName } from './lease-view.ts';
+import {
+  candidatesOfLease,
+  holderOf,
+  hostName,
+  type LeaseSubject,
+  type LeaseWorld,
+} from './lease-view.ts';
 import { rescue, rescueOf, rescuePlan, promoteLocalReplica } from './promote-replica.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';

@@ -9,9 +9,13 @@ import type { CandidateRow, MoveAnswer } from './lease-answers.ts';
 import { command, leaseWorld, withSteps } from './lease-commands.ts';
 import { candidateRows, moveAnswer } from './lease-rows.ts';
 import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from './lease-view.ts';
-import { formatReplicaAge, lostPrimary, type LostPrimary } from '../data/lost-primary.ts';
 import type { OperationContext } from '../operation.ts';
-import type { HostReplica } from '../data/storage-copies.ts';
+import {
+  formatReplicaAge,
+  lostPrimary,
+  type HostReplica,
+  type LostPrimary,
+} from '../data/storage-copies.ts';
 
 export interface Rescue {
   readonly lost: LostPrimary;

@@ -6,8 +6,15 @@
 import type { OutputLine } from '../../../plugins/container-runtime.ts';
 import { timestampFromMs } from '../../../plugins/shared/timestamps.ts';
 import { nextPoll, followRuns, type LogRun } from './follow-logs.ts';
-import { endsOf, sendEnd, sendLine, spanOf, tailDefault } from './log-lines.ts';
-import type { EndedRun, LinesJob } from './log-lines.ts';
+import {
+  endsOf,
+  sendEnd,
+  sendLine,
+  spanOf,
+  tailDefault,
+  type EndedRun,
+  type LinesJob,
+} from './log-lines.ts';
 import type { OperationContext } from '../operation.ts';
 import type { OutputGap } from '../wire.ts';
 

@@ -13,17 +13,21 @@ import { nodeOf, removedError } from '../member-access.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 import { hostNames } from '../../host-names.ts';
 import { knownRuns } from '../../jobs/runs.ts';
-import { holdsRun, selectRun, sendSavedOutput, withoutStandbys } from './job-output.ts';
-import type { SelectedRun } from './job-output.ts';
+import {
+  holdsRun,
+  selectRun,
+  sendSavedOutput,
+  withoutStandbys,
+  type SelectedRun,
+} from './job-output.ts';
 import { followLines } from './follow-lines.ts';
 import { followSources, followRuns, needsLogin, type LogSource } from './follow-logs.ts';
 import { assertFollowable, isByLine, sendPast, type LineOptions } from './log-lines.ts';
 import { worldOf } from '../leases/lease-view.ts';
 import { timeParam, parseTime } from '../time-param.ts';
-import { findService, serviceNamed } from '../services/named-service.ts';
+import { findService, serviceNamed, servicesOfProject } from '../services/named-service.ts';
 import type { Operation, OperationContext, StreamIo } from '../operation.ts';
-import { servicesOfProject } from '../projects/project-lifecycle.ts';
-import { displayedServiceRows } from '../leases/no-quorum.ts';
+import { displayedServiceRows } from '../services/displayed-status.ts';
 import type {
   ClientLine,
   Collected,

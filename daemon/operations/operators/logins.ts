@@ -7,57 +7,52 @@ import { createLoginRevocation, loginsToRevoke } from '../../trust/revocations.t
 import type { RosterSession } from '../../trust/roster-access.ts';
 import type { LoginRow, LoginsAnswer, LogoutAnswer } from './operator-answers.ts';
 import type { UnheardHost } from '../unreachable-host.ts';
-import { askHosts } from '../ask-hosts.ts';
+import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { handle } from '../handle.ts';
 import { isoOf } from '../format-time.ts';
 import { sessionOf } from '../member-access.ts';
 import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecycle.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import type { TokenIssuer } from './operator-deps.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { operatorCommands } from '../../cli/commands/operators.ts';
 
 export function loginsOperations(lifecycle: Lifecycle, tokens: TokenIssuer): readonly Operation[] {
-  return [list(lifecycle), logout(lifecycle, tokens)];
-}
-
-function list(lifecycle: Lifecycle): Operation {
-  return handle(operatorCommands['operator logins'], async (context) => {
-    const cluster = clusterOf(lifecycle);
-    const here = rowsHere(cluster);
-    if (context.caller.via === 'peer') return { logins: here, unheard: [] };
-    const { answers, unheard } = await askOtherHosts(cluster, context, 'logins', {});
-    const there = (answers as readonly LoginsAnswer[]).flatMap(({ logins }) => logins);
-    const signed = rowsOfUnreachable(cluster, unheard, context.clock.wallMs());
-    return { logins: [...here, ...there, ...signed], unheard };
-  });
-}
-
-function logout(lifecycle: Lifecycle, tokens: TokenIssuer): Operation {
-  return handle(clusterCommands.logout, async (context, given) => {
-    const cluster = clusterOf(lifecycle);
-    const { caller } = context;
-    if (given.all || given.login !== undefined) {
-      const session = sessionOf(context, 'revoking other logins');
-      return revokeLogins(cluster, context, session, given.login ?? null);
-    }
-    if (caller.via === 'socket') {
-      const operators = await cluster.logout(given.operator ?? null);
-      if (operators.length === 0 && given.operator !== undefined)
-        throw new ClusterError('NOT_FOUND', {
-          kind: 'logged-in operator',
-          name: given.operator,
-          list: 'trellis operator logins',
-        });
-      return { operators, next: currentOperator(cluster) };
-    }
-    const session = sessionOf(context, 'logout');
-    if (caller.via === 'https') {
-      tokens.revoke(session);
-      cluster.sessions.close(session.id);
-    }
-    return { operators: [session.operator] };
-  });
+  return [
+    handle(operatorCommands['operator logins'], async (context) => {
+      const cluster = clusterOf(lifecycle);
+      const here = rowsHere(cluster);
+      if (context.caller.via === 'peer') return { logins: here, unheard: [] };
+      const call = { group: 'operator', command: 'logins', params: {} };
+      const { answers, unheard } = await askHosts(context, otherHosts(cluster.node), call);
+      const there = (answers as readonly LoginsAnswer[]).flatMap(({ logins }) => logins);
+      const signed = rowsOfUnreachable(cluster, unheard, context.clock.wallMs());
+      return { logins: [...here, ...there, ...signed], unheard };
+    }),
+    handle(clusterCommands.logout, async (context, given) => {
+      const cluster = clusterOf(lifecycle);
+      const { caller } = context;
+      if (given.all || given.login !== undefined) {
+        const session = sessionOf(context, 'revoking other logins');
+        return revokeLogins(cluster, context, session, given.login ?? null);
+      }
+      if (caller.via === 'socket') {
+        const operators = await cluster.logout(given.operator ?? null);
+        if (operators.length === 0 && given.operator !== undefined)
+          throw new ClusterError('NOT_FOUND', {
+            kind: 'logged-in operator',
+            name: given.operator,
+            list: 'trellis operator logins',
+          });
+        return { operators, next: currentOperator(cluster) };
+      }
+      const session = sessionOf(context, 'logout');
+      if (caller.via === 'https') {
+        tokens.revoke(session);
+        cluster.sessions.close(session.id);
+      }
+      return { operators: [session.operator] };
+    }),
+  ];
 }
 
 /**
@@ -86,8 +81,9 @@ async function revokeLogins(
   let refused = here.length - toEnd.length;
   let notReached: readonly UnheardHost[] = [];
   if (context.caller.via !== 'peer') {
-    const call = id === null ? { all: true } : { login: id };
-    const { answers, unheard } = await askOtherHosts(cluster, context, 'logout', call);
+    const params = id === null ? { all: true } : { login: id };
+    const call = { group: 'operator', command: 'logout', params };
+    const { answers, unheard } = await askHosts(context, otherHosts(cluster.node), call);
     notReached = unheard;
     for (const answer of answers as readonly LogoutAnswer[]) {
       for (const one of answer.ended) ended.set(one.session ?? one.login, one);
@@ -172,19 +168,6 @@ async function endOwn(
   cluster.sessions.close(session.id);
 }
 
-/** Runs the same operation on all other hosts. */
-function askOtherHosts(
-  { node }: ClusterAccess,
-  context: OperationContext,
-  command: string,
-  given: object,
-): ReturnType<typeof askHosts> {
-  const others = node
-    .hosts()
-    .filter(({ id, liveness }) => id !== node.self.host && liveness !== 'left');
-  return askHosts(context, others, { group: 'operator', command, params: given });
-}
-
 function rowsHere({ node, sessions }: ClusterAccess): readonly LoginRow[] {
   const host = hostNames(node).get(node.self.host) ?? node.self.host;
   return sessions.list().map(({ id, operator, expiresAtWallMs }) => ({
@@ -214,4 +197,11 @@ function rowsOfUnreachable(
     logins.set(loginKey, { id: id.slice(0, 8), operator, host, until, isHeard: false });
   }
   return [...logins.values()];
+}
+
+export interface TokenIssuer {
+  /** Issues a bearer token that is valid for the lifetime of the session. */
+  issue(session: EditSession): string;
+  /** Revokes every token of the session. */
+  revoke(session: EditSession): void;
 }

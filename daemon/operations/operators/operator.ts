@@ -1,22 +1,31 @@
 /** Operations for logging in and out on this host, and for showing the current operator. */
 import { z } from 'zod';
-import { asClusterError, type ErrorCode } from '../../errors.ts';
+import { asClusterError, ClusterError, type ErrorCode } from '../../errors.ts';
 import { LoginThrottle } from '../../trust/limits.ts';
 import { generatePassphrase } from '../../trust/operators.ts';
 import { handle } from '../handle.ts';
-import { refuseRemoved } from '../member-access.ts';
-import { clusterOf, type ClusterAccess } from '../cluster/lifecycle.ts';
-import { describeLogin, loginLinkOperations } from './login-link.ts';
-import { loginsOperations } from './logins.ts';
+import { refuseRemoved, sessionOf } from '../member-access.ts';
+import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecycle.ts';
+import { loginsOperations, type TokenIssuer } from './logins.ts';
 import type { Operation, Caller } from '../operation.ts';
 import { shownOnce, passphraseParam } from './operators.ts';
-import type { OperatorDeps } from './operator-deps.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { operatorCommands } from '../../cli/commands/operators.ts';
 import type { EditSession } from '../../node-api.ts';
 import type { LoginAnswer } from './operator-answers.ts';
+import { linkMsMax, LoginLinks } from '../../trust/login-links.ts';
+import { isoOf } from '../format-time.ts';
+import type { Clock } from '../../ports.ts';
+
+export interface OperatorDeps {
+  readonly lifecycle: Lifecycle;
+  readonly clock: Clock;
+  /** Issues the bearer tokens of the HTTPS API (see `api/tokens.ts`). */
+  readonly tokens: TokenIssuer;
+}
 
 export function operatorOperations(deps: OperatorDeps): readonly Operation[] {
+  const links = new LoginLinks(deps.clock);
   const logIn = throttledLogin(deps, 'LOGIN_REFUSED');
   const enter = throttledLogin(deps, 'OPERATOR_CODE_REFUSED');
   return [
@@ -37,7 +46,8 @@ export function operatorOperations(deps: OperatorDeps): readonly Operation[] {
         return { ...answer, ...shownOnce(given, passphrase) };
       },
     }),
-    ...loginLinkOperations(deps),
+    link(deps, links),
+    redeem(deps, links),
     ...loginsOperations(deps.lifecycle, deps.tokens),
     handle(clusterCommands.whoami, ({ node, caller: { session, via } }) => {
       if (node !== null) refuseRemoved(node);
@@ -71,4 +81,55 @@ function throttledLogin({ lifecycle, clock, tokens }: OperatorDeps, wrongSecret:
     throttle.succeeded(from);
     return { ...describeLogin(session), ...(isRemote ? { token: tokens.issue(session) } : {}) };
   };
+}
+
+/** Creates a one-time login link through the local socket, for the web UI to redeem. */
+function link({ lifecycle }: OperatorDeps, links: LoginLinks): Operation {
+  return handle(clusterCommands.ui, (context) => {
+    const cluster = clusterOf(lifecycle);
+    refuseRemoved(cluster.node);
+    const session = sessionOf(context, 'creating a login link');
+    const { addresses, fingerprint } = cluster.webPage();
+    const code = links.make(cluster.roster.session(session.id)?.loginKey ?? '');
+    // The code goes in the URL fragment, which browsers do not send, so it appears in no request or log.
+    const urls = addresses.map((address) => `https://${address}/ui/#code=${code}`);
+    return {
+      url: urls[0] ?? '',
+      urls,
+      operator: session.operator,
+      expiresAt: isoOf(context.clock.wallMs() + linkMsMax),
+      fingerprint,
+    };
+  });
+}
+
+function redeem({ lifecycle, clock, tokens }: OperatorDeps, links: LoginLinks): Operation {
+  const throttle = new LoginThrottle(() => clock.monotonicMs());
+  return handle(clusterCommands['operator redeem'], {
+    params: { code: z.string().min(1).max(200) },
+    run: ({ caller }, { code }) => {
+      const cluster = clusterOf(lifecycle);
+      refuseRemoved(cluster.node);
+      const address = caller.address ?? null;
+      // Rate-limit only by client address, which is enough because login codes cannot be guessed. That way clients at
+      // other addresses cannot lock anyone out.
+      const from = { address, operator: address ?? '' };
+      throttle.enter(from);
+      const loginKey = links.take(code);
+      const session = loginKey === null ? null : cluster.openBrowserSession(loginKey);
+      if (session === null) {
+        const reason =
+          loginKey === null
+            ? 'it was already used, is older than 10 minutes, or was created on another host'
+            : 'the login that created it is no longer valid';
+        throw new ClusterError('LOGIN_LINK_REFUSED', { reason });
+      }
+      throttle.succeeded(from);
+      return { ...describeLogin(session), token: tokens.issue(session) };
+    },
+  });
+}
+
+export function describeLogin({ id, operator, expiresAtWallMs }: EditSession): LoginAnswer {
+  return { operator, session: id, expiresAt: isoOf(expiresAtWallMs) };
 }

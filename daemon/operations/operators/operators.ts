@@ -19,12 +19,17 @@ import { parseRecovery } from '../../trust/recovery.ts';
 import type { OperatorRow } from './operator-answers.ts';
 import { handle } from '../handle.ts';
 import { isoOf } from '../format-time.ts';
-import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecycle.ts';
+import {
+  clusterOf,
+  signerOf,
+  type ClusterAccess,
+  type Lifecycle,
+  type Signing,
+} from '../cluster/lifecycle.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { revertOperation } from '../history/revert.ts';
 import { operatorCommands } from '../../cli/commands/operators.ts';
 import { count } from '../../../crdt/listed.ts';
-import { signerOf, type Signing } from './signer.ts';
 import { ttlParam } from '../cluster/host-params.ts';
 
 const rights = ['viewer', 'operator', 'admin'] as const;
@@ -37,36 +42,49 @@ const permissionParams = {
 
 export function operatorsOperations(lifecycle: Lifecycle): readonly Operation[] {
   return [
-    list(lifecycle),
+    handle(operatorCommands['operator ls'], ({ clock }) => {
+      const { roster } = clusterOf(lifecycle);
+      const row = (record: OperatorRecord, state: OperatorRow['state']): OperatorRow => {
+        const key = hex(record.publicKey);
+        const all = state === 'active' ? roster.rightsOf(key) : (record.rights ?? []);
+        return {
+          name: record.name,
+          key: key.slice(0, 12),
+          state,
+          rights: all.map(({ right, env }) => ({ right, env: env ?? null })),
+          expiresAt: state === 'active' ? null : isoOf(record.expiresAt ?? 0),
+        };
+      };
+      const codes = roster.operatorCodes().filter((one) => isCodeOpen(roster, one, clock.wallMs()));
+      return [
+        ...roster.operators().map((one) => row(one, 'active')),
+        ...codes.map((one) => row(one, 'invited')),
+      ];
+    }),
     add(lifecycle),
-    grant(lifecycle),
+    handle(operatorCommands['operator grant'], {
+      params: permissionParams,
+      run: async (context, { name, right, env }) => {
+        const cluster = clusterOf(lifecycle);
+        assertKnownEnv(cluster, env, context.clock.wallMs());
+        const record = operatorNamed(cluster, name);
+        const { session, sign } = signerOf(cluster, context, 'granting a permission');
+        const more = rightsOf(right, env);
+        await cluster.keep(
+          seal(
+            { ...record, seq: record.seq + 1, isFirst: false, rights: more, signedBy: session.id },
+            sign,
+          ),
+        );
+        const all = cluster.roster.rightsOf(hex(record.publicKey));
+        return { name, rights: all };
+      },
+    }),
     remove(lifecycle),
     revertOperation(lifecycle),
     passwd(lifecycle),
     recover(lifecycle),
   ];
-}
-
-function list(lifecycle: Lifecycle): Operation {
-  return handle(operatorCommands['operator ls'], ({ clock }) => {
-    const { roster } = clusterOf(lifecycle);
-    const row = (record: OperatorRecord, state: OperatorRow['state']): OperatorRow => {
-      const key = hex(record.publicKey);
-      const all = state === 'active' ? roster.rightsOf(key) : (record.rights ?? []);
-      return {
-        name: record.name,
-        key: key.slice(0, 12),
-        state,
-        rights: all.map(({ right, env }) => ({ right, env: env ?? null })),
-        expiresAt: state === 'active' ? null : isoOf(record.expiresAt ?? 0),
-      };
-    };
-    const codes = roster.operatorCodes().filter((one) => isCodeOpen(roster, one, clock.wallMs()));
-    return [
-      ...roster.operators().map((one) => row(one, 'active')),
-      ...codes.map((one) => row(one, 'invited')),
-    ];
-  });
 }
 
 function add(lifecycle: Lifecycle): Operation {
@@ -99,27 +117,6 @@ function add(lifecycle: Lifecycle): Operation {
       const { code } = made;
       const expiresAt = isoOf(expiresAtWallMs);
       return { name, right, env: env ?? null, code, expiresAt, isReplaced: older.length > 0 };
-    },
-  });
-}
-
-function grant(lifecycle: Lifecycle): Operation {
-  return handle(operatorCommands['operator grant'], {
-    params: permissionParams,
-    run: async (context, { name, right, env }) => {
-      const cluster = clusterOf(lifecycle);
-      assertKnownEnv(cluster, env, context.clock.wallMs());
-      const record = operatorNamed(cluster, name);
-      const { session, sign } = signerOf(cluster, context, 'granting a permission');
-      const more = rightsOf(right, env);
-      await cluster.keep(
-        seal(
-          { ...record, seq: record.seq + 1, isFirst: false, rights: more, signedBy: session.id },
-          sign,
-        ),
-      );
-      const all = cluster.roster.rightsOf(hex(record.publicKey));
-      return { name, rights: all };
     },
   });
 }

@@ -1,4 +1,4 @@
-/** The operations behind `trellis alert`, which list the alerts of all hosts and acknowledge them. */
+/** `trellis alert` and `trellis findings`: list the problems of all hosts, singly or by cause, and acknowledge them. */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError } from '../../errors.ts';
@@ -7,12 +7,15 @@ import { isInformational } from '../../health/findings/kinds.ts';
 import type { Finding } from '../../live/topics.ts';
 import { alertRows } from '../../health/alerts/alert-rows.ts';
 import { editDocument } from '../edit-document.ts';
-import { memberOf, sessionOf } from '../member-access.ts';
+import { memberOf, sessionOf, nodeOf } from '../member-access.ts';
 import type { AlertRow, AlertAckAnswer } from './overview-answers.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { situationOf } from '../../health/situation.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
+import type { LeaseApi } from '../../exclusive/api.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { onlyMatch } from '../only-match.ts';
 
 const messageCharsMax = 200;
 
@@ -21,6 +24,10 @@ export const alertOperations: readonly Operation[] = [
     alertRows(memberOf(context, given), context.leases, context.clock.wallMs()),
   ),
   handle(commands['alert ack'], acknowledge),
+  // Like `status`, this uses only local state.
+  handle(commands.findings, (context, given) =>
+    findingsOf(nodeOf(context, given), context.clock.wallMs(), context.leases),
+  ),
 ];
 
 /** An alert or finding that can be acknowledged. */
@@ -110,10 +117,13 @@ function chosenOne(all: ReadonlyMap<string, Acknowledgeable>, id: string): Ackno
   const exact = all.get(id);
   if (exact !== undefined) return exact;
   const found = [...all.values()].filter((one) => one.id.startsWith(id));
-  const [first] = found;
-  if (first === undefined)
-    throw new ClusterError('NOT_FOUND', { kind: 'alert', name: id, list: 'trellis findings' });
-  if (found.length === 1) return first;
-  const choices = found.map((one) => one.id);
-  throw new ClusterError('AMBIGUOUS', { name: id, kind: 'alert', choices });
+  return onlyMatch(found, (one) => one.id, { kind: 'alert', name: id, list: 'trellis findings' });
+}
+
+export function findingsOf(
+  node: NodeApi,
+  nowWallMs: number,
+  leases: LeaseApi | null = null,
+): readonly Finding[] {
+  return findingsIn(situationOf(node, nowWallMs, leases));
 }

@@ -7,7 +7,7 @@ import type { ContainerRuntime, InstanceRun } from '../../../plugins/container-r
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { MomentAnswer, MomentRow } from './overview-answers.ts';
-import { askHosts } from '../ask-hosts.ts';
+import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { isoOf } from '../format-time.ts';
 import { memberOf, nodeOf } from '../member-access.ts';
 import { selfHost } from '../find-host.ts';
@@ -58,10 +58,7 @@ async function momentOf(
   const laterMs = given.isBefore === true ? 0 : given.spanMs / 2;
   const span = { fromMs: Math.max(0, atMs + laterMs - given.spanMs), untilMs: atMs + laterMs };
   const call = { group: 'instance', command: 'ends', params: span };
-  const others = node
-    .hosts()
-    .filter(({ id, liveness }) => id !== node.self.host && liveness !== 'left');
-  const { answers, unheard } = await askHosts(context, others, call, waitMs);
+  const { answers, unheard } = await askHosts(context, otherHosts(node), call, waitMs);
   const silent = new Set(unheard.map(({ host }) => host));
   const rows = [
     ...eventsIn(node, span),

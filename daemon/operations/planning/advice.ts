@@ -13,21 +13,30 @@ import {
   type Recommendation,
 } from '../../plan/explain/advice.ts';
 import { overcommittedHosts } from '../../plan/explain/overcommitted.ts';
-import { nodeOf } from '../member-access.ts';
+import { nodeOf, sessionOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { yieldToEventLoop } from '../yielding.ts';
-import { propose, makePlan } from './planning.ts';
-import { adviceToSpread, commitSeen, withoutMoves } from './spread.ts';
+import { propose, makePlan, commit, refuseOtherPlan, type Proposal } from './planning.ts';
 import { handle } from '../handle.ts';
 import { adviceCommands } from '../../cli/commands/advice.ts';
-import type { AdviceAnswer } from '../edit-answers.ts';
+import type { AdviceAnswer, PlanAnswer } from '../edit-answers.ts';
 import type { Plan, PlanHost } from '../../../crdt/plan.ts';
-import { listed } from '../../../crdt/listed.ts';
+import { listed, firstOf } from '../../../crdt/listed.ts';
 import { shellWord } from '../../../crdt/compose/shell-words.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';
+import { formatMoves, spreadOut } from '../../plan/placement/rebalancing.ts';
+import { desiredCommands } from '../../cli/commands/desired.ts';
+import { summaryOf } from '../../plan/explain/plan-summary.ts';
 
 /** The maximum number of hosts or constraints to evaluate for one kind of recommendation. */
 const triedMax = 4;
+
+const movesNamedMax = 5;
+
+const adviceToMoveProject: Recommendation = {
+  text: 'move exclusive services and projects with storage yourself, because they are not rebalanced',
+  command: 'trellis project move PROJECT HOST',
+};
 
 export const adviceOperations: readonly Operation[] = [
   handle(adviceCommands['plan advise'], (context, given) =>
@@ -39,6 +48,19 @@ export const adviceOperations: readonly Operation[] = [
     const moved = movedForCapacity(now, makePlan);
     const proposal = propose(node, moved ?? now.inputs);
     return moved === null ? withoutMoves(proposal) : await commitSeen(context, proposal, given);
+  }),
+  // Moves instances back to hosts that were offline, including instances that are never moved automatically.
+  handle(desiredCommands['plan spread'], async (context, given) => {
+    const node = nodeOf(context, given);
+    sessionOf(context, 'plan spread');
+    const inputs = node.planInputs();
+    const found = spreadOut(inputs, makePlan);
+    if (found === null) {
+      const recommendations = leaseSubjects(inputs).size === 0 ? [] : [adviceToMoveProject];
+      return { ...withoutMoves(propose(node, inputs)), recommendations };
+    }
+    const asked = 'its new host has fewer instances of the service';
+    return await commitSeen(context, propose(node, found.inputs, { asked }), given);
   }),
 ];
 
@@ -152,4 +174,42 @@ async function adviceToSetMeta(
     await yieldToEventLoop();
   }
   return { text: `${text}: set it on a suitable host`, command: commandFor('HOST') };
+}
+
+/** Recommends rebalancing, with the command that does it. Returns null if the instances are already balanced. */
+export function adviceToSpread(node: NodeApi): Recommendation | null {
+  const inputs = node.planInputs();
+  const found = spreadOut(inputs, makePlan);
+  if (found === null) return null;
+  const moves = firstOf(formatMoves(found.moves, inputs), movesNamedMax);
+  return { text: `rebalance instances: ${moves}`, command: 'trellis plan spread' };
+}
+
+/** Commits a computed plan unless this is a dry run. Fails with STALE if it differs from the plan that the user saw. */
+async function commitSeen(
+  context: OperationContext,
+  proposal: Proposal,
+  { dryRun, seenPlan }: { readonly dryRun: boolean; readonly seenPlan?: string | undefined },
+): Promise<PlanAnswer> {
+  if (dryRun) return proposal.answer;
+  refuseOtherPlan(seenPlan, proposal);
+  if (proposal.isNews) await commit(context, proposal);
+  return proposal.answer;
+}
+
+/**
+ * Returns the response of a command that found nothing to move. Steps that are pending from other changes are left out,
+ * because this command does not apply them.
+ */
+function withoutMoves({ answer }: Proposal): PlanAnswer {
+  const { isQuiet: _, ...rest } = answer;
+  const unchanged = (answer.unchanged ?? 0) + (answer.services?.length ?? 0);
+  return {
+    ...rest,
+    steps: [],
+    services: [],
+    unchanged,
+    interrupts: [],
+    summary: summaryOf([], []),
+  };
 }

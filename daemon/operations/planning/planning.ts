@@ -23,23 +23,25 @@ import { diffPlans } from '../../plan/explain/plan-diff.ts';
 import { objectWarnings, plannedObjects } from '../../plan/explain/planned-objects.ts';
 import { plannedServices } from '../../plan/explain/planned-services.ts';
 import { summaryOf } from '../../plan/explain/plan-summary.ts';
-import { sharedMemoryWarnings } from '../../plan/explain/shared-memory.ts';
 import { twoHostWarnings } from '../../plan/leases/sole-voter.ts';
 import { completeSteps } from '../../plan/explain/step-effects.ts';
-import { incompatibleImageWarnings } from '../../plan/explain/incompatible-images.ts';
+import {
+  incompatibleImageWarnings,
+  sharedMemoryWarnings,
+} from '../../plan/explain/container-warnings.ts';
 import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
 import { editDocument, tryDocument } from '../edit-document.ts';
-import { liveInstances } from '../hosts/live-instances.ts';
+import {
+  liveInstances,
+  runningInstances,
+  runningRevisions,
+  withFirstStarts,
+} from '../hosts/live-instances.ts';
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
 import { waitForSpread } from '../until.ts';
 import { withDelays, adjustStepsForLeases, leftUnserved } from './live-steps.ts';
 import type { OperationContext } from '../operation.ts';
 import { inputsAfter, viewAfter } from './plan-after.ts';
-import {
-  runningInstances,
-  runningRevisions,
-  withFirstStarts,
-} from '../services/running-instances.ts';
 import { stepLines } from './format-steps.ts';
 
 const planIdChars = 12;

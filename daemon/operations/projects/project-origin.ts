@@ -17,7 +17,7 @@ import type { NodeApi } from '../../node-api.ts';
 import type { ProjectGround } from './project-answers.ts';
 import type { FormerProject } from '../desired/apply-answers.ts';
 import { envDoc } from '../member-access.ts';
-import { overlay } from '../planning/overlay.ts';
+import { overlay } from '../planning/plan-after.ts';
 
 /**
  * Builds the field writes that record from which host and directory, and with which Compose profiles, a project was

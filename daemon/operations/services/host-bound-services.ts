@@ -11,6 +11,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { VolumeData, mayKeepData } from '../../plan/data/volume-data.ts';
 import { reportedVolumes } from '../../plan/reported.ts';
 import { isHostLocal } from '../../plan/data/storage-files.ts';
+import { envMembers } from '../../exclusive/members.ts';
 
 export interface BoundWork {
   readonly role: string;
@@ -23,7 +24,7 @@ export interface BoundWork {
 }
 
 /** Returns the single-host storage that a service uses, or null if its storage does not tie it to a host. */
-export function boundStorage(view: Pick<EnvView, 'storage'>, service: Service): Storage | null {
+function boundStorage(view: Pick<EnvView, 'storage'>, service: Service): Storage | null {
   const storage = service.follows === undefined ? undefined : view.storage.get(service.follows);
   return storage !== undefined && isHostLocal(storage) ? storage : null;
 }
@@ -73,9 +74,7 @@ function dataOn(node: NodeApi, host: HostId): ReadonlyMap<string, string> {
 /** Collects the anonymous volumes that contain data, as currently reported by the hosts. */
 export function keptDataOf(node: Pick<NodeApi, 'env' | 'hosts' | 'facts'>): VolumeData {
   const kept = new VolumeData();
-  const members = node
-    .hosts()
-    .filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+  const members = envMembers(node);
   kept.look(members, node.facts('docker'));
   return kept;
 }

@@ -1,6 +1,6 @@
 /**
- * Looks up services by name. A Compose service can also be found by the short name from its file, if that is
- * unambiguous.
+ * Looks up services by their name or project. A Compose service can also be found by the short name from its file, if
+ * that is unambiguous.
  */
 import { clusterName, isComposeService } from '../../../crdt/compose/project-name.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -8,6 +8,7 @@ import { nearest } from '../../../crdt/file/file-tree.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
+import { findSources } from '../projects/find-sources.ts';
 
 const namedMax = 5;
 
@@ -64,4 +65,21 @@ function notFound(name: string, all: readonly Service[]): ClusterError {
 
 export function serviceName(node: NodeApi, service: string): string {
   return `${service}.${node.env}.internal`;
+}
+
+/** Returns a project's services. Throws NOT_FOUND, or AMBIGUOUS if several files match the name. */
+export function servicesOfProject(node: NodeApi, project: string): readonly Service[] {
+  const all = [...node.envView().services.values()];
+  const choices = findSources(
+    project,
+    all.map(({ source }) => source),
+  );
+  if (choices.length > 1)
+    throw new ClusterError('AMBIGUOUS', { name: project, kind: 'project', choices });
+  if (choices.length === 1) return all.filter(({ source }) => source === choices[0]);
+  throw new ClusterError('NOT_FOUND', {
+    kind: 'project or file',
+    name: project,
+    list: 'trellis project ls',
+  });
 }

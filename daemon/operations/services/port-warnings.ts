@@ -3,7 +3,6 @@
  * connect to that host would reach the other program. Only that host can detect this, shortly after the service starts.
  */
 import type { HostView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { reportedInstances } from '../../plan/reported.ts';
 import { nodeOf } from '../member-access.ts';
@@ -28,12 +27,10 @@ export async function portWarnings(
       const isOver = context.clock.monotonicMs() >= endMs;
       return awaited.length === 0 || isOver ? [...taken, ...awaited] : null;
     },
-    timedOut: () =>
-      new ClusterError('TIMED_OUT', {
-        what: 'waiting for hosts to report their ports',
-        seconds: (2 * reportTimeoutMs) / 1_000,
-        todo: 'the change was saved; check it with `trellis status`',
-      }),
+    timedOut: () => ({
+      what: 'waiting for hosts to report their ports',
+      todo: 'the change was saved; check it with `trellis status`',
+    }),
   });
   return found.slice(0, warningsMax);
 }

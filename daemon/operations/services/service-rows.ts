@@ -15,9 +15,16 @@ import type { RowCache } from '../row-cache.ts';
 import { exclusiveServices, instanceRows, type GuardedServices } from '../hosts/host-rows.ts';
 import { jobStatus } from '../jobs/job-status.ts';
 import { notPlanned, slotsOf, tried } from './service-slots.ts';
-import { isAllUp, isServiceHealthy, isUpNow, evaluateService } from './conditions.ts';
+import {
+  isAllUp,
+  isServiceHealthy,
+  isUpNow,
+  evaluateService,
+  type Evaluation,
+  type SeenSlot,
+} from './conditions.ts';
 import type { ServiceStatus } from './service-status.ts';
-import type { Evaluation, SeenSlot } from './conditions.ts';
+import { envMembers } from '../../exclusive/members.ts';
 
 /**
  * Returns the status of every service. Callers that already have the instance rows can pass them. If a cache (`memory`)
@@ -159,7 +166,7 @@ function withBlockers(
 }
 
 function reachesMajority(node: NodeApi): boolean {
-  const own = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+  const own = envMembers(node);
   return own.filter(({ liveness }) => liveness === 'dead').length * 2 < own.length;
 }
 

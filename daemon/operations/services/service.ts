@@ -1,4 +1,7 @@
-/** The operations behind the `trellis service` commands that list, scale, start, stop and restart services. */
+/**
+ * The operations behind `trellis ps` and the `trellis service` commands that show, scale, start, stop and update
+ * services.
+ */
 import { hideInObject } from '../../../crdt/file/redaction.ts';
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
@@ -16,13 +19,22 @@ import { memberOf, nodeOf } from '../member-access.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
 import { withoutRuns, jobsOf } from '../jobs/job-rows.ts';
 import { guardedServices, worldOf, type LeaseWorld } from '../leases/lease-view.ts';
-import { latestRollouts } from './rollout-progress.ts';
-import { findService, serviceName } from './named-service.ts';
+import { latestRollouts, activeRollouts } from './rollout-progress.ts';
+import { findService, serviceName, serviceNamed, servicesOfProject } from './named-service.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { changeServices, workPuts, type Change } from './service-change.ts';
 import { isExclusive } from './service-rows.ts';
-import { displayedServiceRows } from '../leases/no-quorum.ts';
+import { displayedServiceRows } from './displayed-status.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
+import { findHost } from '../find-host.ts';
+import { allAwaitedFiles } from './awaited-files.ts';
+import { objectInFile } from '../../../crdt/kinds/object.ts';
+import { apply } from '../desired/run-apply.ts';
+
+/** The environment variables to set. A null value removes the variable. */
+const variablesParam = z
+  .record(z.string().min(1).max(200), z.string().max(65_536).nullable())
+  .default({});
 
 export const serviceOperations: readonly Operation[] = [
   handle(serviceCommands['service ls'], (context, given) => {
@@ -61,6 +73,63 @@ export const serviceOperations: readonly Operation[] = [
   handle(serviceCommands['service restart'], (context, given) =>
     change(context, given, ['restart'], workPuts.restart),
   ),
+  handle(serviceCommands.ps, (context, given) => {
+    const node = memberOf(context, given);
+    const host = given.host === undefined ? undefined : findHost(node, given.host);
+    const world = worldOf(node, context.leases);
+    const guarded = guardedServices(world);
+    const awaited = allAwaitedFiles(node);
+    const { all } = given;
+    const service = given.service === undefined ? undefined : serviceNamed(node, given.service);
+    const rows = instanceRows(node, { service, host, all, guarded, awaited });
+    // A deleted service may still have instances, so an unknown name is an error only if none was found.
+    if (service !== undefined && rows.length === 0) {
+      const { name } = findService(node, service);
+      const row = displayedServiceRows(world).find((one) => one.name === name);
+      if (typeof row?.cause === 'string') context.progress(row.cause);
+      // Include unreachable hosts, since the service has no instances anywhere else.
+      return instanceRows(node, { service, host, all: true, guarded, awaited });
+    }
+    if (given.project === undefined) return rows;
+    const own = new Set(servicesOfProject(node, given.project).map(({ name }) => name));
+    return rows.filter((row) => own.has(row.service));
+  }),
+  handle(serviceCommands['service rollout'], (context, given) => {
+    const node = memberOf(context, given);
+    const changes =
+      given.service === undefined
+        ? activeRollouts(node)
+        : latestRollouts(node, new Set([findService(node, given.service).id]));
+    return [...changes.values()];
+  }),
+  // This works like editing the exported service and applying it, so local images are uploaded and other fields stay
+  // unchanged.
+  handle(serviceCommands['service update'], {
+    params: { variables: variablesParam },
+    run: async (context, { service: name, image, variables, ...given }) => {
+      const service = findService(nodeOf(context, given), name);
+      if (image === undefined && Object.keys(variables).length === 0 && !given.now)
+        throw new ClusterError('USAGE', {
+          reason: 'nothing to update: specify --image or --set-env',
+          command: 'service update',
+        });
+      const env = Object.entries({ ...service.env, ...variables }).filter(
+        (entry): entry is [string, string] => entry[1] !== null,
+      );
+      const wanted = { ...service, image: image ?? service.image, env: Object.fromEntries(env) };
+      return await apply(context, {
+        ...given,
+        fileName: `service ${service.name}`,
+        was: serviceFileText(service),
+        text: serviceFileText(wanted),
+        noPlan: false,
+        noPush: false,
+        pull: false,
+        prune: false,
+        overwrite: false,
+      });
+    },
+  }),
 ];
 
 function change(
@@ -148,4 +217,12 @@ function details(world: LeaseWorld, service: Service): ServiceDetails {
     instances: instanceRows(node, { service: service.name, all: true, guarded }),
     ...(change === undefined ? {} : { change }),
   };
+}
+
+/** Serializes a service as a Trellis file in JSON, which is valid YAML. */
+function serviceFileText(service: Service): string {
+  return JSON.stringify({
+    apiVersion: 'trellis/v1',
+    services: { [service.name]: objectInFile('service', service) },
+  });
 }

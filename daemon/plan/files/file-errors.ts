@@ -1,6 +1,10 @@
 /** Detects at planning time the config files that a host would fail to render. All functions in this module are pure. */
-import { bodiesOf, hasMeta } from '../../../crdt/files/model.ts';
-import type { FileDefinition, ResolvedInputs } from '../../../crdt/files/model.ts';
+import {
+  bodiesOf,
+  hasMeta,
+  type FileDefinition,
+  type ResolvedInputs,
+} from '../../../crdt/files/model.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { renderFileCached, ownerError } from './file-content.ts';
 import { givenToHosts } from './render-files.ts';

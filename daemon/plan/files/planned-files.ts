@@ -4,8 +4,13 @@
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { mayRead } from '../../../crdt/compose/unreadable-files.ts';
-import { bodiesOf, effectiveValue } from '../../../crdt/files/model.ts';
-import type { ConfigFile, ConfigValue, ResolvedInputs } from '../../../crdt/files/model.ts';
+import {
+  bodiesOf,
+  effectiveValue,
+  type ConfigFile,
+  type ConfigValue,
+  type ResolvedInputs,
+} from '../../../crdt/files/model.ts';
 import { missingValueMessage } from '../../../crdt/files/problems.ts';
 import { fieldTitles } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';

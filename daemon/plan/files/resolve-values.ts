@@ -4,16 +4,23 @@
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { valuesIn } from '../../../crdt/file/templates.ts';
-import { bodiesOf, filesLevel, effectiveValue } from '../../../crdt/files/model.ts';
-import type {
-  ConfigFile,
-  ConfigValue,
-  ResolvedInputs,
-  ResolvedFile,
+import {
+  bodiesOf,
+  filesLevel,
+  effectiveValue,
+  type ConfigFile,
+  type ConfigValue,
+  type ResolvedInputs,
+  type ResolvedFile,
 } from '../../../crdt/files/model.ts';
 import { missingValueMessage } from '../../../crdt/files/problems.ts';
-import { firstUses, resolveName, undeclaredValueMessage } from '../../../crdt/files/references.ts';
-import type { Known, ResolvedName } from '../../../crdt/files/references.ts';
+import {
+  firstUses,
+  resolveName,
+  undeclaredValueMessage,
+  type Known,
+  type ResolvedName,
+} from '../../../crdt/files/references.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { withContainerSettingsOf } from '../rollout/revisions.ts';

@@ -7,8 +7,16 @@
  * returns. This covers all operators, tags and filters that run in linear time. The others are charged here and in
  * `template-parser.ts`.
  */
-import { Context, defaultOperators, toValue, toValueSync } from 'liquidjs';
-import type { Drop, FilterImplOptions, Liquid, Operators } from 'liquidjs';
+import {
+  Context,
+  defaultOperators,
+  toValue,
+  toValueSync,
+  type Drop,
+  type FilterImplOptions,
+  type Liquid,
+  type Operators,
+} from 'liquidjs';
 
 export const workMax = 16_000_000;
 /** The cost of one list item or one operand. */
@@ -56,7 +64,7 @@ export class MeteredContext extends Context {
 }
 
 /** Adds to the rendering cost of a template, given the Liquid context that filters and operators receive. */
-export function charge(context: Context, units: number): void {
+function charge(context: Context, units: number): void {
   (context as MeteredContext).charge(units);
 }
 

@@ -11,8 +11,12 @@ import {
   Value,
   evalTokenValue,
   toValueSync,
+  type Liquid,
+  type RangeToken,
+  type TagToken,
+  type Template,
+  type TopLevelToken,
 } from 'liquidjs';
-import type { Liquid, RangeToken, TagToken, Template, TopLevelToken } from 'liquidjs';
 import { itemCost, sizeOf, type MeteredContext } from './template-cost.ts';
 
 /**

@@ -19,8 +19,13 @@ import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import { emptyDynamics, type CandidateDynamics } from './candidate-dynamics.ts';
 import { LeaseView } from './lease-view.ts';
-import { plansInitialHost, leaseNameOf, leaseNameOfService, leaseSubjects } from './leases.ts';
-import type { LeaseSubject } from './leases.ts';
+import {
+  plansInitialHost,
+  leaseNameOf,
+  leaseNameOfService,
+  leaseSubjects,
+  type LeaseSubject,
+} from './leases.ts';
 import { pairWeight } from '../../../crdt/hash32.ts';
 import { hasInventory } from '../placement/eligibility.ts';
 import { reservedBy, usableMemory } from '../placement/capacity.ts';

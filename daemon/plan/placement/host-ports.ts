@@ -9,8 +9,10 @@ import {
   describeClaimConflict,
   mightConflict,
   mayShare,
+  type Claimed,
+  type ClaimsOf,
+  type HostClaim,
 } from '../../../crdt/addresses/host-claims.ts';
-import type { Claimed, ClaimsOf, HostClaim } from '../../../crdt/addresses/host-claims.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 

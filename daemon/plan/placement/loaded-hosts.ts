@@ -16,8 +16,15 @@ import {
 } from './eligibility.ts';
 import { HostPorts } from './host-ports.ts';
 import { HostList, seekerOf, type Load, type PlacedInstance } from './host-list.ts';
-import { fitsIn, describeShortfall, measureFor, shareOf } from './measure.ts';
-import type { Amount, Measure, Need } from './measure.ts';
+import {
+  fitsIn,
+  describeShortfall,
+  measureFor,
+  shareOf,
+  type Amount,
+  type Measure,
+  type Need,
+} from './measure.ts';
 import { maxInstancesPerHost, sharesNamespace } from './capacity.ts';
 
 /** The maximum number of host lists that are kept sorted. The oldest is evicted and sorted again on demand. */

@@ -6,8 +6,12 @@
  * Windows follow the local time of their zone. A window that a daylight saving change skips opens right after the
  * change for its full duration, and one that is repeated opens only once.
  */
-import { formatDayTime, parseWindows, zonesOf } from '../../../crdt/window-text.ts';
-import type { WindowSpan } from '../../../crdt/window-text.ts';
+import {
+  formatDayTime,
+  parseWindows,
+  zonesOf,
+  type WindowSpan,
+} from '../../../crdt/window-text.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { localMsOf, timestampOf, type ZoneOffset } from './local-time.ts';
 

@@ -5,8 +5,7 @@ import type { DoctorAnswer } from '../../../daemon/health/doctor/doctor-answers.
 import { doctorOperations } from '../../../daemon/health/doctor/doctor.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
 import type { Check, OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
-import { alertOperations } from '../../../daemon/operations/overview/alert.ts';
-import { findingsOf } from '../../../daemon/operations/overview/findings.ts';
+import { alertOperations, findingsOf } from '../../../daemon/operations/overview/alert.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { FakeLeases } from '../operations/fake-leases.ts';

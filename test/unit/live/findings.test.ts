@@ -3,7 +3,7 @@ import { findingsIn } from '../../../daemon/health/findings/findings.ts';
 import type { Finding } from '../../../daemon/live/topics.ts';
 import { alertOperations } from '../../../daemon/operations/overview/alert.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import { psOperations } from '../../../daemon/operations/services/ps.ts';
+import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { statusIn } from '../../../daemon/health/status.ts';
 import { createChosenConfig } from '../operations/fake-leases.ts';
 import { runOperation } from '../operations/fake-node.ts';
@@ -418,7 +418,7 @@ services: { ${work('caddy')}, ${work('traefik')} }
   const { node, leases } = world;
   const onProgress = (line: string): void => void reported.push(line);
   const context = { node, leases, onProgress };
-  const rows = await runOperation(psOperations, 'service/ps', { service: 'caddy' }, context);
+  const rows = await runOperation(serviceOperations, 'service/ps', { service: 'caddy' }, context);
   expect(rows).toMatchObject([{ instance: 'caddy-0', host: home, state: 'unknown' }]);
   expect(reported.join()).toContain(why);
 });

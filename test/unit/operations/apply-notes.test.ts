@@ -4,14 +4,14 @@ import { beforeEach, expect, test } from 'vitest';
 import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
 import type { ProjectGround } from '../../../daemon/operations/projects/project-answers.ts';
-import { formatExistingStorage } from '../../../daemon/operations/data/format-existing-storage.ts';
+import { formatExistingStorage } from '../../../daemon/operations/desired/format-notes.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import type { Call } from '../../../daemon/operations/bus.ts';
 import { hostPartOperations } from '../../../daemon/operations/hosts/host-parts.ts';
 import { projectOperations } from '../../../daemon/operations/projects/project.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
+import type { Call } from '../../../daemon/operations/operation.ts';
 
 let node: FakeNode;
 beforeEach(() => {

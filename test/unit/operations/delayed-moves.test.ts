@@ -1,7 +1,7 @@
 /** Tests how plans, drains, `status` and findings report moves that are delayed or blocked. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
+import { applyOperations, presentPlan } from '../../../daemon/operations/desired/apply.ts';
 import type { EditAnswer, PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import type { DrainAnswer } from '../../../daemon/operations/hosts/host-answers.ts';
@@ -10,8 +10,6 @@ import { moveFindings } from '../../../daemon/health/findings/moves.ts';
 import { situationOf } from '../../../daemon/health/situation.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
 import { adviceOperations } from '../../../daemon/operations/planning/advice.ts';
-import { presentPlan } from '../../../daemon/operations/planning/present-plan.ts';
-import { spreadOperations } from '../../../daemon/operations/planning/spread.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { leaseSubjects } from '../../../daemon/plan/leases/leases.ts';
 import type { Clock } from '../../../daemon/ports.ts';
@@ -21,7 +19,6 @@ const all = [
   ...hostOperations({} as HostTools),
   ...applyOperations,
   ...envOperations,
-  ...spreadOperations,
   ...adviceOperations,
 ];
 const names = ['h1', 'h2', 'h3'];

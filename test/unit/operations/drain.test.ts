@@ -4,7 +4,7 @@ import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import type { DrainAnswer } from '../../../daemon/operations/hosts/host-answers.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
-import { spreadOperations } from '../../../daemon/operations/planning/spread.ts';
+import { adviceOperations } from '../../../daemon/operations/planning/advice.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { Clock } from '../../../daemon/ports.ts';
@@ -16,7 +16,7 @@ const all = [
   ...hostOperations({} as HostTools),
   ...applyOperations,
   ...envOperations,
-  ...spreadOperations,
+  ...adviceOperations,
 ];
 const dayMs = 86_400_000;
 

@@ -17,7 +17,6 @@ import type { Operation } from '../../../daemon/operations/operation.ts';
 import { activeRollouts } from '../../../daemon/operations/services/rollout-progress.ts';
 import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
-import { updateOperations } from '../../../daemon/operations/services/update.ts';
 import { neededBlobs } from '../../../daemon/member/blob-replicas.ts';
 import { decodePlanInputs } from '../../../crdt/plan-shape.ts';
 import { encode } from '../../../crdt/codec.ts';
@@ -34,7 +33,6 @@ const operations = [
   ...removeOperations,
   ...rollbackOperations,
   ...serviceOperations,
-  ...updateOperations,
 ];
 
 let node: FakeNode;

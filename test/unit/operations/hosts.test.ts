@@ -8,7 +8,6 @@ import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { conflictsOperations } from '../../../daemon/operations/history/conflicts.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
-import { psOperations } from '../../../daemon/operations/services/ps.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { serviceProblems } from '../../../daemon/health/alerts/service-problems.ts';
@@ -32,7 +31,6 @@ const all: readonly Operation[] = [
   ...hostOperations(tools),
   ...roleOperations,
   ...serviceOperations,
-  ...psOperations,
   ...applyOperations,
   ...conflictsOperations,
 ];

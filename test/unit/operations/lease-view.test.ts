@@ -12,7 +12,7 @@ import type {
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
 import type { InstanceRow } from '../../../daemon/operations/services/service-answers.ts';
 import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
-import { psOperations } from '../../../daemon/operations/services/ps.ts';
+import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
 import { createChosenConfig, FakeLeases } from './fake-leases.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
@@ -22,7 +22,7 @@ const all = [
   ...applyOperations,
   ...envOperations,
   ...alertOperations,
-  ...psOperations,
+  ...serviceOperations,
 ];
 
 let node: FakeNode;

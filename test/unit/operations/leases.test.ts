@@ -5,11 +5,11 @@ import type {
   LeaseDetails,
   LeaseRow,
   MoveAnswer,
+  LockTicket,
 } from '../../../daemon/operations/leases/lease-answers.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import { lockOperations } from '../../../daemon/operations/leases/lock.ts';
-import type { LockTicket } from '../../../daemon/operations/leases/lock-ticket.ts';
 import type { StatusAnswer } from '../../../daemon/operations/overview/overview-answers.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
 import type { GuardReply } from '../../../daemon/lease/guard-api.ts';

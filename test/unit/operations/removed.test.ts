@@ -6,7 +6,6 @@ import { clusterOperations } from '../../../daemon/operations/cluster/cluster.ts
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import type { Lifecycle } from '../../../daemon/operations/cluster/lifecycle.ts';
 import { operatorOperations } from '../../../daemon/operations/operators/operator.ts';
-import { psOperations } from '../../../daemon/operations/services/ps.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { statusOperations } from '../../../daemon/health/status.ts';
@@ -28,7 +27,6 @@ const all = [
   }),
   ...hostOperations({} as HostTools),
   ...alertOperations,
-  ...psOperations,
   ...roleOperations,
   ...serviceOperations,
   ...statusOperations,

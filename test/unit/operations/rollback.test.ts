@@ -6,7 +6,6 @@ import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { exportOperations } from '../../../daemon/operations/desired/export.ts';
 import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
-import { updateOperations } from '../../../daemon/operations/services/update.ts';
 import { FakeCluster } from '../live/fake-cluster.ts';
 import { runOperation } from './fake-node.ts';
 
@@ -20,7 +19,6 @@ const operations = [
   ...exportOperations,
   ...serviceOperations,
   ...rollbackOperations,
-  ...updateOperations,
 ];
 const run = <T>(name: string, given: object): Promise<T> =>
   runOperation(operations, name, given, { node: world.node, leases: world.leases }) as Promise<T>;

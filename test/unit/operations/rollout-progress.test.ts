@@ -7,8 +7,6 @@ import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
 import type { ChangeAnswer } from '../../../daemon/operations/services/rollout-answers.ts';
-import { progressOperations } from '../../../daemon/operations/services/progress.ts';
-import { psOperations } from '../../../daemon/operations/services/ps.ts';
 import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
@@ -17,7 +15,6 @@ import type {
   ServiceDetails,
 } from '../../../daemon/operations/services/service-answers.ts';
 import { watchedServices } from '../../../daemon/health/alerts/service-problems.ts';
-import { updateOperations } from '../../../daemon/operations/services/update.ts';
 import { revisionOf } from '../../../daemon/plan/rollout/revisions.ts';
 import { eventually } from '../../await.ts';
 import { FakeCluster } from '../live/fake-cluster.ts';
@@ -33,14 +30,7 @@ beforeEach(async () => {
   world = await FakeCluster.make(text('demo/site:1'));
 });
 
-const operations = [
-  ...applyOperations,
-  ...serviceOperations,
-  ...psOperations,
-  ...progressOperations,
-  ...rollbackOperations,
-  ...updateOperations,
-];
+const operations = [...applyOperations, ...serviceOperations, ...rollbackOperations];
 const run = <T>(name: string, given: object = {}): Promise<T> =>
   runOperation(operations, name, given, { node: world.node, leases: world.leases }) as Promise<T>;
 

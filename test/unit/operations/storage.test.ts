@@ -13,7 +13,6 @@ import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import type { MoveAnswer } from '../../../daemon/operations/leases/lease-answers.ts';
 import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
-import { psOperations } from '../../../daemon/operations/services/ps.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { serviceProblems } from '../../../daemon/health/alerts/service-problems.ts';
 import { localOnlyData } from '../../../daemon/operations/data/storage-copies.ts';
@@ -38,7 +37,6 @@ const all = [
   ...hostOperations(tools),
   ...roleOperations,
   ...serviceOperations,
-  ...psOperations,
   ...leaseOperations,
 ];
 

@@ -6,7 +6,6 @@ import { doctorOperations } from '../../../daemon/health/doctor/doctor.ts';
 import { eventsOperations } from '../../../daemon/operations/overview/events.ts';
 import { logsOperations } from '../../../daemon/operations/logs/logs.ts';
 import type { StreamIo } from '../../../daemon/operations/operation.ts';
-import { psOperations } from '../../../daemon/operations/services/ps.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { eventually } from '../../await.ts';
@@ -352,7 +351,7 @@ test('logs and ps accept a project name for all of its services', async () => {
   await expect(logs({})).rejects.toThrow('specify either a service or a project');
   await expect(logs({ project: 'other', service: 'site' })).rejects.toThrow('specify either');
   const rows = (await runOperation(
-    psOperations,
+    serviceOperations,
     'service/ps',
     { project: 'shop.yaml' },
     { node },

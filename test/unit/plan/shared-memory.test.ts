@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Service } from '../../../crdt/objects.ts';
 import { fieldTitles } from '../../../crdt/kinds/object.ts';
-import { sharedMemoryWarnings } from '../../../daemon/plan/explain/shared-memory.ts';
+import { sharedMemoryWarnings } from '../../../daemon/plan/explain/container-warnings.ts';
 
 const service = (shmSize: number, memoryBytes?: number): Service =>
   ({ name: 'db', shmSize, resources: memoryBytes === undefined ? {} : { memoryBytes } }) as Service;

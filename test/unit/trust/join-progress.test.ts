@@ -6,7 +6,7 @@ import { consentBytes } from '../../../crdt/records.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { InvitedHost } from '../../../daemon/operations/cluster/invite-answers.ts';
-import { invitedHosts } from '../../../daemon/operations/cluster/invited-hosts.ts';
+import { invitedHosts } from '../../../daemon/operations/cluster/invite.ts';
 import type { Clock } from '../../../daemon/ports.ts';
 import { proofOfCode } from '../../../daemon/trust/invites.ts';
 import { JoinProgress, progressTopic } from '../../../daemon/trust/join-progress.ts';

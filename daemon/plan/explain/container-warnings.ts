@@ -1,10 +1,14 @@
+/** Warns about containers that a plan would leave unable to start or likely to be killed. */
+import { matchesPlatform, architectureIn } from '../../../crdt/containers/platforms.ts';
+import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
+import { isComposeService } from '../../../crdt/compose/project-name.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import { inMiB } from '../../../crdt/mebibytes.ts';
+
 /**
  * Warns about hosts that have just received a role but cannot run its images, because the cluster stores them for a
  * different CPU architecture.
  */
-import { matchesPlatform, architectureIn } from '../../../crdt/containers/platforms.ts';
-import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
-
 export function incompatibleImageWarnings(
   inputs: PlanInputs,
   before: PlanInputs | null,
@@ -57,4 +61,25 @@ function incompatibleImagesFor({
       return wanted.map(([image]) => `${image}, which is built for ${architectureIn(platform)}`);
     });
   };
+}
+
+/** Warns about services whose shared memory size newly exceeds their memory limit. */
+export function sharedMemoryWarnings(
+  { services }: Pick<PlanInputs, 'services'>,
+  before: Pick<PlanInputs, 'services'> | null,
+): readonly string[] {
+  const known = new Set(before?.services.flatMap((one) => sharedMemoryWarning(one) ?? []));
+  return services
+    .flatMap((one) => sharedMemoryWarning(one) ?? [])
+    .filter((words) => !known.has(words));
+}
+
+function sharedMemoryWarning(service: Service): string | null {
+  const { name, shmSize = 0, resources } = service;
+  const { memoryBytes = Number.POSITIVE_INFINITY } = resources;
+  if (shmSize <= memoryBytes) return null;
+  const [shared, all] = isComposeService(service)
+    ? ['shm_size', 'mem_limit']
+    : ['shmSize', 'resources.memory'];
+  return `${name} can write ${inMiB(shmSize, Math.round)} to /dev/shm but has a memory limit of ${inMiB(memoryBytes, Math.round)}: it will be killed before /dev/shm is full; raise \`${all}\` or lower \`${shared}\``;
 }

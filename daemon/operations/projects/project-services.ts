@@ -1,23 +1,42 @@
-/** `trellis project ls`: lists the services of each Compose project or other file, and the hosts that they run on. */
+/**
+ * `trellis project ls`, `start`, `stop` and `restart`: list and change the services of a Compose project or other file.
+ */
 import { compareText } from '../../../crdt/codec.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle } from '../handle.ts';
-import { memberOf } from '../member-access.ts';
+import { memberOf, nodeOf } from '../member-access.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
-import { guardedServices, holderOf, hostName, worldOf } from '../leases/lease-view.ts';
-import type { LeaseWorld } from '../leases/lease-view.ts';
+import {
+  guardedServices,
+  hostName,
+  worldOf,
+  holderOfStorage,
+  type LeaseWorld,
+} from '../leases/lease-view.ts';
 import type { Operation } from '../operation.ts';
 import { serviceStatuses } from '../services/service-rows.ts';
-import { markUnknownWithoutQuorum } from '../leases/no-quorum.ts';
+import { markUnknownWithoutQuorum } from '../services/displayed-status.ts';
 import type { ProjectRow } from './project-answers.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
+import { changeServices, workPuts } from '../services/service-change.ts';
+import { servicesOfProject } from '../services/named-service.ts';
 
-export const projectListOperations: readonly Operation[] = [
+export const projectServiceOperations: readonly Operation[] = [
   handle(serviceCommands['project ls'], (context, given) => {
     const node = memberOf(context, given);
     return projectRows(node, worldOf(node, context.leases));
   }),
+  // Each of these changes all services of the project in one edit and one plan.
+  ...(['start', 'stop', 'restart'] as const).map((command) =>
+    handle(serviceCommands[`project ${command}`], (context, given) => {
+      const all = servicesOfProject(nodeOf(context, given), given.project);
+      // A restart skips stopped services, because they are not supposed to run.
+      const services = command === 'restart' ? all.filter(({ isEnabled }) => isEnabled) : all;
+      const message = `${command} project ${given.project}`;
+      return changeServices(context, given, { services, message }, workPuts[command]);
+    }),
+  ),
 ];
 
 function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
@@ -57,7 +76,6 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
  * holds it.
  */
 function homeOf(world: LeaseWorld, project: string): readonly string[] {
-  const subject = world.subjects.find(({ storage }) => storage === project);
-  const holder = subject === undefined ? null : holderOf(world, subject.name);
+  const holder = holderOfStorage(world, project);
   return holder === null ? [] : [hostName(world, holder.host)];
 }

@@ -1,5 +1,7 @@
 /**
- * Records an image's exposed ports in the configuration when the image is applied or pushed, so that hosts know them
+ * Reads the exposed ports and health checks of images, from the cluster's copy or this host's container engine.
+ *
+ * An image's exposed ports are recorded in the configuration when it is applied or pushed, so that hosts know them
  * without having the image. Running instances cannot be the source: all hosts must agree on a cluster-wide number for
  * each port before anything runs, and keep it while daemons are down. Nothing is recorded for an image that each host
  * pulls itself, so its service must list its ports.
@@ -10,9 +12,11 @@ import type { Hash } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { equalLeaves, pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
 import { decodeManifest } from '../../../plugins/docker/images/manifest.ts';
-import { asClusterError } from '../../errors.ts';
+import { asClusterError, reasonOf } from '../../errors.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
+import { hasHealthCheck } from '../../../crdt/containers/image-health.ts';
+import { hasImagePorts, type Claimant } from '../../../crdt/addresses/host-claims.ts';
 
 /**
  * Extends `puts`, a list of writes that add or remove images, with writes that record those images' exposed ports. Also
@@ -94,4 +98,69 @@ async function portsOf(
     log.info('image.ports-unknown', { image, reason: asClusterError(error).message });
     return null;
   }
+}
+
+/** Returns whether each image defines a health check. Images that are not available on this host are omitted. */
+export async function imageChecks(
+  context: OperationContext,
+  images: readonly string[],
+): Promise<Readonly<Record<string, boolean>>> {
+  const held = nodeOf(context).envView().images;
+  const found: Record<string, boolean> = {};
+  for (const image of new Set(images)) {
+    const manifest = held.get(image)?.manifest;
+    try {
+      const isChecked =
+        (manifest === undefined ? null : await checkInBlobs(context, manifest)) ??
+        (await context.runtime?.imageHealth(image)) ??
+        null;
+      if (isChecked !== null) found[image] = isChecked;
+    } catch (error) {
+      context.log.info('image.health-unknown', { image, reason: reasonOf(error) });
+    }
+  }
+  return found;
+}
+
+/**
+ * Reads whether an image stored in the cluster defines a health check. Returns null if the image is not stored on this
+ * host; it is not worth downloading just to print a hint.
+ */
+async function checkInBlobs({ blobs }: OperationContext, manifest: Hash): Promise<boolean | null> {
+  const path = blobs.path(manifest);
+  const decoded = path === null ? null : decodeManifest(await readFile(path));
+  const config = decoded === null ? null : blobs.path(decoded.config.hash);
+  return config === null ? null : hasHealthCheck(await readFile(config, 'utf8'));
+}
+
+/**
+ * Returns a placeholder for an image that has not been pushed yet. A plan computed with the placeholder shows which
+ * instances the push will recreate.
+ */
+export function expectedImage(reference: string): LeafPut {
+  const notKnown = '0'.repeat(64);
+  const value = [notKnown, `sha256:${notKnown}`, 0];
+  return { object: 'settings', pointer: pointerOf('images', reference), value };
+}
+
+/**
+ * Returns placeholder entries for images that have not been pushed yet. For images that run on the host network, it
+ * adds their exposed ports so that the planner can avoid port conflicts.
+ */
+export async function expectedImages(
+  context: OperationContext,
+  images: readonly string[],
+  services: readonly Claimant[],
+): Promise<readonly LeafPut[]> {
+  const entries = images.map(expectedImage);
+  if (nodeOf(context).envView().addresses === undefined) return entries;
+  const asked = services.filter(hasImagePorts).map(({ image }) => image);
+  const declared = await declaredPorts(
+    context,
+    images.filter((image) => asked.includes(image)),
+  );
+  const ports = [...declared].map(([image, value]): LeafPut => {
+    return { object: 'settings', pointer: pointerOf('exposed', image), value };
+  });
+  return [...entries, ...ports];
 }

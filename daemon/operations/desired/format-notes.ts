@@ -1,0 +1,97 @@
+/**
+ * Formats the notes on storage, networks and images that come with a plan or an apply. Keep the imports light, because
+ * the CLI and the web UI load this file too.
+ */
+import { listed } from '../../../crdt/listed.ts';
+import type {
+  ReplicationNote,
+  SettledStorage,
+  ApartServices,
+  ImageToBuild,
+  UnseenImage,
+} from './apply-answers.ts';
+import { formatWaiting } from '../services/dependents.ts';
+
+const rsyncLimits =
+  'rsync is limited to 200,000 files and 1 GB of constantly changing files, and pauses services while it copies the changing files';
+
+/** Formats the replication methods as lines. Storage with the same method and reason shares a line. */
+export function replicationLines(notes: readonly ReplicationNote[]): readonly string[] {
+  const groups = new Map<string, string[]>();
+  for (const { storage, method, isNew, reason, hasNetworkVolumes } of notes) {
+    const isImport = isNew && method === 'snapshots';
+    const text = [
+      `${isNew ? 'will be ' : ''}replicated with ${method}`,
+      ...(reason === null ? [] : [reason]),
+      ...(isImport
+        ? [
+            'existing files are copied once into btrfs, and rsync is used instead if there is no space for that copy',
+          ]
+        : []),
+      ...(hasNetworkVolumes === true ? ['files on NFS and CIFS volumes are not replicated'] : []),
+    ].join('; ');
+    groups.set(text, [...(groups.get(text) ?? []), storage]);
+  }
+  return [
+    ...[...groups].map(([text, names]) => `storage ${listed(names)}: ${text}`),
+    ...(notes.some(({ method }) => method === 'rsync') ? [rsyncLimits] : []),
+  ];
+}
+
+/** Formats the note for existing storage that is not initialized on the requested host. */
+export function formatExistingStorage({
+  storage,
+  hosts,
+  beginOn,
+  isCopied,
+}: SettledStorage): string {
+  const stays = hosts.length === 0 ? '' : ` and stays on ${hosts.join(' and ')}`;
+  const todo = isCopied
+    ? `run \`trellis lease switch ${storage} --to ${beginOn}\` to move it`
+    : `run \`trellis storage init ${storage} --on ${beginOn}\` to use the files on ${beginOn} instead`;
+  return `storage ${storage} already exists${stays}: ${todo}`;
+}
+
+interface SplitNetworkGroup {
+  /** The service names, such as 'db, web and worker'. */
+  readonly services: string;
+  /** The network names, such as 'network back' or 'networks back and front'. */
+  readonly networks: string;
+}
+
+/** Merges pairs of services into one group for each set of services that share the same networks. */
+export function splitNetworkGroups(apart: readonly ApartServices[]): readonly SplitNetworkGroup[] {
+  const byNetwork = new Map<string, Set<string>>();
+  for (const { network, service, other } of apart) {
+    const services = byNetwork.get(network) ?? new Set();
+    byNetwork.set(network, services.add(service).add(other));
+  }
+  const groups = new Map<string, { services: readonly string[]; networks: string[] }>();
+  for (const [network, found] of byNetwork) {
+    const services = [...found].toSorted();
+    const group = groups.get(services.join()) ?? { services, networks: [] };
+    group.networks.push(network);
+    groups.set(services.join(), group);
+  }
+  return [...groups.values()].map(({ services, networks }) => ({
+    services: listed(services, namedMax),
+    networks: `${networks.length === 1 ? 'network' : 'networks'} ${listed(networks, namedMax)}`,
+  }));
+}
+
+const namedMax = 5;
+
+export function formatUnseenImage({ image, services, waiting, isLookedFor }: UnseenImage): string {
+  const known = isLookedFor
+    ? 'is not in the cluster or on this host (registries were not checked)'
+    : 'is not in the cluster (the container engine and registries were not checked)';
+  const verb = services.length === 1 ? 'starts' : 'start';
+  const then = `${services.join(', ')} ${verb} once a host has the image`;
+  return [`image ${image} ${known}: ${then}`, ...formatWaiting(waiting)].join('; ');
+}
+
+export function formatImageToBuild({ service, image, from, isFallback }: ImageToBuild): string {
+  return isFallback
+    ? `${service}: ${image} would be pulled, or built from ${from} if no registry has it`
+    : `${service}: would be built from ${from}`;
+}
