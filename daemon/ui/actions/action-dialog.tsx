@@ -25,7 +25,7 @@ export function ActionDialog() {
 function Confirmation({ action }: { readonly action: Action }) {
   const problem = useSignal<string | null>(null);
   const words = useSignal<ActionLabels>({});
-  const preview = usePreview(action, { problem, words });
+  const preview = usePreview(action, problem, words);
   const labeled = { ...action, ...words.value };
   const progress = useSignal<string | null>(null);
   const typed = useSignal('');
@@ -67,12 +67,8 @@ function Confirmation({ action }: { readonly action: Action }) {
             <MessageText text={line} />
           </p>
         ))}
-        <Preview
-          answer={preview.value}
-          isInLines={action.isToldInLines === true}
-          effects={labeled.effects ?? []}
-          isFailed={problem.value !== null}
-        />
+        {preview.value !== null && <Preview action={labeled} answer={preview.value} />}
+        {preview.value === null && !isUnseen && <p class="muted">Computing the plan…</p>}
         <Problem text={problem.value} />
         {action.typed !== undefined && <Typed name={action.typed} typed={typed} field={next} />}
         <div class="buttons">
@@ -97,10 +93,8 @@ function Confirmation({ action }: { readonly action: Action }) {
 /** Performs the action's dry run. The result is null until the host responds. */
 function usePreview(
   action: Action,
-  {
-    problem,
-    words,
-  }: { readonly problem: Signal<string | null>; readonly words: Signal<ActionLabels> },
+  problem: Signal<string | null>,
+  words: Signal<ActionLabels>,
 ): Signal<ActionAnswer | null> {
   const preview = useSignal<ActionAnswer | null>(action.hasNoPlan === true ? {} : null);
   useEffect(() => {
@@ -139,18 +133,8 @@ function Typed({ name, typed, field }: TypedProps) {
   );
 }
 
-function Preview({
-  answer,
-  effects,
-  isFailed,
-  isInLines,
-}: {
-  readonly effects: readonly string[];
-  readonly answer: ActionAnswer | null;
-  readonly isFailed: boolean;
-  readonly isInLines: boolean;
-}) {
-  if (answer === null) return isFailed ? null : <p class="muted">Computing the plan…</p>;
+function Preview({ action, answer }: { readonly action: Action; readonly answer: ActionAnswer }) {
+  const { effects = [], isToldInLines: isInLines = false } = action;
   const plan = planIn(answer);
   if (plan !== null && !isInLines) return <Plan plan={plan} effects={effects} />;
   const lines = Array.isArray(answer.plan) ? (answer.plan as readonly string[]) : [];
@@ -169,10 +153,7 @@ function confirmLabel({ word }: Action, answer: ActionAnswer | null): string {
 }
 
 /** Runs a request and stores the message of any API error in `problem`. */
-async function attempt(
-  work: () => Promise<void>,
-  problem: { value: string | null },
-): Promise<void> {
+async function attempt(work: () => Promise<void>, problem: Signal<string | null>): Promise<void> {
   try {
     await work();
   } catch (error) {

@@ -5,6 +5,7 @@
 import { signal } from '@preact/signals';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
+import type { HistoryRow } from '../../operations/history/history-answers.ts';
 
 export interface Action {
   /** The dialog title, such as 'Scale mail to 3'. */
@@ -69,7 +70,7 @@ export interface Notice {
   readonly isProblem?: true;
 }
 
-/** The notification about the most recent action. `notice-dismissal.ts` dismisses it. */
+/** The notification about the most recent action. `scheduleDismissal` dismisses it. */
 export const notice = signal<Notice | null>(null);
 
 /** Shows a notification for an action that failed after its dialog was closed. */
@@ -82,4 +83,38 @@ export function planIn(answer: ActionAnswer): PlanAnswer | null {
   const { planned, plan } = answer;
   if (planned !== undefined && planned !== null) return planned;
   return plan !== undefined && plan !== null && 'steps' in plan ? plan : null;
+}
+
+/**
+ * Whether a configuration change can be undone. Older hosts omit `isUndoable`, so fall back to checking whether any
+ * field still has the value that the change set.
+ */
+export function isUndoable(edit: Pick<HistoryRow, 'isUndoable' | 'standing'>): boolean {
+  return edit.isUndoable ?? (edit.standing ?? 0) > 0;
+}
+
+const shownMs = 20_000;
+/** How often to check whether the user is still interacting with the notification. */
+const heldMs = 5_000;
+
+/** Schedules a callback and returns a function that cancels it. */
+export type Later = (ms: number, act: () => void) => () => void;
+
+const later: Later = (ms, act) => {
+  const timer = setTimeout(act, ms);
+  return () => clearTimeout(timer);
+};
+
+/**
+ * Dismisses a success notification after the user has had time to undo the action, and returns a function that cancels
+ * this. Errors stay until they are closed. The dismissal is postponed while `isHeld` is true, for example on hover.
+ */
+export function scheduleDismissal(shown: Notice, isHeld: () => boolean, wait = later): () => void {
+  if (shown.isProblem === true) return () => undefined;
+  let end = wait(shownMs, check);
+  function check(): void {
+    if (isHeld()) end = wait(heldMs, check);
+    else if (notice.peek() === shown) notice.value = null;
+  }
+  return () => end();
 }

@@ -3,8 +3,7 @@ import x from 'icon:x';
 import { useEffect, useRef } from 'preact/hooks';
 import { Icon } from '../parts/icon.tsx';
 import { StatusIcon } from '../parts/status-icon.tsx';
-import { notice, type Notice } from './action.ts';
-import { scheduleDismissal } from './notice-dismissal.ts';
+import { notice, scheduleDismissal, type Notice } from './action.ts';
 import { UndoNow } from './undo.tsx';
 
 export function NoticeBar() {

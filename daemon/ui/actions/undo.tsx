@@ -2,10 +2,9 @@
 import undo from 'icon:undo-2';
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import { useAnswer } from '../data/answer.ts';
-import { missingPermission } from '../data/permissions.ts';
 import { Icon } from '../parts/icon.tsx';
-import { confirmAction } from './action.ts';
-import { isUndoable } from './undoable.ts';
+import { confirmAction, isUndoable } from './action.ts';
+import { OperatorButton } from '../parts/operator-button.tsx';
 
 interface UndoProps {
   readonly edit: HistoryRow;
@@ -23,12 +22,11 @@ export function Undo({ edit, what = edit.message }: UndoProps) {
       word: 'Undo',
       done: `Reverted: ${what}`,
     });
-  const not = missingPermission('operator');
   return (
-    <button type="button" disabled={not !== undefined} title={not} onClick={ask}>
+    <OperatorButton onClick={ask}>
       <Icon shapes={undo} />
       Undo
-    </button>
+    </OperatorButton>
   );
 }
 

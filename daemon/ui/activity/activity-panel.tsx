@@ -2,15 +2,15 @@
 import x from 'icon:x';
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
-import { ApiError } from '../data/api.ts';
+import { ApiError, call } from '../data/api.ts';
 import { formatTime } from '../log/times.ts';
 import { Icon } from '../parts/icon.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { at as addressOf } from '../route.ts';
-import { fetchActivity } from './fetch-activity.ts';
-import type { ActivityPage } from './entry.ts';
-import { MinuteList } from './minute-list.tsx';
-import { UnreachableHosts } from './unreachable-hosts.tsx';
+import type { ActivityPage, ActivityQuery } from './entry.ts';
+import { MinuteList, UnreachableHosts } from './minute-list.tsx';
+import type { HistoryRow } from '../../operations/history/history-answers.ts';
+import type { MomentAnswer } from '../../operations/overview/overview-answers.ts';
 
 interface ActivityPanelProps {
   readonly at: string;
@@ -68,11 +68,8 @@ interface ActivityRowsProps extends ReturnType<typeof useActivityAround> {
   readonly none?: string | undefined;
 }
 
-export function ActivityRows({
-  found,
-  problem,
-  none = 'No activity was recorded in this minute.',
-}: ActivityRowsProps) {
+export function ActivityRows(props: ActivityRowsProps) {
+  const { found, problem, none = 'No activity was recorded in this minute.' } = props;
   if (problem !== null) return <Problem text={problem} />;
   if (found === null) return <p class="muted">Loading activity…</p>;
   return (
@@ -83,4 +80,22 @@ export function ActivityRows({
       <UnreachableHosts hosts={found.unheard} />
     </>
   );
+}
+
+/** The maximum number of configuration changes whose values are fetched in one request. */
+const changesWithValuesMax = 500;
+
+/** Fetches the activity of all hosts from the API. */
+export async function fetchActivity(
+  asked: ActivityQuery,
+  signal: AbortSignal,
+): Promise<ActivityPage> {
+  const moment = await call<MomentAnswer>('cluster/moment', asked, { signal });
+  const edits = moment.rows.filter(({ what }) => what === 'edit').length;
+  const valued = { values: true, before: moment.until, max: Math.min(edits, changesWithValuesMax) };
+  const history =
+    edits === 0 ? [] : await call<readonly HistoryRow[]>('history/ls', valued, { signal });
+  const byHash = new Map(history.map((row) => [row.hash, row]));
+  const rows = moment.rows.map((row) => ({ ...row, edit: byHash.get(row.hash ?? '') ?? null }));
+  return { ...moment, rows: rows.toReversed() };
 }

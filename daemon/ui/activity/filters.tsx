@@ -4,6 +4,7 @@ import { Choice, choicesOf } from '../parts/choice.tsx';
 import { Filter } from '../parts/filter.tsx';
 import { setQuery } from '../route.ts';
 import type { ActivityFilter } from './minutes.ts';
+import { Check } from '../add/field.tsx';
 
 export function filterIn(query: URLSearchParams): ActivityFilter {
   return {
@@ -15,7 +16,6 @@ export function filterIn(query: URLSearchParams): ActivityFilter {
 }
 
 export function ActivityFilters({ filter }: { readonly filter: ActivityFilter }) {
-  const { isPeople } = filter;
   const names = (rows: readonly { readonly name: string }[]) =>
     choicesOf(rows.map(({ name }) => name));
   return (
@@ -23,14 +23,11 @@ export function ActivityFilters({ filter }: { readonly filter: ActivityFilter })
       <Filter label="Search activity" hint="text, operator, value" />
       <Choice name="host" all="All hosts" choices={names(store.hosts.all())} />
       <Choice name="service" all="All services" choices={names(store.services.all())} />
-      <label class="check">
-        <input
-          type="checkbox"
-          checked={isPeople}
-          onChange={(event) => setQuery({ people: event.currentTarget.checked ? '1' : null })}
-        />
-        Operator changes only
-      </label>
+      <Check
+        word="Operator changes only"
+        isOn={filter.isPeople}
+        onChange={(isOn) => setQuery({ people: isOn ? '1' : null })}
+      />
     </search>
   );
 }

@@ -1,8 +1,16 @@
 /** Shows activity grouped by minute. Routine events are collapsed. */
+import pencil from 'icon:pencil';
 import { dayOf, formatDay, formatTime } from '../log/times.ts';
-import { EntryLine } from './entry-line.tsx';
 import { keyOf, type ActivityEntry } from './entry.ts';
-import { groupByMinute, type Minute } from './minutes.ts';
+import { groupByMinute, type Minute, type MergedEntry } from './minutes.ts';
+import { Undo } from '../actions/undo.tsx';
+import { formatChanges } from '../parts/format-changes.ts';
+import { Icon } from '../parts/icon.tsx';
+import { capitalizeMessage } from '../parts/sentence.ts';
+import { StatusIcon } from '../parts/status-icon.tsx';
+import { count } from '../../../crdt/listed.ts';
+import type { UnheardHost } from '../../operations/unreachable-host.ts';
+import { Warning } from '../actions/warning.tsx';
 
 export function MinuteList({ rows }: { readonly rows: readonly ActivityEntry[] }) {
   const minutes = groupByMinute(rows);
@@ -22,26 +30,87 @@ export function MinuteList({ rows }: { readonly rows: readonly ActivityEntry[] }
 }
 
 function MinuteRows({ minute: { told, routine } }: { readonly minute: Minute }) {
+  const line = (one: MergedEntry) => <EntryLine key={keyOf(one.row)} told={one} />;
   return (
     <div>
-      <ul>
-        {told.map((one) => (
-          <EntryLine key={keyOf(one.row)} told={one} />
-        ))}
-      </ul>
+      <ul>{told.map(line)}</ul>
       {routine.length > 0 && (
         <details class="routine">
-          <summary>
-            {routine.length === 1 ? '1 routine event' : `${routine.length} routine events`} from
-            Trellis
-          </summary>
-          <ul>
-            {routine.map((one) => (
-              <EntryLine key={keyOf(one.row)} told={one} />
-            ))}
-          </ul>
+          <summary>{count(routine.length, 'routine event')} from Trellis</summary>
+          <ul>{routine.map(line)}</ul>
         </details>
       )}
     </div>
+  );
+}
+
+const changesShown = 3;
+
+/** One entry in the activity list. A configuration change also shows the old and new values and an Undo button. */
+function EntryLine({ told }: { readonly told: MergedEntry }) {
+  const { row } = told;
+  return (
+    <li class={`happening ${row.what}`}>
+      <time dateTime={row.at} title={new Date(row.at).toLocaleString()}>
+        <span class="minute-part">{formatTime(row.at).slice(0, 5)}</span>
+        {formatTime(row.at).slice(5)}
+      </time>
+      {row.what === 'edit' ? <Edit row={row} /> : <Event {...told} />}
+    </li>
+  );
+}
+
+function Event({ row, hosts, again }: MergedEntry) {
+  const { severity, text } = row;
+  return (
+    <>
+      {severity === 'info' && <span class="sign" />}
+      {severity === 'warn' && <StatusIcon tone="warn" word="Warning" />}
+      {severity === 'alarm' && <StatusIcon tone="bad" word="Critical" />}
+      <span class="what">
+        {capitalizeMessage(text)}
+        {again !== null && (
+          <span class="muted">
+            {' '}
+            · {again.count} times since {formatTime(again.since)}
+          </span>
+        )}
+      </span>
+      <span class="muted">{hosts.join(', ')}</span>
+    </>
+  );
+}
+
+function Edit({ row }: { readonly row: ActivityEntry }) {
+  const { operator, text, edit } = row;
+  const words = formatChanges(edit?.changes ?? []);
+  const more = Math.max(0, words.length - changesShown) + (edit?.more ?? 0);
+  return (
+    <>
+      <span class="sign tone-busy">
+        <Icon shapes={pencil} label="Changed" />
+      </span>
+      <div class="what">
+        <b>{operator}</b> {text}
+        {words.slice(0, changesShown).map((change) => (
+          <p key={change} class="muted">
+            {change}
+          </p>
+        ))}
+        {more > 0 && <p class="muted">and {count(more, 'more change')}</p>}
+      </div>
+      {edit !== null && <Undo edit={edit} />}
+    </>
+  );
+}
+
+/** Warns about hosts that did not respond, so that missing entries are not mistaken for a lack of activity. */
+export function UnreachableHosts({ hosts }: { readonly hosts: readonly UnheardHost[] }) {
+  if (hosts.length === 0) return null;
+  return (
+    <Warning tone="unknown" word="Missing">
+      {hosts.map(({ host, reason }) => `${host} ${reason}`).join('; ')}. Only the most recent exit
+      of each container on these hosts is shown.
+    </Warning>
   );
 }

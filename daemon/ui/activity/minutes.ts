@@ -5,6 +5,8 @@
 import { formatChanges } from '../parts/format-changes.ts';
 import { matches } from '../parts/matches.ts';
 import type { ActivityEntry } from './entry.ts';
+import type { EventRow } from '../../operations/overview/overview-answers.ts';
+import type { HistoryRow } from '../../operations/history/history-answers.ts';
 
 export interface MergedEntry {
   readonly row: ActivityEntry;
@@ -27,24 +29,16 @@ const repeatsMax = 3;
 
 /** Groups entries by minute. Both the input and the result are sorted newest first. */
 export function groupByMinute(all: readonly ActivityEntry[]): readonly Minute[] {
-  const repeats = repeatsIn(all);
-  const rows = all.filter((row) => !isBetween(row, repeats));
-  const minutes = new Map<string, Map<string, { row: ActivityEntry; hosts: string[] }>>();
-  for (const row of rows) {
-    const at = `${row.at.slice(0, 16)}:00Z`;
-    const minute = minutes.get(at) ?? new Map<string, { row: ActivityEntry; hosts: string[] }>();
-    minutes.set(at, minute);
-    const key = row.hash ?? `${row.what} ${row.text}`;
-    const known = minute.get(key);
-    const host = row.host === null ? [] : [row.host];
-    if (known === undefined) minute.set(key, { row, hosts: host });
-    else if (host.length > 0 && !known.hosts.includes(host[0] ?? '')) known.hosts.push(...host);
-  }
+  const { hidden, summaries } = collapseRepeats(all);
+  const rows = all.filter((row) => !hidden.has(row));
+  const minutes = Map.groupBy(rows, ({ at }) => `${at.slice(0, 16)}:00Z`);
   return [...minutes].map(([at, minute]) => {
-    const told = [...minute.values()].map((one) => ({
-      ...one,
-      again: repeatSummary(one.row, repeats),
-    }));
+    const reports = Map.groupBy(minute, ({ hash, what, text }) => hash ?? `${what} ${text}`);
+    const told = [...reports.values()].map((same): MergedEntry => {
+      const row = same[0] as ActivityEntry;
+      const hosts = [...new Set(same.flatMap(({ host }) => host ?? []))];
+      return { row, hosts, again: summaries.get(row) ?? null };
+    });
     return {
       at,
       told: told.filter(({ row }) => !isRoutine(row)),
@@ -53,30 +47,19 @@ export function groupByMinute(all: readonly ActivityEntry[]): readonly Minute[] 
   });
 }
 
-type Repeats = ReadonlyMap<string, readonly ActivityEntry[]>;
-
 /** Finds repeated events. Without collapsing them, a process that fails every minute would crowd out all other activity. */
-function repeatsIn(rows: readonly ActivityEntry[]): Repeats {
-  const groups = Map.groupBy(
-    rows.filter(({ what }) => what !== 'edit'),
-    repeatKey,
-  );
-  return new Map([...groups].filter(([, group]) => group.length > repeatsMax));
-}
-
-function repeatKey({ what, host, text }: ActivityEntry): string {
-  return `${what} ${host} ${text}`;
-}
-
-function isBetween(row: ActivityEntry, repeats: Repeats): boolean {
-  const group = row.what === 'edit' ? undefined : repeats.get(repeatKey(row));
-  return group !== undefined && row !== group[0] && row !== group.at(-1);
-}
-
-function repeatSummary(row: ActivityEntry, repeats: Repeats): MergedEntry['again'] {
-  const group = repeats.get(repeatKey(row));
-  if (group === undefined || row !== group[0]) return null;
-  return { count: group.length, since: group.at(-1)?.at ?? row.at };
+function collapseRepeats(rows: readonly ActivityEntry[]) {
+  const hidden = new Set<ActivityEntry>();
+  const summaries = new Map<ActivityEntry, MergedEntry['again']>();
+  const events = rows.filter(({ what }) => what !== 'edit');
+  const groups = Map.groupBy(events, ({ what, host, text }) => `${what} ${host} ${text}`);
+  for (const group of groups.values()) {
+    const [newest, oldest] = [group[0], group.at(-1)];
+    if (group.length <= repeatsMax || newest === undefined || oldest === undefined) continue;
+    summaries.set(newest, { count: group.length, since: oldest.at });
+    for (const row of group.slice(1, -1)) hidden.add(row);
+  }
+  return { hidden, summaries };
 }
 
 function isRoutine({ what, severity, kind = '' }: ActivityEntry): boolean {
@@ -128,4 +111,32 @@ function isAbout(row: ActivityEntry, service: string): boolean {
       const rest = word.startsWith(service) ? word.slice(service.length) : null;
       return rest !== null && /^(?:(?:-[\da-f]{6})?-\d+)?$/.test(rest);
     });
+}
+
+/**
+ * Merges recent events and configuration changes into one list, newest first. Duplicates and routine events are left
+ * out.
+ */
+export function recentActivity(
+  events: readonly EventRow[],
+  edits: readonly HistoryRow[],
+  max: number,
+): readonly MergedEntry[] {
+  const rows: readonly ActivityEntry[] = [
+    ...events.map((event) => ({ ...event, what: 'event' as const, edit: null })),
+    ...edits.map((edit) => ({
+      at: edit.at,
+      what: 'edit' as const,
+      host: null,
+      severity: 'info' as const,
+      text: edit.message,
+      hash: edit.hash,
+      operator: edit.operator,
+      edit,
+    })),
+  ];
+  const newest = rows.toSorted((a, b) => Date.parse(b.at) - Date.parse(a.at));
+  return groupByMinute(newest)
+    .flatMap(({ told }) => told)
+    .slice(0, max);
 }

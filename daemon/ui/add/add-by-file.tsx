@@ -2,17 +2,14 @@
  * The form that adds services from a Compose file, a Trellis file or a `docker run` command, which can be dropped,
  * selected or pasted.
  */
+import x from 'icon:x';
 import upload from 'icon:upload';
-import { useMemo } from 'preact/hooks';
+import { useMemo, useEffect, useRef } from 'preact/hooks';
 import { isComposeText } from '../../compose/compose-text.ts';
 import { Icon } from '../parts/icon.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { openAppliedServices } from './applied.ts';
-import { ExtraFileList } from './extra-file-list.tsx';
 import { filesIn } from './dropped.ts';
-import { FileChoices } from './file-choices.tsx';
-import { nameOf } from './file-name.ts';
-import { FilePlan } from './file-plan.ts';
+import { FilePlan, nameOf, type ApplyError } from './file-plan.ts';
 import { FileText } from './file-text.tsx';
 import {
   add,
@@ -23,9 +20,15 @@ import {
   fingerprint,
   notes,
   problem,
-  blockingReason,
+  beside,
+  sourcesOf,
 } from './new-file.ts';
-import { Notes, PlanPart } from './plan-part.tsx';
+import { Notes, PlanPart, openAppliedServices, missingSecrets } from './plan-part.tsx';
+import { size } from '../data/size.ts';
+import { rolesNow, store } from '../data/store.ts';
+import { Field, Check } from './field.tsx';
+import { fieldAsked } from './cli-flags.ts';
+import { submitting } from '../parts/forms.ts';
 
 const example = 'services:\n  web:\n    image: nginx:1.29\n    ports: ["8080:80"]';
 
@@ -36,10 +39,7 @@ export function AddByFile() {
   return (
     <form
       class="add"
-      onSubmit={(event) => {
-        event.preventDefault();
-        void previewFile(plan);
-      }}
+      onSubmit={submitting(() => void previewFile(plan))}
       onDragOver={(event) => event.preventDefault()}
       onDrop={(event) => {
         event.preventDefault();
@@ -58,12 +58,12 @@ export function AddByFile() {
           placeholder={example}
         />
         <ExtraFileList />
-        <FileChoices isCompose={isComposeText(text.value)} refusal={refusal} />
+        {isComposeText(text.value) ? <ComposeChoices refusal={refusal} /> : <SourceChoice />}
       </section>
       <PlanPart
         plan={plan}
         of={fingerprint(fileNow())}
-        not={blockingReason(text.value)}
+        not={text.value.trim() === '' ? 'Choose or paste a file first' : missingSecrets(text.value)}
         look={(more) => void previewFile(plan, more)}
         title={`Apply ${nameOf(fileName.value)}`}
         done={`Applied ${fileName.value || 'the file'}`}
@@ -99,5 +99,108 @@ function Choose() {
         file or a <code>docker run</code> command below.
       </span>
     </div>
+  );
+}
+
+const filesShown = 50;
+
+/** Lists the additional files that are uploaded with a Compose file. */
+function ExtraFileList() {
+  const files = beside.value;
+  if (files.length === 0) return null;
+  return (
+    <div>
+      <h2>Additional files</h2>
+      <ul class="beside">
+        {files.slice(0, filesShown).map(({ path, bytes }) => (
+          <li key={path}>
+            <code>{path}</code> <span class="muted">{size(bytes.length)}</span>
+            <button
+              type="button"
+              class="plain"
+              aria-label={`Remove ${path}`}
+              onClick={() => (beside.value = files.filter((file) => file.path !== path))}
+            >
+              <Icon shapes={x} />
+            </button>
+          </li>
+        ))}
+      </ul>
+      {files.length > filesShown && <p class="muted">{files.length - filesShown} more</p>}
+    </div>
+  );
+}
+
+/** The options that a Compose file does not specify. The daemon's validation error may require one of them to be set. */
+function ComposeChoices({ refusal }: { readonly refusal: ApplyError | null }) {
+  const { project, role, beginOn, isEmpty } = fields();
+  const element = useRef<HTMLDetailsElement>(null);
+  const asked = refusal === null ? null : fieldAsked(refusal.text);
+  // Keep the options section open once an error has opened it, so that it does not collapse while the user fills it in.
+  const isNeeded = useRef(false);
+  isNeeded.current ||= asked !== null || refusal?.errors.length === 0;
+  useEffect(() => {
+    if (asked !== null)
+      element.current?.querySelector<HTMLElement>(`[data-field="${asked}"]`)?.focus();
+  }, [refusal]);
+  return (
+    <details ref={element} open={isNeeded.current}>
+      <summary>Options: project, role, initial host</summary>
+      <div class="fields below">
+        <Field
+          label="Project"
+          name="Project"
+          hint="Defaults to the project name in the file"
+          text={project}
+        />
+        <Field
+          label="Role"
+          name="Role"
+          hint="The project runs on hosts that have this role"
+          placeholder="Optional if there is only one role"
+          choices={rolesNow()}
+          text={role}
+        />
+        <Field
+          label="Initial host"
+          name="Initial host"
+          hint="The host that first stores the data, which can later move automatically"
+          placeholder="Any host"
+          choices={store.hosts.all().map(({ name }) => name)}
+          text={beginOn}
+        />
+        <Check
+          word="Start empty, even if Docker already has data for this project"
+          isOn={isEmpty.value !== ''}
+          onChange={(isOn) => (isEmpty.value = isOn ? 'yes' : '')}
+        />
+      </div>
+    </details>
+  );
+}
+
+/**
+ * Lets the user choose which previously applied file this one replaces. The choice is needed because applied files are
+ * identified by their full path, and the browser knows only the file name.
+ */
+function SourceChoice() {
+  const { fileName, source } = fields();
+  const known = sourcesOf(fileName.value).filter((one) => one !== fileName.value);
+  if (known.length === 0) return null;
+  return (
+    <label class="field">
+      Previously applied as
+      <select
+        value={fileNow().source}
+        onChange={(event) => (source.value = event.currentTarget.value)}
+      >
+        {known.map((one) => (
+          <option key={one} value={one}>
+            {one}
+          </option>
+        ))}
+        <option value={fileName.value}>None (this is a different file)</option>
+      </select>
+    </label>
   );
 }

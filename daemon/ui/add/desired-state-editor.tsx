@@ -5,12 +5,13 @@
 import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { discard, draft } from '../data/drafts.ts';
-import { StatusIcon } from '../parts/status-icon.tsx';
 import { go } from '../route.ts';
 import { FilePlan, type PreparedFile, type ApplyOptions } from './file-plan.ts';
 import { FileText } from './file-text.tsx';
-import { PlanPart } from './plan-part.tsx';
-import { missingIn, restoreSecrets, withoutSecrets } from './secrets.ts';
+import { PlanPart, missingSecrets } from './plan-part.tsx';
+import { restoreSecrets, withoutSecrets } from './secrets.ts';
+import { Warning } from '../actions/warning.tsx';
+import { submitting } from '../parts/forms.ts';
 
 interface DesiredStateEditorProps {
   /** The name of the service or project. */
@@ -40,29 +41,16 @@ export function DesiredStateEditor(props: DesiredStateEditorProps) {
     return { text: typed, isOlder: isOther && typed.peek() !== was };
   }, []);
   const plan = useMemo(() => new FilePlan(), []);
-  const missing = missingIn(text.value);
   const look = (more?: ApplyOptions): void =>
     void plan.look(text.peek(), () => bring(text.peek()), more);
   return (
-    <form
-      class="add"
-      onSubmit={(event) => {
-        event.preventDefault();
-        look();
-      }}
-    >
+    <form class="add" onSubmit={submitting(look)}>
       <section class="card file">
         {children}
         {isOlder && (
-          <p class="warning">
-            <StatusIcon tone="warn" word="Warning" />
-            <span>
-              Someone else changed {name} after you started editing. The plan shows the differences.
-            </span>
-            <button type="button" onClick={() => (text.value = was)}>
-              Discard my changes
-            </button>
-          </p>
+          <Warning button={{ word: 'Discard my changes', act: () => (text.value = was) }}>
+            Someone else changed {name} after you started editing. The plan shows the differences.
+          </Warning>
         )}
         <FileText
           label={label}
@@ -75,13 +63,7 @@ export function DesiredStateEditor(props: DesiredStateEditorProps) {
       <PlanPart
         plan={plan}
         of={text.value}
-        not={
-          text.value === was
-            ? 'No changes yet'
-            : missing.length > 0
-              ? `Enter ${missing.join(', ')} again: secrets are not saved in drafts`
-              : undefined
-        }
+        not={text.value === was ? 'No changes yet' : missingSecrets(text.value)}
         look={look}
         title={`Update ${name}`}
         done={`Updated ${name}`}

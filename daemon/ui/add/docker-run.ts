@@ -3,8 +3,8 @@
  * command becomes one service of the same project. Anything that cannot be converted is reported in a note.
  */
 import { hasValue, runFlags, shortFlags, runSynonyms } from './run-flags.ts';
-import { commandsIn, type Command } from './shell-words.ts';
-import { yamlText, type Plain } from './yaml-text.ts';
+import { commandsIn, splitPair, type Command } from './shell-words.ts';
+import { yamlText, unlessEmpty, type Plain } from './yaml-text.ts';
 
 export interface Converted {
   readonly text: string;
@@ -32,7 +32,7 @@ export function convertDockerRun(text: string): Converted | { readonly fault: st
   const { runs, notes } = read;
   if (runs.some(({ image }) => image === ''))
     return { fault: 'The command has no image. Add the image name after the flags.' };
-  return { text: yamlText(fileOf(runs)), notes };
+  return { text: composeText(runs), notes };
 }
 
 interface Runs {
@@ -87,18 +87,11 @@ export interface Run {
   readonly fields: Fields;
   readonly networks: string[];
   readonly aliases: string[];
-  readonly volumes: Set<string>;
+  readonly volumes: string[];
 }
 
 function readRun(words: Command, notes: string[]): Run {
-  const run: Run = {
-    name: '',
-    image: '',
-    fields: {},
-    networks: [],
-    aliases: [],
-    volumes: new Set(),
-  };
+  const run: Run = { name: '', image: '', fields: {}, networks: [], aliases: [], volumes: [] };
   let at = 0;
   for (; at < words.length; at++) {
     const word = words[at] ?? '';
@@ -113,8 +106,13 @@ function readRun(words: Command, notes: string[]): Run {
       if (known === undefined || known.as === 'lost')
         notes.push(`\`--${name}${given === '' ? '' : ` ${given}`}\` was ignored`);
       else if (known.as === 'special') readSpecial(run, name, given, notes);
-      else if (known.as !== 'nothing') put(run.fields, known, given);
-      noteEmptyVariable(name, given, notes);
+      else if (known.as === 'many') append(run.fields, known.field, given);
+      else if (known.as === 'flag') run.fields[known.field] = given !== 'false';
+      else if (known.as === 'text') run.fields[known.field] = given;
+      if (name === 'env' && !given.includes('='))
+        notes.push(
+          `\`-e ${given}\` takes its value from the shell environment; add the value to the file`,
+        );
     }
   }
   if (words[at] === '--') at++;
@@ -147,21 +145,8 @@ function flagsOf(word: string): readonly { name: string; value?: string }[] {
   return found;
 }
 
-function put(
-  fields: Fields,
-  flag: { readonly as: 'text' | 'many' | 'flag'; readonly field: string },
-  value: string,
-): void {
-  const { as, field } = flag;
-  if (as === 'many') fields[field] = [...((fields[field] ?? []) as readonly Plain[]), value];
-  else fields[field] = as === 'flag' ? value !== 'false' : value;
-}
-
-function noteEmptyVariable(flag: string, value: string, notes: string[]): void {
-  if (flag === 'env' && !value.includes('='))
-    notes.push(
-      `\`-e ${value}\` takes its value from the shell environment; add the value to the file`,
-    );
+function append(fields: Fields, field: string, value: Plain): void {
+  fields[field] = [...((fields[field] ?? []) as readonly Plain[]), value];
 }
 
 function readSpecial(run: Run, name: string, value: string, notes: string[]): void {
@@ -169,7 +154,7 @@ function readSpecial(run: Run, name: string, value: string, notes: string[]): vo
   const into = (field: string, key: string, entry: Plain): void => {
     fields[field] = { ...((fields[field] ?? {}) as Record<string, Plain>), [key]: entry };
   };
-  const [key = '', ...rest] = value.split('=');
+  const [key, setting] = splitPair(value);
   if (name === 'name') run.name = value;
   else if (name === 'network') readNetwork(run, value, notes);
   else if (name === 'network-alias') run.aliases.push(value);
@@ -182,10 +167,10 @@ function readSpecial(run: Run, name: string, value: string, notes: string[]): vo
   else if (name === 'log-driver') into('logging', 'driver', value);
   else if (name === 'log-opt') {
     const { options = {} } = (fields['logging'] ?? {}) as { options?: Record<string, Plain> };
-    into('logging', 'options', { ...options, [key]: rest.join('=') });
+    into('logging', 'options', { ...options, [key]: setting });
   } else if (name === 'stop-timeout') fields['stop_grace_period'] = `${value}s`;
   else if (name === 'ulimit') {
-    const [soft = '', hard = soft] = rest.join('=').split(':');
+    const [soft = '', hard = soft] = setting.split(':');
     into('ulimits', key, soft === hard ? Number(soft) : { soft: Number(soft), hard: Number(hard) });
   }
 }
@@ -206,12 +191,9 @@ function readNetwork(run: Run, value: string, notes: string[]): void {
 
 function addVolume(run: Run, value: string): void {
   const [source = '', target] = value.split(':');
-  if (target !== undefined && isVolumeName(source)) run.volumes.add(source);
-  put(run.fields, { as: 'many', field: 'volumes' }, value);
-}
-
-function isVolumeName(source: string): boolean {
-  return /^[A-Za-z0-9][\w.-]*$/.test(source);
+  const isNamed = target !== undefined && /^[A-Za-z0-9][\w.-]*$/.test(source);
+  if (isNamed) run.volumes.push(source);
+  append(run.fields, 'volumes', value);
 }
 
 /** Parses a `--mount` value, such as `type=bind,source=./conf,target=/etc/app,readonly`. */
@@ -222,48 +204,33 @@ function addMount(run: Run, value: string): void {
   const target = given['target'] ?? given['dst'] ?? given['destination'] ?? '';
   const isReadOnly = ['readonly', 'ro'].some((word) => word in given && given[word] !== 'false');
   const size = given['tmpfs-size'];
-  if (type === 'volume' && source !== undefined) run.volumes.add(source);
-  const mount: Plain = {
+  if (type === 'volume' && source !== undefined) run.volumes.push(source);
+  append(run.fields, 'volumes', {
     type,
-    ...(source === undefined ? {} : { source }),
+    source,
     target,
-    ...(isReadOnly ? { read_only: true } : {}),
-    ...(size === undefined ? {} : { tmpfs: { size } }),
-  };
-  run.fields['volumes'] = [...((run.fields['volumes'] ?? []) as readonly Plain[]), mount];
+    read_only: isReadOnly || undefined,
+    tmpfs: size === undefined ? undefined : { size },
+  });
 }
 
 function pairsOf(text: string): Record<string, string> {
-  return Object.fromEntries(
-    text.split(',').map((part) => {
-      const [key = '', ...rest] = part.split('=');
-      return [key, rest.join('=')];
-    }),
-  );
+  return Object.fromEntries(text.split(',').map(splitPair));
 }
 
-function fileOf(runs: readonly Run[]): Record<string, Plain> {
-  const named = runs.map((run) => ({ run, name: run.name || imageBaseName(run.image) }));
-  const [first] = named;
-  const project = plainName(first?.name ?? '');
-  const services = Object.fromEntries(
-    named.map(({ run, name }) => [
-      runs.length === 1 ? soleName(run, project) : name,
-      serviceOf(run),
-    ]),
-  );
-  const declared = (names: Iterable<string>): Record<string, Plain> | undefined => {
-    const all = [...new Set(names)].map((name) => [name, {}]);
-    return all.length === 0 ? undefined : (Object.fromEntries(all) as Record<string, Plain>);
-  };
-  const volumes = declared(runs.flatMap((run) => [...run.volumes]));
-  const networks = declared(runs.flatMap((run) => run.networks));
-  return {
+function composeText(runs: readonly Run[]): string {
+  const nameOf = (run: Run): string => run.name || imageBaseName(run.image);
+  const project = plainName(runs.map(nameOf)[0] ?? '');
+  const serviceName = (run: Run): string =>
+    runs.length === 1 ? soleName(run, project) : nameOf(run);
+  const declared = (names: readonly string[]): Plain | undefined =>
+    unlessEmpty(Object.fromEntries(names.map((name) => [name, {}])));
+  return yamlText({
     name: project,
-    services,
-    ...(volumes === undefined ? {} : { volumes }),
-    ...(networks === undefined ? {} : { networks }),
-  };
+    services: Object.fromEntries(runs.map((run) => [serviceName(run), serviceOf(run)])),
+    volumes: declared(runs.flatMap((run) => run.volumes)),
+    networks: declared(runs.flatMap((run) => run.networks)),
+  });
 }
 
 /**
@@ -290,16 +257,9 @@ export function plainName(name: string): string {
 
 function serviceOf({ image, fields, networks, aliases }: Run): Plain {
   const { command, ...others } = fields;
-  const joined: Plain | undefined =
-    networks.length === 0
-      ? undefined
-      : aliases.length === 0
-        ? networks
-        : Object.fromEntries(networks.map((name) => [name, { aliases }]));
-  return {
-    image,
-    ...(command === undefined ? {} : { command }),
-    ...others,
-    ...(joined === undefined ? {} : { networks: joined }),
-  };
+  const joined =
+    aliases.length === 0
+      ? networks
+      : Object.fromEntries(networks.map((name) => [name, { aliases }]));
+  return { image, command, ...others, networks: unlessEmpty(joined) };
 }

@@ -4,21 +4,20 @@ import type { ExtraFile } from './extra-files.ts';
 const filesMax = 2_000;
 const bytesMax = 32 << 20;
 
+/** Files that the user has dropped or selected, before they are read. */
+export type ChosenFiles = readonly (readonly [path: string, file: File])[];
+
 const composeNames = ['compose.yaml', 'compose.yml', 'docker-compose.yaml', 'docker-compose.yml'];
 
 /** Returns the path of the file to apply, or null if there are only additional files. */
 function mainOf(paths: readonly string[]): string | null {
-  const byDepth = paths.toSorted((a, b) => depthOf(a) - depthOf(b));
+  const byDepth = paths.toSorted((a, b) => a.split('/').length - b.split('/').length);
   const compose = composeNames.flatMap(
     (name) => byDepth.find((path) => path.split('/').at(-1) === name) ?? [],
   )[0];
   if (compose !== undefined) return compose;
   const texts = byDepth.filter((path) => /\.(ya?ml|json)$/i.test(path));
   return texts.length === 1 ? (texts[0] ?? null) : null;
-}
-
-function depthOf(path: string): number {
-  return path.split('/').length;
 }
 
 export interface SplitFiles {
@@ -48,9 +47,7 @@ export function splitMainFile(files: readonly ExtraFile[], hasCompose: boolean):
 }
 
 /** Reads the contents of the files. Throws RangeError if they exceed the upload limits. */
-export async function readFiles(
-  files: readonly (readonly [path: string, file: File])[],
-): Promise<readonly ExtraFile[]> {
+export async function readFiles(files: ChosenFiles): Promise<readonly ExtraFile[]> {
   const bytes = files.reduce((sum, [, { size }]) => sum + size, 0);
   if (files.length > filesMax || bytes > bytesMax)
     throw new RangeError(
@@ -62,9 +59,7 @@ export async function readFiles(
 }
 
 /** Lists the dropped files, including the contents of directories. Must be called during the drop event. */
-export async function filesIn({
-  items,
-}: DataTransfer): Promise<readonly (readonly [string, File])[]> {
+export async function filesIn({ items }: DataTransfer): Promise<ChosenFiles> {
   const entries = [...items].flatMap((item) => item.webkitGetAsEntry() ?? []);
   const found: (readonly [string, File])[] = [];
   const take = async (entry: FileSystemEntry): Promise<void> => {

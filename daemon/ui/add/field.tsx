@@ -1,4 +1,4 @@
-/** A form field with a hint or a validation error below it. */
+/** Form controls: a text field with a hint or a validation error below it, and a checkbox. */
 import type { Signal } from '@preact/signals';
 import { useId } from 'preact/hooks';
 
@@ -19,17 +19,7 @@ interface FieldProps {
 }
 
 export function Field(props: FieldProps) {
-  const {
-    label,
-    text,
-    fault,
-    hint,
-    placeholder = '',
-    choices = [],
-    rows,
-    isCode = false,
-    name,
-  } = props;
+  const { label, text, fault, hint, placeholder = '', choices = [], rows } = props;
   const id = useId();
   const shared = {
     value: text,
@@ -37,10 +27,11 @@ export function Field(props: FieldProps) {
     spellcheck: false,
     autocapitalize: 'none' as const,
     autocomplete: 'off' as const,
-    class: isCode ? 'mono' : '',
-    'data-field': name,
+    class: props.isCode === true ? 'mono' : '',
+    'data-field': props.name,
     'aria-invalid': fault !== undefined,
     'aria-describedby': `${id}-more`,
+    onInput: (event: Event) => (text.value = (event.currentTarget as HTMLInputElement).value),
   };
   return (
     <div class="field">
@@ -54,14 +45,9 @@ export function Field(props: FieldProps) {
               : props.isPassword === true
                 ? { type: 'password' }
                 : { type: 'text' })}
-            onInput={(event) => (text.value = event.currentTarget.value)}
           />
         ) : (
-          <textarea
-            {...shared}
-            rows={rows}
-            onInput={(event) => (text.value = event.currentTarget.value)}
-          />
+          <textarea {...shared} rows={rows} />
         )}
       </label>
       <small id={`${id}-more`} class={fault === undefined ? 'muted' : 'fault'}>
@@ -75,5 +61,24 @@ export function Field(props: FieldProps) {
         </datalist>
       )}
     </div>
+  );
+}
+
+interface CheckProps {
+  readonly word: string;
+  readonly isOn: boolean;
+  readonly onChange: (isOn: boolean) => void;
+}
+
+export function Check({ word, isOn, onChange }: CheckProps) {
+  return (
+    <label class="check">
+      <input
+        type="checkbox"
+        checked={isOn}
+        onChange={(event) => onChange(event.currentTarget.checked)}
+      />
+      {word}
+    </label>
   );
 }

@@ -129,3 +129,8 @@ function toApplyError(error: unknown): ApplyError {
   const errors = Array.isArray(details?.['errors']) ? (details['errors'] as FileError[]) : [];
   return { text: message ?? '', errors, isStale: code === 'STALE' };
 }
+
+/** Returns the name that error messages use for a file. `fileName` is '' for pasted text. */
+export function nameOf(fileName: string): string {
+  return fileName || 'the pasted text';
+}

@@ -21,37 +21,30 @@ interface FileTextProps {
   readonly onPasted?: (pasted: string, before: string) => string | null;
 }
 
-export function FileText({
-  label,
-  text,
-  errors,
-  fileName,
-  placeholder = '',
-  onPasted,
-}: FileTextProps) {
+export function FileText(props: FileTextProps) {
+  const { label, text, errors, fileName, placeholder = '', onPasted } = props;
   const field = useRef<HTMLTextAreaElement>(null);
-  const lines = text.value.split('\n').length;
+  const lines = text.value.split('\n');
+  const wrong = new Set(errors.filter(({ file }) => file === fileName).map(({ line }) => line));
   const show = (line: number): void => {
-    const before = text
-      .peek()
-      .split('\n')
-      .slice(0, line - 1);
+    const before = lines.slice(0, line - 1);
     const from = before.reduce((sum, one) => sum + one.length + 1, 0);
-    const end = text.peek().indexOf('\n', from);
     field.current?.focus();
-    field.current?.setSelectionRange(from, end < 0 ? text.peek().length : end);
+    field.current?.setSelectionRange(from, from + (lines[line - 1]?.length ?? 0));
   };
   return (
     <div class="file-text">
       <div class="file-lines">
-        {lines <= numberedMax && (
-          <Numbers lines={lines} errors={errors.filter(({ file }) => file === fileName)} />
+        {lines.length <= numberedMax && (
+          <pre class="numbers" aria-hidden="true">
+            {lines.map((_, i) => (wrong.has(i + 1) ? <b key={i}>{`${i + 1}\n`}</b> : `${i + 1}\n`))}
+          </pre>
         )}
         <textarea
           ref={field}
           aria-label={label}
           aria-invalid={errors.length > 0}
-          rows={Math.min(numberedMax, Math.max(rowsMin, lines))}
+          rows={Math.min(numberedMax, Math.max(rowsMin, lines.length))}
           spellcheck={false}
           autocapitalize="none"
           autocomplete="off"
@@ -100,21 +93,4 @@ function paste(
   event.preventDefault();
   place.setRangeText(meant, from, to, 'end');
   text.value = place.value;
-}
-
-function Numbers({
-  lines,
-  errors,
-}: {
-  readonly lines: number;
-  readonly errors: readonly FileError[];
-}) {
-  const wrong = new Set(errors.map(({ line }) => line));
-  return (
-    <pre class="numbers" aria-hidden="true">
-      {Array.from({ length: lines }, (_, i) =>
-        wrong.has(i + 1) ? <b key={i}>{`${i + 1}\n`}</b> : `${i + 1}\n`,
-      )}
-    </pre>
-  );
 }

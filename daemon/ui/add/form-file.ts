@@ -1,7 +1,8 @@
 /** Converts the new-service form into a desired-state file, and maps errors in that file back to form fields. */
 import { parseSize } from '../../../crdt/durations.ts';
 import { splitWords } from '../../../crdt/compose/shell-words.ts';
-import { yamlText, type Plain } from './yaml-text.ts';
+import { yamlText, unlessEmpty, type Plain } from './yaml-text.ts';
+import { splitPair } from './shell-words.ts';
 
 export const formFields = [
   'name',
@@ -39,12 +40,12 @@ export function validateForm(form: Form): FieldErrors {
   if (badPort !== undefined)
     faults.port = `${badPort} is not a valid port; use a form like 80 or 8080:80`;
   if (splitWords(form.command) === null) faults.command = 'The command has an unclosed quote';
-  const badLine = lines(form.env).find((line) => !/^[A-Za-z_][\w.-]*=/.test(line));
+  const badLine = linesOf(form.env).find((line) => !/^[A-Za-z_][\w.-]*=/.test(line));
   if (badLine !== undefined) faults.env = `${badLine.slice(0, 40)} is not in the form NAME=value`;
   if (!/^\d{0,5}$/.test(form.count.trim())) faults.count = 'Enter a whole number';
   if (form.memory.trim() !== '' && parseSize(form.memory.trim()) === null)
     faults.memory = 'Enter a size, such as 512m';
-  const badPath = lines(form.data).find((line) => !/^\/[^:\s]+$/.test(line));
+  const badPath = linesOf(form.data).find((line) => !/^\/[^:\s]+$/.test(line));
   if (badPath !== undefined)
     faults.data = `${badPath} is not an absolute container path, such as /var/lib/db`;
   if (form.health.trim() !== '' && words(form.port).length === 0)
@@ -56,39 +57,28 @@ export function formToYaml(form: Form, { mayMove }: FormOptions): string {
   const name = form.name.trim();
   const role = form.role.trim();
   const ports = words(form.port).flatMap((word) => portOf(word) ?? []);
-  const data = lines(form.data);
-  const command = splitWords(form.command) ?? [];
+  const data = linesOf(form.data);
   const health = form.health.trim();
   const memory = form.memory.trim();
   const count = Number(form.count.trim() || '1');
+  const hasData = data.length > 0;
+  const service = {
+    role,
+    image: form.image.trim(),
+    command: unlessEmpty(splitWords(form.command) ?? []),
+    // A service with persistent data runs as a single instance on the host that has the data.
+    ...(hasData ? { follows: name, ...mounts(data) } : { count: { perRole: count } }),
+    ports: unlessEmpty(ports),
+    env: unlessEmpty(Object.fromEntries(linesOf(form.env).map(splitPair))),
+    resources: memory === '' ? undefined : { memory },
+    health: health === '' ? undefined : { http: { port: ports[0]?.name ?? '', path: health } },
+  };
+  const replication = mayMove ? { driver: 'sync', exclusive: true } : {};
+  const storage = { role, path: `/srv/trellis/${name}`, ...replication };
   return yamlText({
     apiVersion: 'trellis/v1',
-    services: {
-      [name]: {
-        role,
-        image: form.image.trim(),
-        ...(command.length === 0 ? {} : { command }),
-        // A service with persistent data runs as a single instance on the host that has the data.
-        ...(data.length === 0 ? { count: { perRole: count } } : { follows: name, ...mounts(data) }),
-        ...(ports.length === 0 ? {} : { ports }),
-        ...(lines(form.env).length === 0 ? {} : { env: variables(form.env) }),
-        ...(memory === '' ? {} : { resources: { memory } }),
-        ...(health === ''
-          ? {}
-          : { health: { http: { port: ports[0]?.name ?? '', path: health } } }),
-      },
-    },
-    ...(data.length === 0
-      ? {}
-      : {
-          storage: {
-            [name]: {
-              role,
-              path: `/srv/trellis/${name}`,
-              ...(mayMove ? { driver: 'sync', exclusive: true } : {}),
-            },
-          },
-        }),
+    services: { [name]: service },
+    storage: hasData ? { [name]: storage } : undefined,
   });
 }
 
@@ -136,16 +126,8 @@ function partOf(path: string): string {
   return path.replaceAll(/[^A-Za-z0-9._@+-]+/g, '-').replaceAll(/^[-.]+|-+$/g, '') || 'data';
 }
 
-function variables(text: string): Record<string, Plain> {
-  return Object.fromEntries(
-    lines(text).map((line) => {
-      const at = line.indexOf('=');
-      return [line.slice(0, at), line.slice(at + 1)];
-    }),
-  );
-}
-
-function lines(text: string): readonly string[] {
+/** Returns the trimmed lines of a text, without blank lines and comments. */
+export function linesOf(text: string): readonly string[] {
   return text
     .split('\n')
     .map((line) => line.trim())

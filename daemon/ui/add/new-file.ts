@@ -8,9 +8,9 @@ import type { ExtraFile } from './extra-files.ts';
 import type { UploadedFile, Choices } from './prepare-file.ts';
 import { isComposeText } from '../../compose/compose-text.ts';
 import { convertDockerRun, isDockerRun } from './docker-run.ts';
-import { splitMainFile, readFiles } from './dropped.ts';
+import { splitMainFile, readFiles, type ChosenFiles } from './dropped.ts';
 import type { PreparedFile, FilePlan, ApplyOptions } from './file-plan.ts';
-import { missingIn, withoutSecrets } from './secrets.ts';
+import { withoutSecrets } from './secrets.ts';
 
 const begin = 'new file.';
 
@@ -71,15 +71,10 @@ function sourceNow(): string {
 
 function choicesNow(): Choices {
   const { project, role, beginOn, isEmpty } = fields();
-  const entered = { project, role, beginOn };
-  return {
-    ...Object.fromEntries(
-      Object.entries(entered).flatMap(([name, { value }]) =>
-        value.trim() === '' ? [] : [[name, value.trim()]],
-      ),
-    ),
-    ...(isEmpty.value === '' ? {} : { empty: true }),
-  };
+  const entered = Object.entries({ project, role, beginOn })
+    .map(([name, { value }]) => [name, value.trim()] as const)
+    .filter(([, text]) => text !== '');
+  return { ...Object.fromEntries(entered), ...(isEmpty.value === '' ? {} : { empty: true }) };
 }
 
 export function fileNow(): UploadedFile {
@@ -96,13 +91,6 @@ export function fileNow(): UploadedFile {
 /** Returns a fingerprint of the form's input, which changes whenever the user edits anything. */
 export function fingerprint(file: UploadedFile): string {
   return JSON.stringify({ ...file, beside: extraFileChanges });
-}
-
-export function blockingReason(text: string): string | undefined {
-  if (text.trim() === '') return 'Choose or paste a file first';
-  const missing = missingIn(text);
-  if (missing.length === 0) return undefined;
-  return `Enter ${missing.join(', ')} again: secrets are not saved in drafts`;
 }
 
 /** Computes the plan. A `docker run` command is first converted to a Compose file, so that the user can review it. */
@@ -127,9 +115,7 @@ export async function previewFile(plan: FilePlan, more?: ApplyOptions): Promise<
 }
 
 /** Adds files that the user selected or dropped. */
-export async function add(
-  files: Promise<readonly (readonly [path: string, file: File])[]>,
-): Promise<void> {
+export async function add(files: Promise<ChosenFiles>): Promise<void> {
   const { text, fileName } = fields();
   problem.value = null;
   try {

@@ -4,8 +4,9 @@
  */
 import { shellWord } from '../../../crdt/compose/shell-words.ts';
 import { isDockerRun, plainName, imageBaseName, readRuns, type Run } from './docker-run.ts';
-import type { FormField } from './form-file.ts';
+import { linesOf, type FormField } from './form-file.ts';
 import type { Plain } from './yaml-text.ts';
+import { splitPair } from './shell-words.ts';
 
 export interface PastedForm {
   readonly fields: Partial<Record<FormField, string>>;
@@ -94,10 +95,7 @@ export interface PastedVariables {
 
 /** Parses pasted Compose environment variables. Returns null if the text is something else or needs no conversion. */
 export function pastedVariables(text: string): PastedVariables | null {
-  const given = text
-    .split('\n')
-    .map((line) => line.trim())
-    .filter((line) => line !== '' && !line.startsWith('#'));
+  const given = linesOf(text);
   const isHeaded = /^environment:$/.test(given[0] ?? '');
   const lines = given.slice(isHeaded ? 1 : 0).map(variableOf);
   if (lines.length === 0 || lines.includes(null)) return null;
@@ -107,15 +105,12 @@ export function pastedVariables(text: string): PastedVariables | null {
 /** Parses a line of the form `- NAME=value` or `NAME: value`. */
 function variableOf(line: string): string | null {
   const item = /^-\s+(.*)$/.exec(line)?.[1];
-  if (item !== undefined)
-    return /^[A-Za-z_][\w.-]*(?==|$)/.test(unquoted(item)) ? inFull(item) : null;
+  if (item !== undefined) {
+    const text = unquoted(item);
+    return /^[A-Za-z_][\w.-]*(?==|$)/.test(text) ? splitPair(text).join('=') : null;
+  }
   const [, name, value = ''] = /^["']?([A-Za-z_][\w.-]*)["']?:(?:\s+(.*))?$/.exec(line) ?? [];
   return name === undefined ? null : `${name}=${unquoted(value)}`;
-}
-
-function inFull(item: string): string {
-  const text = unquoted(item);
-  return text.includes('=') ? text : `${text}=`;
 }
 
 /** Removes YAML quoting, and converts Compose's escaped `$$` to `$`. */

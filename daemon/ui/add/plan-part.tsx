@@ -1,17 +1,26 @@
-/** Shows the plan for a file, with the buttons that compute and apply it. */
+/** The parts that all forms for adding or editing services share: the plan, and the buttons that compute and apply it. */
 import { useEffect, useRef } from 'preact/hooks';
-import type { ApplyAnswer, FieldChange } from '../../operations/desired/desired-answers.ts';
+import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { notifyFailure, notice } from '../actions/action.ts';
 import { useIsShown } from '../parts/is-shown.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { StatusIcon } from '../parts/status-icon.tsx';
 import { formatValue } from '../parts/value.ts';
 import { MessageText } from '../parts/message-text.tsx';
-import { notesOf } from './apply-notes.ts';
 import type { FilePlan, Preview, ApplyOptions } from './file-plan.ts';
 import { replaceCliFlags } from './cli-flags.ts';
+import {
+  replicationLines,
+  formatExistingStorage,
+  splitNetworkGroups,
+  formatUnseenImage,
+} from '../../operations/desired/format-notes.ts';
+import { at, go } from '../route.ts';
+import { missingIn } from './secrets.ts';
+import { Warning } from '../actions/warning.tsx';
+import { count } from '../../../crdt/listed.ts';
+import { submitting } from '../parts/forms.ts';
 
 const changesShown = 200;
 const valueCharsMax = 80;
@@ -80,10 +89,7 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
           class={isCurrent ? '' : 'main'}
           disabled={notNow !== undefined || progress !== null}
           title={notNow}
-          onClick={(event) => {
-            event.preventDefault();
-            look();
-          }}
+          onClick={submitting(look)}
         >
           Show plan
         </button>
@@ -107,20 +113,20 @@ interface PlanPreviewProps {
   readonly look: (more: ApplyOptions) => void;
 }
 
-function PlanPreview({ looked: { answer, brought, isOther }, look }: PlanPreviewProps) {
+function PlanPreview({ looked, look }: PlanPreviewProps) {
+  const { answer, brought, isOther } = looked;
   return (
     <div class="card plan">
       {isOther && (
-        <p class="warning" role="alert">
-          <StatusIcon tone="warn" word="Warning" />
-          <span>The cluster has changed, so nothing was applied. Review the updated plan.</span>
-        </p>
+        <Warning role="alert">
+          The cluster has changed, so nothing was applied. Review the updated plan.
+        </Warning>
       )}
       <Notes notes={brought.notes} />
       {notesOf(answer).map((note) => (
         <p key={note}>{note}.</p>
       ))}
-      <Absent answer={answer} params={brought.params} look={look} />
+      <Absent looked={looked} look={look} />
       {answer.plan !== null && <Plan plan={answer.plan} />}
       <Changes answer={answer} />
     </div>
@@ -135,8 +141,7 @@ function hasNoChanges({ changes, more, pruned, plan, madeRole }: ApplyAnswer): b
 /** Returns the label of the Apply button. It counts changed fields if the plan has no steps. */
 function applyLabel({ plan, changes, more }: ApplyAnswer): string {
   if (plan !== null && plan.steps.length > 0) return `Apply ${formatStepCount(plan)}`;
-  const count = changes.length + more;
-  return count === 1 ? 'Apply 1 change' : `Apply ${count} changes`;
+  return `Apply ${count(changes.length + more, 'change')}`;
 }
 
 /** Shows warnings about parts of the file that cannot be applied as written. */
@@ -144,73 +149,104 @@ export function Notes({ notes }: { readonly notes: readonly string[] }) {
   return (
     <>
       {notes.map((note) => (
-        <p key={note} class="warning">
-          <StatusIcon tone="warn" word="Note" />
-          <span>
-            <MessageText text={replaceCliFlags(note)} />
-          </span>
-        </p>
+        <Warning key={note} word="Note">
+          <MessageText text={replaceCliFlags(note)} />
+        </Warning>
       ))}
     </>
   );
-}
-
-interface AbsentProps {
-  readonly answer: ApplyAnswer;
-  readonly params: Readonly<Record<string, unknown>>;
-  readonly look: (more: ApplyOptions) => void;
 }
 
 /**
  * Warns about objects that the file no longer defines. Objects created by CLI commands belong to no file and are never
  * listed.
  */
-function Absent({ answer: { absent, pruned }, params, look }: AbsentProps) {
+function Absent({ looked, look }: PlanPreviewProps) {
+  const { absent, pruned } = looked.answer;
   if (pruned.length > 0)
-    return (
-      <p class="warning">
-        <StatusIcon tone="warn" word="Warning" />{' '}
-        <span>Will be permanently removed: {pruned.join(', ')}.</span>
-      </p>
-    );
-  if (absent.length === 0 || params['source'] === 'command') return null;
+    return <Warning>Will be permanently removed: {pruned.join(', ')}.</Warning>;
+  if (absent.length === 0 || looked.brought.params['source'] === 'command') return null;
   return (
-    <p class="warning">
-      <StatusIcon tone="warn" word="Warning" />
-      <span>
-        {absent.join(', ')} {absent.length === 1 ? 'is' : 'are'} no longer in the file but will not
-        be removed.
-      </span>
-      <button type="button" onClick={() => look({ prune: true })}>
-        Remove missing objects
-      </button>
-    </p>
+    <Warning button={{ word: 'Remove missing objects', act: () => look({ prune: true }) }}>
+      {absent.join(', ')} {absent.length === 1 ? 'is' : 'are'} no longer in the file but will not be
+      removed.
+    </Warning>
   );
 }
 
 function Changes({ answer: { changes, more } }: { readonly answer: ApplyAnswer }) {
-  const count = changes.length + more;
-  if (count === 0) return null;
+  const total = changes.length + more;
+  if (total === 0) return null;
   return (
     <details>
-      <summary>{count === 1 ? '1 changed field' : `${count} changed fields`}</summary>
+      <summary>{count(total, 'changed field')}</summary>
       <ul class="changes">
-        {changes.slice(0, changesShown).map((change) => (
-          <li key={change.path}>
-            <code>{change.path}</code> <Value of={change} />
+        {changes.slice(0, changesShown).map(({ path, from, to }) => (
+          <li key={path}>
+            <code>{path}</code>{' '}
+            <span>
+              {from !== null && <>{formatValue(from, valueCharsMax)} → </>}
+              {to === null ? <span class="muted">not set</span> : formatValue(to, valueCharsMax)}
+            </span>
           </li>
         ))}
       </ul>
-      {count > changesShown && <p class="muted">{count - changesShown} more</p>}
+      {total > changesShown && <p class="muted">{total - changesShown} more</p>}
     </details>
   );
 }
 
-function Value({ of: { from, to } }: { readonly of: FieldChange }) {
-  return (
-    <span>
-      {from !== null && <>{formatValue(from, valueCharsMax)} → </>}
-      {to === null ? <span class="muted">not set</span> : formatValue(to, valueCharsMax)}
-    </span>
-  );
+/**
+ * Builds notes about side effects of applying a file that the plan does not list, such as storage that will no longer
+ * be used.
+ */
+function notesOf(answer: ApplyAnswer): readonly string[] {
+  const { stopped, unused, foreign, madeRole } = answer;
+  const { apart = [], settled = [], unseenImages = [], replication = [] } = answer;
+  return [
+    ...(madeRole === undefined
+      ? []
+      : [`Role ${madeRole.name} will be created and assigned to ${madeRole.hosts.join(', ')}`]),
+    ...unused.map(({ path, service, instead }) =>
+      service === undefined
+        ? `${path} will no longer be used; its files are not deleted`
+        : `${service} will use ${instead} instead; the files in ${path} are neither copied nor deleted`,
+    ),
+    ...splitNetworkGroups(apart).map(
+      ({ services, networks }) =>
+        `${services} share ${networks} only while they run on the same host`,
+    ),
+    ...settled.map(formatExistingStorage),
+    ...replicationLines(replication),
+    ...unseenImages.map(formatUnseenImage),
+    ...stopped.map((name) => `${name} is stopped and will remain stopped until you start it`),
+    ...foreign.map(
+      ({ object, source, fields }) =>
+        `${object} belongs to ${source} and keeps the fields that this file omits: ${fields.join(', ')}`,
+    ),
+  ];
+}
+
+/**
+ * Navigates to the services that a file started, or to the log if it started only one. `source` identifies the applied
+ * file. It is '' or `command` if the services do not belong to a project.
+ */
+export function openAppliedServices({ changes, plan }: ApplyAnswer, source: string): void {
+  const named = [
+    ...changes.flatMap(({ path }) => /^services\/([^/]+)\//.exec(path)?.[1] ?? []),
+    ...(plan?.steps ?? []).flatMap(({ object, service }) => (object === 'storage' ? [] : service)),
+  ];
+  const services = [...new Set(named)];
+  const [only] = services;
+  if (only === undefined) go(at(['services']));
+  else if (services.length === 1 || source === '' || source === 'command')
+    go(at(['services', only], { to: 'log' }));
+  else go(at(['services'], { project: source }));
+}
+
+/** Returns the reason why text from a draft cannot be applied until the user enters its secrets again. */
+export function missingSecrets(text: string): string | undefined {
+  const missing = missingIn(text);
+  if (missing.length === 0) return undefined;
+  return `Enter ${missing.join(', ')} again: secrets are not saved in drafts`;
 }

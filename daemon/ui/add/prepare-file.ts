@@ -6,10 +6,10 @@ import { isComposeText } from '../../compose/compose-text.ts';
 import { readProject, type ComposeClient } from '../../compose/read-project.ts';
 import { call } from '../data/api.ts';
 import { ExtraFiles, type ExtraFile } from './extra-files.ts';
-import { checkImages } from './check-images.ts';
-import { nameOf } from './file-name.ts';
-import type { PreparedFile } from './file-plan.ts';
-import { upload } from './upload.ts';
+import { nameOf, type PreparedFile } from './file-plan.ts';
+import { base64 } from '../data/base64.ts';
+import type { ProjectImages } from '../../compose/file-input.ts';
+import { ClusterError } from '../../errors.ts';
 
 export interface UploadedFile {
   readonly text: string;
@@ -44,16 +44,9 @@ export async function prepareEditedFile(
   was: string,
   text: string,
 ): Promise<PreparedFile> {
-  const read = (one: string): Promise<PreparedFile> =>
-    prepareFile({
-      text: one,
-      fileName: 'compose.yaml',
-      beside: [],
-      source: '',
-      choices: { project },
-    });
-  const before = await read(was);
-  const after = await read(text);
+  const file = { fileName: 'compose.yaml', beside: [], source: '', choices: { project } };
+  const before = await prepareFile({ ...file, text: was });
+  const after = await prepareFile({ ...file, text });
   const known = new Set(before.notes);
   return {
     ...after,
@@ -101,4 +94,50 @@ export async function prepareFile(given: UploadedFile): Promise<PreparedFile> {
     (path) => `${path} will start empty; upload the directory if the service needs its contents`,
   );
   return { params, notes: [...notes, ...empty], send, ...(inFile === undefined ? {} : { inFile }) };
+}
+
+/** The chunk size, chosen so that a base64-encoded chunk and its JSON wrapper fit in one request. */
+const pieceBytes = 90_000;
+
+/** Uploads an archive to the cluster in chunks. The archive is identified by its hash. */
+async function upload(hash: string, archive: Uint8Array): Promise<void> {
+  const ending = new AbortController();
+  const { signal } = ending;
+  const feed = async (number: string): Promise<void> => {
+    const send = (seq: number, line: object): Promise<unknown> =>
+      call(`calls/${number}/input`, { seq, lines: [line] }, { signal });
+    let seq = 0;
+    for (let at = 0; at < archive.length; at += pieceBytes)
+      await send(seq++, { type: 'input', bytes: base64(archive.subarray(at, at + pieceBytes)) });
+    await send(seq, { type: 'end' });
+  };
+  const onCall = (number: string): void => {
+    feed(number).catch((error: unknown) => ending.abort(error));
+  };
+  const put = { group: 'file', command: 'put', params: { hash } };
+  await call('calls', put, { signal, onCall });
+}
+
+/**
+ * Returns the `desired/apply` parameter that tells the daemon how to look up each image. Throws CONFLICT if an image
+ * must be built first, because the browser cannot build images.
+ */
+export async function checkImages({
+  builds,
+  looks,
+}: Pick<ProjectImages, 'builds' | 'looks'>): Promise<object> {
+  if (builds.length > 0) {
+    const held = new Set((await call('image/ls')).map(({ reference }) => reference));
+    const left = builds.filter(({ image }) => !held.has(image));
+    const asked = left.filter(({ isFallback }) => isFallback).map(({ image }) => image);
+    const found = asked.length === 0 ? [] : (await call('image/find', { images: asked })).found;
+    const known = new Set(found.map(({ image }) => image));
+    const missing = left.filter(({ image }) => !known.has(image));
+    if (missing.length > 0)
+      throw new ClusterError('CONFLICT', {
+        reason: `${missing.map(({ service }) => service).join(', ')} must be built, but the web UI cannot build images`,
+        todo: 'run `trellis apply` in the project directory on one of the hosts',
+      });
+  }
+  return looks.size === 0 ? {} : { looks: Object.fromEntries(looks) };
 }

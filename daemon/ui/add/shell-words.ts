@@ -68,3 +68,9 @@ function withoutPrompt(words: readonly string[]): Command {
   const first = words.findIndex((word) => !['$', '#', '>', 'sudo'].includes(word));
   return first < 0 ? [] : words.slice(first);
 }
+
+/** Splits 'NAME=value' at the first equals sign. The value is '' if there is none. */
+export function splitPair(text: string): readonly [name: string, value: string] {
+  const [name = '', ...rest] = text.split('=');
+  return [name, rest.join('=')];
+}

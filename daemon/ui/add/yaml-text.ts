@@ -43,3 +43,8 @@ function scalar(value: Plain): string {
   // A JSON string is also a valid YAML string.
   return plainText.test(value) && !reserved.test(value) ? value : JSON.stringify(value);
 }
+
+/** Returns undefined for an empty list or map, so that its field is omitted. */
+export function unlessEmpty(value: Exclude<Plain, string | number | boolean>): Plain | undefined {
+  return Object.keys(value).length === 0 ? undefined : value;
+}

@@ -32,24 +32,6 @@ export interface CallOptions {
   readonly onHeard?: (() => void) | undefined;
 }
 
-export interface Api {
-  /** Calls an operation. Rejects with ApiError, or with the abort reason of `signal`. */
-  call<Name extends OperationName>(
-    name: Name,
-    params: Params<Name>,
-    options?: CallOptions,
-  ): Promise<Answer<Name>>;
-  /**
-   * Yields the messages of a streaming operation and returns its result. Exit the loop to stop the stream. Throws the
-   * same errors as `call`.
-   */
-  follow<Name extends OperationName>(
-    name: Name,
-    params: Params<Name>,
-    options?: CallOptions,
-  ): AsyncGenerator<Message<Name>, Answer<Name>, undefined>;
-}
-
 interface Failure extends Partial<Pick<Fault, 'details'>> {
   readonly code: ErrorCode | 'NO_ANSWER';
   readonly message: string;
@@ -71,7 +53,7 @@ export class ApiError extends Error {
   }
 }
 
-export function makeApi({ base = '', token }: ApiOptions): Api {
+export function makeApi({ base = '', token }: ApiOptions) {
   async function send(name: string, params: unknown, options: CallOptions): Promise<Response> {
     const held = token();
     const { signal, onProgress } = options;
@@ -92,18 +74,32 @@ export function makeApi({ base = '', token }: ApiOptions): Api {
     if (response.ok) return response;
     throw await errorFromResponse(response);
   }
+  /**
+   * Yields the messages of a streaming operation and returns its result. Exit the loop to stop the stream. Throws the
+   * same errors as `call`.
+   */
   async function* follow<Name extends OperationName>(
     name: Name,
     params: Params<Name>,
     options: CallOptions = {},
   ): AsyncGenerator<Message<Name>, Answer<Name>, undefined> {
     const response = await send(name, params, options);
-    if (!isLines(response))
+    const { signal } = options;
+    if (response.headers.get('content-type')?.startsWith('application/x-ndjson') !== true)
       return (await response.json().catch((error: unknown) => {
-        throw connectionError(error, options.signal, response.status);
+        throw connectionError(error, signal, response.status);
       })) as Answer<Name>;
-    return yield* messagesOf<Name>(response, options);
+    for await (const text of linesOf(response, options)) {
+      const line = JSON.parse(text) as Line<Name>;
+      if (line.type === 'data') yield line.data;
+      else if (line.type === 'progress') options.onProgress?.(line.text);
+      else if (line.type === 'call') options.onCall?.(line.call);
+      else if (line.type === 'result') return line.data;
+      else if (line.type === 'error') throw new ApiError(line.error, response.status);
+    }
+    throw connectionError(undefined, signal, response.status);
   }
+  /** Calls an operation. Rejects with ApiError, or with the abort reason of `signal`. */
   async function call<Name extends OperationName>(
     name: Name,
     params: Params<Name>,
@@ -118,36 +114,12 @@ export function makeApi({ base = '', token }: ApiOptions): Api {
   return { call, follow };
 }
 
-function isLines(response: Response): boolean {
-  return response.headers.get('content-type')?.startsWith('application/x-ndjson') === true;
-}
-
-interface CallLine {
-  readonly type: 'call';
-  readonly call: string;
-}
-
 type Line<Name extends OperationName> =
   | ProgressLine
   | ErrorLine
-  | CallLine
+  | { readonly type: 'call'; readonly call: string }
   | { readonly type: 'data'; readonly data: Message<Name> }
   | { readonly type: 'result'; readonly data: Answer<Name> };
-
-async function* messagesOf<Name extends OperationName>(
-  response: Response,
-  options: CallOptions,
-): AsyncGenerator<Message<Name>, Answer<Name>, undefined> {
-  for await (const text of linesOf(response, options)) {
-    const line = JSON.parse(text) as Line<Name>;
-    if (line.type === 'data') yield line.data;
-    else if (line.type === 'progress') options.onProgress?.(line.text);
-    else if (line.type === 'call') options.onCall?.(line.call);
-    else if (line.type === 'result') return line.data;
-    else if (line.type === 'error') throw new ApiError(line.error, response.status);
-  }
-  throw connectionError(undefined, options.signal, response.status);
-}
 
 async function* linesOf(
   { body, status }: Response,

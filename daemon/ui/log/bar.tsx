@@ -1,18 +1,20 @@
 /** The log toolbar, with selectors for the instance and the container run, a search field and display options. */
 import download from 'icon:download';
-import { useSignal, type Signal } from '@preact/signals';
+import type { Signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { ApiError } from '../data/api.ts';
 import { Icon } from '../parts/icon.tsx';
 import { Menu } from '../parts/menu.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { downloadLog } from './download.ts';
 import type { LogFeed } from './feed.ts';
 import { FindBar } from './find-bar.tsx';
-import type { LogRow } from './rows.ts';
+import { inOrder, isEnd, formatExit, type LogRow } from './rows.ts';
 import { areTimesShown, isWrapped } from './settings.ts';
-import type { LogChoice } from './source.ts';
+import { readPast, type LogChoice } from './source.ts';
+import { Check } from '../add/field.tsx';
+import { save } from '../data/save.ts';
+import { stripAnsi } from './ansi.ts';
+import { useRequest } from '../data/requests.ts';
 
 /**
  * The number of container runs that the selector offers. Hosts keep twenty runs, and the older ones can be reached by
@@ -31,11 +33,11 @@ interface LogBarProps {
 }
 
 export function LogBar(props: LogBarProps) {
-  const { choice, instances, feed, find, current, onChoose, children } = props;
+  const { choice, feed, find, current, children } = props;
   const saving = useDownload(choice);
   return (
     <div class="log-bar">
-      <Choices choice={choice} instances={instances} onChoose={onChoose} />
+      <Choices {...props} />
       <FindBar feed={feed} text={find} current={current} />
       <Check
         word="Follow"
@@ -76,11 +78,7 @@ export function LogBar(props: LogBarProps) {
   );
 }
 
-function Choices({
-  choice,
-  instances,
-  onChoose,
-}: Pick<LogBarProps, 'choice' | 'instances' | 'onChoose'>) {
+function Choices({ choice, instances, onChoose }: LogBarProps) {
   const { instance, attempt } = choice;
   return (
     <>
@@ -122,25 +120,6 @@ function attemptLabel(attempt: number): string {
   return attempt === 1 ? 'Previous attempt' : `${attempt} attempts ago`;
 }
 
-interface CheckProps {
-  readonly word: string;
-  readonly isOn: boolean;
-  readonly onChange: (isOn: boolean) => void;
-}
-
-function Check({ word, isOn, onChange }: CheckProps) {
-  return (
-    <label class="check">
-      <input
-        type="checkbox"
-        checked={isOn}
-        onChange={(event) => onChange(event.currentTarget.checked)}
-      />
-      {word}
-    </label>
-  );
-}
-
 interface Saving {
   readonly isBusy: boolean;
   readonly problem: string | null;
@@ -148,22 +127,27 @@ interface Saving {
 }
 
 function useDownload(choice: LogChoice): Saving {
-  const isBusy = useSignal(false);
-  const problem = useSignal<string | null>(null);
+  const { problem, isBusy, attempt } = useRequest();
   const ending = useRef(new AbortController());
   useEffect(() => () => ending.current.abort(), []);
-  const save = async (): Promise<void> => {
-    isBusy.value = true;
+  const start = (): void => {
+    const { signal } = ending.current;
     problem.value = null;
-    try {
-      await downloadLog(choice, ending.current.signal);
-    } catch (error) {
-      if (ending.current.signal.aborted) return;
-      if (!(error instanceof ApiError)) throw error;
-      problem.value = error.message;
-    } finally {
-      isBusy.value = false;
-    }
+    void attempt(() => downloadLog(choice, signal), signal);
   };
-  return { isBusy: isBusy.value, problem: problem.value, save: () => void save() };
+  return { isBusy: isBusy.value, problem: problem.value, save: start };
+}
+
+/** The maximum number of lines per instance, which is the API's limit for one request. */
+const linesMax = 100_000;
+
+/** Downloads a log as a plain text file, with UTC timestamps and without color codes. */
+async function downloadLog(choice: LogChoice, signal: AbortSignal): Promise<void> {
+  const { rows } = await readPast(choice, { tail: linesMax }, signal);
+  const isMany = new Set(rows.map(({ instance }) => instance)).size > 1;
+  const lines = inOrder(rows).map((row) => {
+    const text = isEnd(row) ? `-- ${formatExit(row)} --` : stripAnsi(row.text);
+    return `${row.at} ${isMany ? `${row.instance} ` : ''}${text}\n`;
+  });
+  save(`${choice.instance ?? choice.service}.log`, new Blob(lines, { type: 'text/plain' }));
 }

@@ -2,16 +2,32 @@
  * Renders one block of log lines. A block re-renders only when one of its lines changes, is hovered or matches the
  * search.
  */
-import { computed, type ReadonlySignal } from '@preact/signals';
+import { computed, useSignal, type ReadonlySignal, type Signal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
-import { formatExit } from './feed.ts';
 import { foundInBlock, marked } from './find.ts';
 import { parseAnsi } from './ansi.ts';
-import { LineActions } from './line-actions.tsx';
-import type { LogViewState } from './view-state.ts';
-import { isEnd, type LogRow } from './rows.ts';
+import { isEnd, formatExit, type LogRow } from './rows.ts';
 import { dayOf, formatDay, formatTime, formatTimeWithMs } from './times.ts';
 import type { Block } from './window.ts';
+import { copyText } from '../parts/copy-text.ts';
+import { at as addressOf, go } from '../route.ts';
+
+/** The display state of a log view: what is selected, searched for and hovered. */
+export interface LogViewState {
+  readonly service: string;
+  /** The selected instance, or null for all instances. */
+  readonly instance: string | null;
+  /** Whether the log combines several instances, in which case each line shows its instance name. */
+  readonly isMany: boolean;
+  /** The row that is hovered or focused. */
+  readonly active: Signal<LogRow | null>;
+  /** The exact timestamp of the line that the URL links to, or null. */
+  readonly at: string | null;
+  readonly find: string;
+  /** The current search match. */
+  readonly current: ReadonlySignal<LogRow | null>;
+  readonly onThen: (at: string) => void;
+}
 
 interface BlockProps {
   readonly block: Block;
@@ -79,11 +95,6 @@ interface LineProps {
 }
 
 function Line({ row, isMany, find }: LineProps) {
-  const from = isMany && (
-    <span class="log-from" title={`${row.instance} on ${row.host}`}>
-      {row.instance}
-    </span>
-  );
   if (isEnd(row))
     return (
       <span class="log-ended">
@@ -94,7 +105,11 @@ function Line({ row, isMany, find }: LineProps) {
   return (
     <>
       <time title={row.at}>{formatTimeWithMs(row.at)}</time>
-      {from}
+      {isMany && (
+        <span class="log-from" title={`${row.instance} on ${row.host}`}>
+          {row.instance}
+        </span>
+      )}
       <span class="log-said">
         {marked(parseAnsi(row.text), find).map(({ text, look, isFound }, i) =>
           isFound ? (
@@ -114,5 +129,33 @@ function Line({ row, isMany, find }: LineProps) {
         )}
       </span>
     </>
+  );
+}
+
+/** The buttons on a log line, which copy a link to the line or show the cluster activity at that time. */
+function LineActions({ row, look }: { readonly row: LogRow; readonly look: LogViewState }) {
+  const isCopied = useSignal(false);
+  const copy = (): void => {
+    const { service, instance } = look;
+    // The link's path does not depend on the host, so it also works in any other host's web UI.
+    const address = addressOf(['services', service], {
+      ...(instance === null ? {} : { instance }),
+      at: row.at,
+    });
+    void copyText(new URL(address, location.href).href).then((isDone) => {
+      if (isDone) isCopied.value = true;
+      // If copying failed, navigate to the link so that the user can copy it from the address bar.
+      else go(address);
+    });
+  };
+  return (
+    <span class="line-deeds">
+      <button type="button" onClick={copy}>
+        {isCopied.value ? 'Link copied' : 'Copy link'}
+      </button>
+      <button type="button" onClick={() => look.onThen(row.at)}>
+        Show activity
+      </button>
+    </span>
   );
 }

@@ -4,7 +4,7 @@
  * duplicated.
  */
 import { batch, signal } from '@preact/signals';
-import { isEnd, nextTimestamp, msOf, sourceKey, type LogRow, type Page } from './rows.ts';
+import { nextTimestamp, msOf, sourceKey, type LogRow, type Page } from './rows.ts';
 import { LogWindow, rowsMax, type Block } from './window.ts';
 
 export interface LogSpan {
@@ -32,12 +32,11 @@ interface FollowHooks {
   readonly onGap: (at: string) => void;
 }
 
+type SourcePage = Page & { readonly missing: readonly MissingOutput[] };
+
 export interface LogSource {
   /** Fetches one page with the newest rows in the time span. */
-  past(
-    span: LogSpan,
-    signal: AbortSignal,
-  ): Promise<Page & { readonly missing: readonly MissingOutput[] }>;
+  past(span: LogSpan, signal: AbortSignal): Promise<SourcePage>;
   /**
    * Streams new log rows. Resolves when the stream ends normally, for example because no instance is running, and
    * rejects if it is interrupted. Omitted if the log can no longer grow.
@@ -138,7 +137,8 @@ export class LogFeed {
     const { signal } = this.#ending;
     for (let attempts = 0; !this.#isOpen && !signal.aborted; attempts++) {
       try {
-        await (this.#at === null ? this.#openEnd(signal) : this.#openAt(this.#at, signal));
+        if (this.#at === null) this.#reachEnd(await this.#options.source.past({}, signal));
+        else await this.#openAt(this.#at, signal);
         this.problem.value = null;
       } catch (error) {
         this.problem.value = this.#errorMessage(error, signal);
@@ -245,11 +245,7 @@ export class LogFeed {
     this.#resume();
   }
 
-  async #openEnd(signal: AbortSignal): Promise<void> {
-    this.#reachEnd(await this.#options.source.past({}, signal));
-  }
-
-  #reachEnd(page: Page & { readonly missing: readonly MissingOutput[] }): void {
+  #reachEnd(page: SourcePage): void {
     this.#takePage(page);
     this.#isOpen = true;
     this.missing.value = page.missing;
@@ -439,17 +435,7 @@ export class LogFeed {
   }
 
   async #pause(attempts: number, signal: AbortSignal): Promise<void> {
-    await this.#options.wait(
-      retryDelaysMs[Math.min(attempts, retryDelaysMs.length - 1)] ?? 0,
-      signal,
-    );
+    const delayMs = retryDelaysMs[Math.min(attempts, retryDelaysMs.length - 1)] ?? 0;
+    await this.#options.wait(delayMs, signal);
   }
-}
-
-/** Describes how a container ended, such as 'exited with code 1'. */
-export function formatExit(row: LogRow): string {
-  if (!isEnd(row)) return '';
-  return row.isOwn === true || row.exitCode === null
-    ? row.ended
-    : `exited with code ${row.exitCode}`;
 }

@@ -5,10 +5,10 @@ import { useSignal, type Signal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { Icon } from '../parts/icon.tsx';
 import type { LogFeed } from './feed.ts';
-import { findFurther } from './find-further.ts';
-import { foundIn } from './find.ts';
+import { foundIn, findFurther } from './find.ts';
 import type { LogRow } from './rows.ts';
 import { formatTime } from './times.ts';
+import { count } from '../../../crdt/listed.ts';
 
 interface FindBarProps {
   readonly feed: LogFeed;
@@ -19,7 +19,6 @@ interface FindBarProps {
 export function FindBar({ feed, text, current }: FindBarProps) {
   const { looking, nowhere, jump, stop } = useSearch({ feed, text, current });
   const found = foundIn(feed.blocks.value, text.value);
-  const here = current.value === null ? -1 : found.indexOf(current.value);
   return (
     <span class="log-find">
       <input
@@ -42,7 +41,7 @@ export function FindBar({ feed, text, current }: FindBarProps) {
       {text.value !== '' && (
         <>
           <span role="status" class="muted">
-            {looking ?? formatMatches({ nowhere, here, count: found.length })}
+            {looking ?? formatMatches(found, current.value, nowhere)}
           </span>
           {looking !== null && (
             <button type="button" onClick={stop}>
@@ -91,8 +90,8 @@ function useSearch({ feed, text, current }: FindBarProps): Searching {
       text: text.peek(),
       from: current.peek(),
       isUp,
-      onPage: (count, at) => {
-        lines += count;
+      onPage: (searched, at) => {
+        lines += searched;
         looking.value = `Searched ${lines.toLocaleString('en-GB')} older lines, back to ${formatTime(at)}…`;
       },
       signal: own.signal,
@@ -102,20 +101,20 @@ function useSearch({ feed, text, current }: FindBarProps): Searching {
     if (next !== null) current.value = next;
     else if (feed.pageError.peek() === null) {
       const isAll = isUp ? feed.state.peek() !== 'past' : !feed.hasOlder.peek();
-      nowhere.value = isAll
-        ? 'in the log'
-        : isUp
-          ? 'in these or older lines'
-          : 'in these or newer lines';
+      nowhere.value = isAll ? 'in the log' : `in these or ${isUp ? 'older' : 'newer'} lines`;
     }
   };
   return { looking: looking.value, nowhere: nowhere.value, jump, stop };
 }
 
-function formatMatches(state: { nowhere: string | null; here: number; count: number }): string {
-  const { nowhere, here, count } = state;
-  if (count === 0)
+function formatMatches(
+  found: readonly LogRow[],
+  row: LogRow | null,
+  nowhere: string | null,
+): string {
+  if (found.length === 0)
     return `No matches ${nowhere ?? 'in the loaded lines; press Enter to search older ones'}`;
-  const lines = count === 1 ? '1 line' : `${count} lines`;
+  const here = row === null ? -1 : found.indexOf(row);
+  const lines = count(found.length, 'line');
   return here < 0 ? lines : `${here + 1} of ${lines}`;
 }

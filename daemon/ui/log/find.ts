@@ -1,7 +1,8 @@
-/** Searches the loaded log rows. Results are cached per block, so unchanged blocks are not searched again. */
+/** Searches a log, loading more pages if necessary. Results are cached, so unchanged blocks are not searched again. */
 import { stripAnsi, type StyledText } from './ansi.ts';
 import { isEnd, type LogRow } from './rows.ts';
 import type { Block } from './window.ts';
+import type { LogFeed } from './feed.ts';
 
 const searched = new WeakMap<Block, { readonly text: string; readonly found: readonly LogRow[] }>();
 
@@ -21,7 +22,7 @@ export function foundInBlock(block: Block, text: string): readonly LogRow[] {
 }
 
 /** Whether a row contains `wanted`, which must be lowercase. */
-export function hasText(row: LogRow, wanted: string): boolean {
+function hasText(row: LogRow, wanted: string): boolean {
   return !isEnd(row) && stripAnsi(row.text).toLowerCase().includes(wanted);
 }
 
@@ -71,4 +72,40 @@ export function nextFound(
   return (
     (isUp ? found.findLast(({ at }) => at < from.at) : found.find(({ at }) => at > from.at)) ?? null
   );
+}
+
+export interface Search {
+  readonly text: string;
+  /** The row to search from, or null to start at the last row (searching up) or the first row (searching down). */
+  readonly from: LogRow | null;
+  readonly isUp: boolean;
+  /** Called after each page without a match, with the page's line count and oldest timestamp. */
+  readonly onPage: (lines: number, at: string) => void;
+  readonly signal: AbortSignal;
+}
+
+/** Returns the next matching row, or null if there is none or the search was canceled. */
+export async function findFurther(feed: LogFeed, search: Search): Promise<LogRow | null> {
+  const { text, from, isUp, onPage, signal } = search;
+  const wanted = text.toLowerCase();
+  const stop = (): void => feed.endTurn();
+  signal.addEventListener('abort', stop);
+  try {
+    while (!signal.aborted) {
+      const next = nextFound(foundIn(feed.blocks.peek(), text), from, isUp);
+      if (next !== null) return next;
+      const isMore = isUp ? feed.seek((row) => hasText(row, wanted), onPage) : loadNewer(feed);
+      if (!(await isMore)) break;
+    }
+    return null;
+  } finally {
+    signal.removeEventListener('abort', stop);
+  }
+}
+
+async function loadNewer(feed: LogFeed): Promise<boolean> {
+  if (feed.state.peek() !== 'past') return false;
+  feed.endTurn();
+  await feed.newer();
+  return feed.pageError.peek() === null;
 }

@@ -3,15 +3,13 @@ import arrowDown from 'icon:arrow-down';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { nowMs } from '../data/clock.ts';
 import { Icon } from '../parts/icon.tsx';
-import { LogBlock } from './block.tsx';
-import type { LogViewState } from './view-state.ts';
-import { copyLines } from './copy.ts';
-import type { LogFeed } from './feed.ts';
-import { chooseLine } from './line-keys.ts';
+import { LogBlock, type LogViewState } from './block.tsx';
+import type { LogFeed, FeedState } from './feed.ts';
 import type { LogRow } from './rows.ts';
 import { useLogScroll } from './scroll.ts';
 import { areTimesShown, isWrapped } from './settings.ts';
 import { dayOf } from './times.ts';
+import { Warning } from '../actions/warning.tsx';
 
 export function LogLines({ feed, look }: { readonly feed: LogFeed; readonly look: LogViewState }) {
   const element = useRef<HTMLDivElement>(null);
@@ -106,4 +104,82 @@ function rowAt(target: EventTarget | null, feed: LogFeed): LogRow | null {
   const id = Number(line?.parentElement?.dataset['block']);
   const block = feed.blocks.peek().find((one) => one.id === id);
   return block?.rows[Number(line?.dataset['row'])] ?? null;
+}
+
+/** Moves the focus between log lines with the arrow keys. If no line has the focus, the keys scroll as usual. */
+function chooseLine(event: KeyboardEvent): void {
+  const { target, key } = event;
+  const step = { ArrowUp: -1, ArrowDown: 1 }[key];
+  if (step === undefined || !(target instanceof HTMLElement)) return;
+  if (!target.classList.contains('log-line')) return;
+  event.preventDefault();
+  const next = beside(target, step);
+  next?.focus({ preventScroll: true });
+  next?.scrollIntoView({ block: 'nearest' });
+}
+
+/** Returns the previous or next log line, crossing block boundaries and skipping date headings. */
+function beside(line: HTMLElement, step: number): HTMLElement | null {
+  const to = (element: Element | null): Element | null =>
+    (step < 0 ? element?.previousElementSibling : element?.nextElementSibling) ?? null;
+  const end = (block: Element | null): Element | null =>
+    (step < 0 ? block?.lastElementChild : block?.firstElementChild) ?? null;
+  let next = to(line) ?? end(to(line.parentElement));
+  while (next !== null && !next.classList.contains('log-line')) next = to(next);
+  return next instanceof HTMLElement ? next : null;
+}
+
+/**
+ * Copies selected log lines as one line of text each. By default, the browser would put the timestamp, instance and
+ * message on separate lines.
+ */
+function copyLines(event: ClipboardEvent): void {
+  const selection = getSelection();
+  if (selection === null || selection.rangeCount === 0 || event.clipboardData === null) return;
+  const range = selection.getRangeAt(0);
+  const messageElement = (node: Node): Element | null =>
+    (node instanceof Element ? node : node.parentElement)?.closest('.log-said') ?? null;
+  const isPart = messageElement(range.startContainer) !== null;
+  if (isPart && messageElement(range.startContainer) === messageElement(range.endContainer)) return;
+  const log = event.currentTarget as HTMLElement;
+  const lines = [...log.querySelectorAll('.log-line')].filter((line) => range.intersectsNode(line));
+  event.clipboardData.setData('text/plain', lines.map((line) => `${lineText(line)}\n`).join(''));
+  event.preventDefault();
+}
+
+function lineText(line: Element): string {
+  const parts = areTimesShown.peek()
+    ? 'time, .log-from, .log-said, .log-ended'
+    : '.log-from, .log-said, .log-ended';
+  return [...line.querySelectorAll(parts)].map((part) => part.textContent).join(' ');
+}
+
+const words: Readonly<Partial<Record<FeedState, string>>> = {
+  opening: 'Loading logs…',
+  quiet: 'No instance is running. New output will appear here.',
+};
+
+/** Shows the status of a log view, including warnings when the stream is interrupted or some output is missing. */
+export function LogState({ feed }: { readonly feed: LogFeed }) {
+  const problem = feed.problem.value ?? feed.pageError.value;
+  const missing = feed.missing.value;
+  const isBehind = feed.state.value === 'past' && feed.isFollowing.value;
+  const state = isBehind ? 'Loading the latest lines…' : words[feed.state.value];
+  return (
+    <div class="log-state" role="status">
+      {problem !== null && (
+        <Warning>
+          {feed.problem.value === null
+            ? `Could not load more lines: ${problem}`
+            : `The log stream was interrupted: ${problem}. Retrying…`}
+        </Warning>
+      )}
+      {problem === null && state !== undefined && <p class="muted">{state}</p>}
+      {missing.map(({ instance, host, reason }) => (
+        <Warning key={`${host}/${instance}`} tone="unknown" word="Missing">
+          Logs are unavailable for {instance} on {host}: {reason}
+        </Warning>
+      ))}
+    </div>
+  );
 }

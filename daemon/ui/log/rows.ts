@@ -20,7 +20,7 @@ export function byTime(a: LogRow, b: LogRow): number {
 }
 
 /** Whether two rows are duplicates of each other. */
-export function areSame(a: LogRow, b: LogRow): boolean {
+function areSame(a: LogRow, b: LogRow): boolean {
   if (a === b) return true;
   if (a.at !== b.at || a.instance !== b.instance || a.host !== b.host) return false;
   if (isEnd(a) || isEnd(b)) return isEnd(a) && isEnd(b);
@@ -55,27 +55,16 @@ export interface Page {
  * instance's lines were cut off.
  */
 export function pageOf(given: readonly LogRow[], tail: number): Page {
-  const places = new Map<string, { lines: number; oldest: string }>();
   const newest = new Map<string, string>();
-  for (const row of given) {
-    const place = sourceKey(row);
-    if (row.at > (newest.get(place) ?? '')) newest.set(place, row.at);
-    if (isEnd(row)) continue;
-    const known = places.get(place);
-    if (known === undefined) places.set(place, { lines: 1, oldest: row.at });
-    else {
-      known.lines++;
-      if (row.at < known.oldest) known.oldest = row.at;
-    }
-  }
   let begin = '';
-  for (const { lines, oldest } of places.values())
-    if (lines >= tail && oldest > begin) begin = oldest;
-  return {
-    rows: inOrder(given.filter(({ at }) => at >= begin)),
-    isCut: begin !== '',
-    newest,
-  };
+  for (const [place, own] of Map.groupBy(given, sourceKey)) {
+    const rows = own.toSorted(byTime);
+    newest.set(place, rows.at(-1)?.at ?? '');
+    const lines = rows.filter((row) => !isEnd(row));
+    const oldest = lines[0]?.at ?? '';
+    if (lines.length >= tail && oldest > begin) begin = oldest;
+  }
+  return { rows: inOrder(given.filter(({ at }) => at >= begin)), isCut: begin !== '', newest };
 }
 
 const exactPattern = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)\.(\d{9})Z$/;
@@ -92,4 +81,9 @@ export function nextTimestamp(at: string): string {
 /** Parses a timestamp after truncating it to milliseconds, because some browsers reject more digits. */
 export function msOf(at: string): number {
   return Date.parse(at.replace(/(\.\d{3})\d+/, '$1'));
+}
+
+/** Describes how a container ended, such as 'exited with code 1'. */
+export function formatExit({ isOwn, exitCode, ended }: OutputEnd): string {
+  return isOwn === true || exitCode === null ? ended : `exited with code ${exitCode}`;
 }

@@ -12,69 +12,53 @@ const endPx = 8;
 /** More lines are loaded when the user scrolls within this many pixels of either end. */
 const nearPx = 600;
 
+type SeenLine = { readonly element: Element; readonly px: number };
+
 /** Returns the scroll handler to attach to `element`. */
 export function useLogScroll(
   element: RefObject<HTMLElement | null>,
   content: RefObject<HTMLElement | null>,
   feed: LogFeed,
 ): () => void {
-  const place = useMemo(() => new ScrollAnchor(element, feed), [feed]);
+  const anchor = useMemo((): { line: SeenLine | null } => ({ line: null }), [feed]);
+  /** Restores the scroll position after any change that may have moved the lines. */
+  const keep = (): void => {
+    const { current } = element;
+    if (current === null) return;
+    if (feed.isFollowing.peek()) current.scrollTop = current.scrollHeight;
+    else if (anchor.line?.element.isConnected === true)
+      current.scrollTop += pxBelow(current, anchor.line.element) - anchor.line.px;
+    anchor.line = firstSeen(current);
+  };
   const blocks = feed.blocks.value;
-  useLayoutEffect(() => place.keep(), [blocks, feed.isFollowing.value]);
-  useEffect(() => place.lookForMore(), [blocks, place]);
+  useLayoutEffect(keep, [blocks, feed.isFollowing.value]);
+  useEffect(() => loadNearEnds(element.current, feed), [blocks, feed]);
   useEffect(() => {
     const { current } = content;
     if (current === null) return;
     // Restore the scroll position whenever the content is resized, because off-screen lines have only an estimated
     // height until they scroll into view.
-    const observer = new ResizeObserver(() => place.keep());
+    const observer = new ResizeObserver(keep);
     observer.observe(current);
     return () => observer.disconnect();
-  }, [place]);
+  }, [feed]);
   return () => {
-    place.note();
-    place.lookForMore();
+    const { current } = element;
+    if (current === null) return;
+    anchor.line = firstSeen(current);
+    const isAtEnd = current.scrollHeight - current.scrollTop - current.clientHeight < endPx;
+    if (!isAtEnd) feed.stay();
+    else if (feed.state.peek() !== 'past') void feed.toEnd();
+    loadNearEnds(current, feed);
   };
 }
 
-class ScrollAnchor {
-  readonly #element: RefObject<HTMLElement | null>;
-  readonly #feed: LogFeed;
-  #line: { readonly element: Element; readonly px: number } | null = null;
-
-  constructor(element: RefObject<HTMLElement | null>, feed: LogFeed) {
-    this.#element = element;
-    this.#feed = feed;
-  }
-
-  /** Restores the scroll position. Call this after any change that may have moved the lines. */
-  keep(): void {
-    const { current } = this.#element;
-    if (current === null) return;
-    if (this.#feed.isFollowing.peek()) current.scrollTop = current.scrollHeight;
-    else if (this.#line?.element.isConnected === true)
-      current.scrollTop += pxBelow(current, this.#line.element) - this.#line.px;
-    this.#line = firstSeen(current);
-  }
-
-  /** Records the position after the user has scrolled. */
-  note(): void {
-    const { current } = this.#element;
-    if (current === null) return;
-    this.#line = firstSeen(current);
-    const isAtEnd = current.scrollHeight - current.scrollTop - current.clientHeight < endPx;
-    if (!isAtEnd) this.#feed.stay();
-    else if (this.#feed.state.peek() !== 'past') void this.#feed.toEnd();
-  }
-
-  lookForMore(): void {
-    const { current } = this.#element;
-    if (current === null) return;
-    const { scrollTop, scrollHeight, clientHeight } = current;
-    const isShort = scrollHeight <= clientHeight;
-    if (scrollTop < nearPx && (isShort || !this.#feed.isFollowing.peek())) void this.#feed.older();
-    if (scrollHeight - scrollTop - clientHeight < nearPx) void this.#feed.newer();
-  }
+function loadNearEnds(element: HTMLElement | null, feed: LogFeed): void {
+  if (element === null) return;
+  const { scrollTop, scrollHeight, clientHeight } = element;
+  const isShort = scrollHeight <= clientHeight;
+  if (scrollTop < nearPx && (isShort || !feed.isFollowing.peek())) void feed.older();
+  if (scrollHeight - scrollTop - clientHeight < nearPx) void feed.newer();
 }
 
 function pxBelow(element: Element, line: Element): number {
@@ -82,7 +66,7 @@ function pxBelow(element: Element, line: Element): number {
 }
 
 /** Returns the topmost visible line and its offset. */
-function firstSeen(element: Element): { readonly element: Element; readonly px: number } | null {
+function firstSeen(element: Element): SeenLine | null {
   const isSeen = (one: Element): boolean =>
     one.getBoundingClientRect().bottom > element.getBoundingClientRect().top;
   const block = [...element.querySelectorAll('.log-block')].find(isSeen);

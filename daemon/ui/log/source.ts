@@ -1,6 +1,6 @@
 /** Fetches and streams the logs of a service or instance from the API. */
 import type { OutputEnd, OutputGap, OutputText } from '../../operations/wire.ts';
-import { ApiError, call } from '../data/api.ts';
+import { ApiError, call, type Hooks } from '../data/api.ts';
 import { IdleTimeout } from '../data/idle-timeout.ts';
 import { TimeSlicer } from '../data/time-slicer.ts';
 import type { LogSource, MissingOutput } from './feed.ts';
@@ -34,62 +34,26 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
   const share = (rows: number): number => Math.max(shareMin, Math.ceil(rows / count));
   const past: LogSource['past'] = async ({ isLong, ...span }, signal) => {
     const tail = share(isLong === true ? longPageRows : pageRows);
-    const { rows, missing } = await unlessNotFound(
-      readPast(choice, { ...span, tail }, signal),
-      nothing,
-    );
-    return { ...pageOf(rows, tail), missing };
+    const read = await readPast(choice, { ...span, tail }, signal).catch(ignoreNotFound);
+    return { ...pageOf(read?.rows ?? [], tail), missing: read?.missing ?? [] };
+  };
+  const follow: LogSource['follow'] = async (after, { onBegin, onRow, onGap }, signal) => {
+    const span = { follow: true, tail: caughtUpMax, after: Object.fromEntries(after) };
+    const asked = { group: 'service', command: 'logs', params: { ...paramsOf(choice), ...span } };
+    const onMessage = (message: Message): void => {
+      if ('isGap' in message) onGap(message.at);
+      else if ('at' in message) onRow(message);
+    };
+    const options = { signal, idleMsMax: silenceMsMax, onCall: onBegin, onMessage };
+    await stream('calls', asked, options).catch(ignoreNotFound);
   };
   // An earlier run of the container produces no new output, so there is nothing to stream.
-  if (attempt !== null && attempt > 0) return { past };
-  return {
-    past,
-    follow: async (after, { onBegin, onRow, onGap }, signal) => {
-      const silence = new IdleTimeout(signal, silenceMsMax);
-      const turns = new TimeSlicer();
-      const params = {
-        ...paramsOf(choice),
-        follow: true,
-        tail: caughtUpMax,
-        after: Object.fromEntries(after),
-      };
-      try {
-        const following = call(
-          'calls',
-          { group: 'service', command: 'logs', params },
-          {
-            signal: silence.signal,
-            onHeard: () => silence.heard(),
-            onCall: onBegin,
-            onData: (data) => {
-              const message = data as Message;
-              if ('isGap' in message) onGap(message.at);
-              else if ('at' in message) onRow(message);
-              return turns.next();
-            },
-          },
-        );
-        await unlessNotFound(following, undefined);
-      } finally {
-        silence.end();
-      }
-    },
-  };
+  return attempt !== null && attempt > 0 ? { past } : { past, follow };
 }
 
-const nothing = { rows: [], missing: [] };
-
-/**
- * Returns the fallback value `otherwise` if the request fails with NOT_FOUND. That happens for a service that was just
- * added and has no instances yet, whose log should simply appear empty.
- */
-async function unlessNotFound<Answer>(answer: Promise<Answer>, otherwise: Answer): Promise<Answer> {
-  try {
-    return await answer;
-  } catch (error) {
-    if (error instanceof ApiError && error.code === 'NOT_FOUND') return otherwise;
-    throw error;
-  }
+/** A service that was just added and has no instances yet reports NOT_FOUND. Its log should simply appear empty. */
+function ignoreNotFound(error: unknown): undefined {
+  if (!(error instanceof ApiError && error.code === 'NOT_FOUND')) throw error;
 }
 
 /** Fetches past log rows, up to `tail` lines per instance. */
@@ -99,22 +63,41 @@ export async function readPast(
   signal: AbortSignal,
 ): Promise<{ readonly rows: readonly LogRow[]; readonly missing: readonly MissingOutput[] }> {
   const rows: LogRow[] = [];
+  const onMessage = (message: Message): void => {
+    if ('at' in message) rows.push(message as LogRow);
+  };
+  const { failed } = await stream<{ readonly failed: readonly MissingOutput[] }>(
+    'service/logs',
+    { ...paramsOf(choice), ...span },
+    { signal, idleMsMax: pageMsMax, onMessage },
+  );
+  return { rows, missing: failed };
+}
+
+interface StreamOptions extends Pick<Hooks, 'onCall'> {
+  readonly signal: AbortSignal;
+  readonly idleMsMax: number;
+  readonly onMessage: (message: Message) => void;
+}
+
+/** Calls an operation that streams log messages. It keeps the page responsive, and fails if the host falls silent. */
+async function stream<Answer>(
+  name: string,
+  params: object,
+  options: StreamOptions,
+): Promise<Answer> {
+  const silence = new IdleTimeout(options.signal, options.idleMsMax);
   const turns = new TimeSlicer();
-  const silence = new IdleTimeout(signal, pageMsMax);
   try {
-    const { failed } = await call<{ readonly failed: readonly MissingOutput[] }>(
-      'service/logs',
-      { ...paramsOf(choice), ...span },
-      {
-        signal: silence.signal,
-        onHeard: () => silence.heard(),
-        onData: (data) => {
-          if ('at' in (data as Message)) rows.push(data as LogRow);
-          return turns.next();
-        },
+    return await call<Answer>(name, params, {
+      signal: silence.signal,
+      onHeard: () => silence.heard(),
+      onCall: options.onCall,
+      onData: (data) => {
+        options.onMessage(data as Message);
+        return turns.next();
       },
-    );
-    return { rows, missing: failed };
+    });
   } finally {
     silence.end();
   }

@@ -6,10 +6,18 @@ import { isPageActive } from '../data/visibility.ts';
 import { nowMs } from '../data/clock.ts';
 import { streamError } from '../data/live.ts';
 import { store } from '../data/store.ts';
-import { LogFeed } from './feed.ts';
+import { LogFeed, type FeedOptions } from './feed.ts';
 import { sourceOf, type LogChoice } from './source.ts';
+import { sleep } from '../data/answer.ts';
 
 const isConnected = computed(() => streamError.value === null);
+
+const inBrowser: Omit<FeedOptions, 'source'> = {
+  onDraw: (draw) => void requestAnimationFrame(draw),
+  wait: sleep,
+  nowMs: () => nowMs.peek(),
+  wordsOf: (error) => (error instanceof ApiError ? error.message : null),
+};
 
 /**
  * Returns a `LogFeed` that loads lines while the log is visible. Selecting another service, instance or container run
@@ -22,17 +30,7 @@ export function useFeed(choice: LogChoice, instances: number, at: string | null)
   const isHere = last.current?.blocks.peek().some(({ rows }) => rows.some((row) => row.at === at));
   if (at !== null && isHere !== true) opened.current = at;
   const feed = useMemo(
-    () =>
-      new LogFeed(
-        {
-          source: sourceOf(choice, instances),
-          onDraw: (draw) => void requestAnimationFrame(draw),
-          wait,
-          nowMs: () => nowMs.peek(),
-          wordsOf: (error) => (error instanceof ApiError ? error.message : null),
-        },
-        opened.current,
-      ),
+    () => new LogFeed({ ...inBrowser, source: sourceOf(choice, instances) }, opened.current),
     [service, instance, attempt, opened.current],
   );
   last.current = feed;
@@ -54,16 +52,4 @@ export function useFeed(choice: LogChoice, instances: number, at: string | null)
     if (feed.state.peek() === 'quiet') void feed.start();
   }, [feed, condition]);
   return feed;
-}
-
-function wait(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    signal.addEventListener('abort', end);
-  });
 }

@@ -2,13 +2,11 @@
  * The Files view. It shows configuration values and their sources, which services and hosts use each file, and how a
  * file is rendered for a host.
  */
-import { useComputed, useSignal } from '@preact/signals';
+import { useSignal } from '@preact/signals';
 import type { FileDetails, FileRow, ValueRow } from '../operations/files-answers.ts';
 import { useAnswer } from '../../../daemon/ui/data/answer.ts';
-import { nowMs } from '../../../daemon/ui/data/clock.ts';
-import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
-import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
+import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { Badge } from '../../../daemon/ui/parts/badge.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
@@ -16,6 +14,9 @@ import { Filter } from '../../../daemon/ui/parts/filter.tsx';
 import { matches } from '../../../daemon/ui/parts/matches.ts';
 import { Problem } from '../../../daemon/ui/parts/problem.tsx';
 import { at, route } from '../../../daemon/ui/route.ts';
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
 
 /** The polling interval. The live stream does not include values or files. */
 const pollIntervalMs = 10_000;
@@ -23,16 +24,14 @@ const valueColumns = ['Name', 'Value', 'Source', 'Used by', 'Actions'];
 const mountColumns = ['Path', 'Used by'];
 
 export default function Files() {
-  const turn = useComputed(
-    () => `${Math.floor(nowMs.value / pollIntervalMs)} ${notice.value?.hash ?? ''}`,
-  );
-  const values = useAnswer<readonly ValueRow[]>('config/ls', {}, turn.value);
-  const files = useAnswer<readonly FileRow[]>('file/ls', {}, turn.value);
-  const problem = values.problem.value ?? files.problem.value;
-  const isRead = values.answer.value !== null && files.answer.value !== null;
-  const count = (values.answer.value?.length ?? 0) + (files.answer.value?.length ?? 0);
+  const newest = notice.value?.hash ?? '';
+  const values = usePolled<readonly ValueRow[]>('config/ls', {}, pollIntervalMs, newest);
+  const files = useAnswer<readonly FileRow[]>('file/ls', {}, values.refresh);
+  const problem = values.problem ?? files.problem.value;
+  const data = values.data === null ? null : files.answer.value;
+  const count = (values.data?.length ?? 0) + (files.answer.value?.length ?? 0);
   const wanted = route.value.query.get('find') ?? '';
-  const shownValues = (values.answer.value ?? []).filter((row) =>
+  const shownValues = (values.data ?? []).filter((row) =>
     matches(wanted, [row.name, row.description, ...row.usedBy]),
   );
   const shownFiles = (files.answer.value ?? []).filter((row) =>
@@ -40,13 +39,10 @@ export default function Files() {
   );
   return (
     <>
-      <div class="over-list">
-        <h1>Values and files</h1>
+      <PageHead title="Values and files" of={{ data, problem }}>
         {count > 0 && <Filter label="Filter values and files" hint="name, service, path" />}
-      </div>
-      <Problem text={problem} />
-      {!isRead && problem === null && <p class="muted">Loading…</p>}
-      {isRead && count === 0 && <None />}
+      </PageHead>
+      {data !== null && count === 0 && <None />}
       {shownValues.length > 0 && (
         <section class="card" aria-labelledby="values">
           <h2 id="values">Values</h2>
@@ -58,7 +54,7 @@ export default function Files() {
         </section>
       )}
       {shownFiles.map((row) => (
-        <File key={row.name} row={row} turn={turn.value} />
+        <File key={row.name} row={row} turn={values.refresh} />
       ))}
       {count > 0 && shownValues.length + shownFiles.length === 0 && (
         <p class="muted">No values or files match the filter.</p>
@@ -90,15 +86,13 @@ const origins = {
 function Value({ row }: { readonly row: ValueRow }) {
   const { name, value, from, setBy, usedBy, description } = row;
   const isOpen = useSignal(false);
-  const not = missingPermission('operator');
-  const unset = (): void =>
-    confirmAction({
-      title: `Reset ${name} to its default`,
-      call: 'config/unset',
-      params: { name },
-      word: 'Reset to default',
-      done: `Reset ${name} to its default`,
-    });
+  const unset: Action = {
+    title: `Reset ${name} to its default`,
+    call: 'config/unset',
+    params: { name },
+    word: 'Reset to default',
+    done: `Reset ${name} to its default`,
+  };
   return (
     <Row
       cells={[
@@ -113,19 +107,11 @@ function Value({ row }: { readonly row: ValueRow }) {
         </>,
         usedBy.join(', ') || 'Not used',
         <div class="buttons">
-          <button
-            type="button"
-            aria-label={`Set ${name}`}
-            disabled={not !== undefined}
-            title={not}
-            onClick={() => (isOpen.value = true)}
-          >
+          <OperatorButton aria-label={`Set ${name}`} onClick={() => (isOpen.value = true)}>
             Set
-          </button>
+          </OperatorButton>
           {from === 'environment' && row.default !== null && (
-            <button type="button" disabled={not !== undefined} title={not} onClick={unset}>
-              Reset
-            </button>
+            <ActionButton of={unset}>Reset</ActionButton>
           )}
           {isOpen.value && <SetDialog row={row} onClose={() => (isOpen.value = false)} />}
         </div>,

@@ -2,7 +2,6 @@
  * The firewall of one host. For each port, it shows the allowed sources, the reason for the rule and the traffic
  * counters.
  */
-import { useComputed } from '@preact/signals';
 import type { FirewallRow } from '../host/report-types.ts';
 import type { FirewallAnswer } from '../operations/firewall-answers.ts';
 import {
@@ -13,23 +12,20 @@ import {
   formatFirewallState,
   formatPurpose,
 } from '../operations/format-firewall.ts';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
-import { nowMs } from '../../../daemon/ui/data/clock.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
-import { confirmAction } from '../../../daemon/ui/actions/action.ts';
-import { allow, confirmRules, policies, setPolicy, closePort } from './actions.ts';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { Badge } from '../../../daemon/ui/parts/badge.tsx';
 import { Choice, choicesOf } from '../../../daemon/ui/parts/choice.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Filter } from '../../../daemon/ui/parts/filter.tsx';
 import { matches } from '../../../daemon/ui/parts/matches.ts';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
-import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
 import { capitalize, capitalizeMessage, sentence } from '../../../daemon/ui/parts/sentence.ts';
 import { StatusIcon } from '../../../daemon/ui/parts/status-icon.tsx';
 import type { Tone } from '../../../daemon/ui/parts/tone.ts';
 import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
 import { route } from '../../../daemon/ui/route.ts';
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
 
 /** The polling interval. The live stream does not include the packet counters. */
 const pollIntervalMs = 10_000;
@@ -47,28 +43,20 @@ const tones: Readonly<Record<FirewallAnswer['state'], Tone>> = {
 };
 
 export default function Firewall() {
-  const refreshKey = useComputed(() => String(Math.floor(nowMs.value / pollIntervalMs)));
   const host = route.value.query.get('host') ?? '';
-  const { answer, problem } = useAnswer<FirewallAnswer>(
-    'firewall/show',
-    host === '' ? {} : { host },
-    refreshKey.value,
-  );
-  const data = answer.value;
+  const params = host === '' ? {} : { host };
+  const { data, problem } = usePolled<FirewallAnswer>('firewall/show', params, pollIntervalMs);
   return (
     <>
-      <div class="over-list">
-        <h1>Firewall</h1>
+      <PageHead title="Firewall" of={{ data, problem }}>
         <Choice
           name="host"
           all="This host"
           choices={choicesOf(store.hosts.all().map(({ name }) => name))}
         />
         <Filter label="Filter ports" hint="port, service, network" />
-      </div>
-      <Problem text={problem.value} />
-      {data === null && problem.value === null && <p class="muted">Loading…</p>}
-      {data !== null && <State data={data} isStale={problem.value !== null} />}
+      </PageHead>
+      {data !== null && <State data={data} isStale={problem !== null} />}
       {data !== null && data.rows.length > 0 && <Ports data={data} />}
     </>
   );
@@ -103,17 +91,11 @@ function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isSt
       ))}
       <div class="buttons">
         {(state === 'trial' || state === 'taken-back') && (
-          <OperatorButton onClick={() => confirmAction(confirmRules(host, state === 'trial'))}>
-            {state === 'trial' ? 'Confirm rules' : 'Retry rules'}
-          </OperatorButton>
+          <ActionButton of={confirmRules(host, state === 'trial')} />
         )}
         {Object.entries(policies).map(
           ([other, about]) =>
-            other !== policy && (
-              <OperatorButton key={other} onClick={() => confirmAction(setPolicy(other, about))}>
-                Set policy to {other}
-              </OperatorButton>
-            ),
+            other !== policy && <ActionButton key={other} of={setPolicy(other, about)} />,
         )}
       </div>
     </section>
@@ -140,7 +122,6 @@ function Ports({ data: { host, rows } }: { readonly data: FirewallAnswer }) {
 
 function Port({ host, row }: { readonly host: string; readonly row: FirewallRow }) {
   const { kind, port, at } = row;
-
   return (
     <Row
       cells={[
@@ -153,17 +134,75 @@ function Port({ host, row }: { readonly host: string; readonly row: FirewallRow 
         formatCounters(row),
         <>
           {(kind === 'taken-over' || kind === 'allowed') && (
-            <OperatorButton onClick={() => confirmAction(closePort(host, port))}>
-              Close {port}
-            </OperatorButton>
+            <ActionButton of={closePort(host, port)} />
           )}
-          {kind === 'closed' && (
-            <OperatorButton onClick={() => confirmAction(allow(host, port))}>
-              Allow {port}
-            </OperatorButton>
-          )}
+          {kind === 'closed' && <ActionButton of={allow(host, port)} />}
         </>,
       ]}
     />
   );
+}
+
+const policies: Readonly<Record<FirewallAnswer['policy'], string>> = {
+  own: 'Ports that Trellis opens for cluster members are closed to everyone else. Ports of other programs are not affected.',
+  declared:
+    'Each service accepts connections only from its load balancers and from services that depend on it. Ports of other programs are not affected.',
+  closed:
+    'Each service accepts connections only from its load balancers and from services that depend on it. Ports of other programs are closed, unless you allow them or they were in use when this policy took effect.',
+  off: 'Trellis does not block any traffic.',
+};
+
+function setPolicy(policy: string, about: string): Action {
+  return {
+    title: `Set the firewall policy to “${policy}” on all hosts`,
+    call: 'env/set',
+    params: { key: 'firewall', value: [policy] },
+    effects: [about],
+    word: `Set policy to ${policy}`,
+    done: `Set the firewall policy to “${policy}”`,
+  };
+}
+
+function closePort(host: string, port: string): Action {
+  return {
+    title: `Close ${port} on ${host}`,
+    call: 'firewall/strike',
+    params: { host, port },
+    effects: [
+      'The port will no longer be reachable from outside, and its open connections will be closed.',
+    ],
+    word: `Close ${port}`,
+    done: `Closed ${port} on ${host}`,
+  };
+}
+
+function allow(host: string, port: string): Action {
+  return {
+    title: `Allow ${port} on ${host}`,
+    call: 'firewall/allow',
+    params: { host, port },
+    effects: ['Anyone who can reach the host will be able to connect to this port.'],
+    word: `Allow ${port}`,
+    done: `Allowed ${port} on ${host}`,
+  };
+}
+
+/**
+ * Builds the action that confirms new firewall rules, which are reverted unless they are confirmed during a trial
+ * period. If `isOnTrial` is false, the period has expired and the action starts a new trial.
+ */
+function confirmRules(host: string, isOnTrial: boolean): Action {
+  return {
+    title: isOnTrial
+      ? `Confirm the firewall rules on ${host}`
+      : `Retry the firewall rules on ${host}`,
+    call: 'firewall/keep',
+    params: { host },
+    hasNoPlan: true,
+    about: [
+      `While the rules are on trial, open a new SSH session to ${host}, and confirm them only if that works. The web UI stays reachable under any rules, so it is not a valid test.`,
+    ],
+    word: isOnTrial ? 'Confirm rules' : 'Retry rules',
+    done: `Sent the request to ${host}. Check its firewall status for the result.`,
+  };
 }

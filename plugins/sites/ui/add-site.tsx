@@ -2,9 +2,9 @@
  * The form that adds a site, which routes a domain to a service. The plan shows the remaining details, including the
  * DNS records to create.
  */
-import { useSignal, type Signal } from '@preact/signals';
+import { useSignal } from '@preact/signals';
 import type { SiteAddAnswer } from '../operations/site-answers.ts';
-import { Field } from '../../../daemon/ui/add/field.tsx';
+import { Field, Check } from '../../../daemon/ui/add/field.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { discard, draft } from '../../../daemon/ui/data/drafts.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
@@ -13,24 +13,29 @@ import { Problem } from '../../../daemon/ui/parts/problem.tsx';
 import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
 import { at, go } from '../../../daemon/ui/route.ts';
 
-const names = [
-  'domain',
-  'service',
-  'image',
-  'port',
-  'role',
-  'tls',
-  'aliases',
-  'allow',
-  'protocol',
-] as const;
+/** The text fields that are sent as parameters of `site/add`, with their hints. */
+const hints = {
+  domain: 'May include a path. Use a port such as :5432 for plain TCP.',
+  service: 'An existing service, or a name for a new one',
+  image: 'Only needed for a new service',
+  port: 'The container port, if the service has more than one',
+  role: 'The new service runs on hosts that have this role',
+  tls: 'Use acme for an automatic certificate, or off for plain HTTP',
+  aliases: 'Other domains that redirect to this site',
+  allow: 'Leave empty to allow all clients',
+  protocol: 'The protocol that the service uses; choose h2c for gRPC',
+};
+
+const protocols = ['http', 'https', 'h2c'];
 
 /** Opens the confirmation dialog for the new site. Rejects if the user name or password is invalid. */
 async function showPlan(password: string): Promise<void> {
   const user = draft('site.user').value.trim();
   const hashed =
     user + password === '' ? null : await call('site/hash-password', { user, password });
-  const typed = names.map((name) => [name, draft(`site.${name}`).value.trim()] as const);
+  const typed = Object.keys(hints).map(
+    (name) => [name, draft(`site.${name}`).value.trim()] as const,
+  );
   const params = Object.fromEntries(
     typed
       .filter(([, text]) => text !== '')
@@ -59,56 +64,13 @@ async function showPlan(password: string): Promise<void> {
   });
 }
 
-function RequestFields({ password }: { readonly password: Signal<string> }) {
-  const stripPrefix = draft('site.stripPrefix');
-  return (
-    <>
-      <Field
-        label="Aliases"
-        hint="Other domains that redirect to this site"
-        text={draft('site.aliases')}
-      />
-      <Field
-        label="Allowed networks"
-        hint="Leave empty to allow all clients"
-        placeholder="192.0.2.0/24"
-        text={draft('site.allow')}
-      />
-      <Field
-        label="User"
-        hint="For basic authentication; leave empty to disable it"
-        text={draft('site.user')}
-      />
-      <Field
-        label="Password"
-        hint="Only a hash of the password is stored"
-        isPassword
-        text={password}
-      />
-      <Field
-        label="Protocol"
-        hint="The protocol that the service uses; choose h2c for gRPC"
-        placeholder="http"
-        choices={['http', 'https', 'h2c']}
-        text={draft('site.protocol')}
-      />
-      <label class="check">
-        <input
-          type="checkbox"
-          checked={stripPrefix.value !== ''}
-          onChange={(event) => (stripPrefix.value = event.currentTarget.checked ? 'yes' : '')}
-        />
-        Remove the path prefix from requests
-      </label>
-    </>
-  );
-}
-
 export function AddSite() {
   const password = useSignal('');
   const problem = useSignal<string | null>(null);
-  const field = (name: (typeof names)[number]) => draft(`site.${name}`);
-  const isFilled = (name: (typeof names)[number]): boolean => field(name).value.trim() !== '';
+  const stripPrefix = draft('site.stripPrefix');
+  const bind = (name: keyof typeof hints) => ({ text: draft(`site.${name}`), hint: hints[name] });
+  const isFilled = (name: keyof typeof hints): boolean => draft(`site.${name}`).value.trim() !== '';
+  const services = store.services.all().map(({ name }) => name);
   return (
     <form
       class="form-wide"
@@ -120,43 +82,31 @@ export function AddSite() {
     >
       <h1>Add site</h1>
       <section class="card fields">
+        <Field label="Domain" {...bind('domain')} placeholder="shop.example.com" />
+        <Field label="Service" {...bind('service')} choices={services} />
+        <Field label="Image" {...bind('image')} placeholder="nginx:1.29" isCode />
+        <Field label="Port" {...bind('port')} />
+        <Field label="Role" {...bind('role')} />
+        <Field label="Certificate" {...bind('tls')} placeholder="acme" choices={['acme', 'off']} />
+        <Field label="Aliases" {...bind('aliases')} />
+        <Field label="Allowed networks" {...bind('allow')} placeholder="192.0.2.0/24" />
         <Field
-          label="Domain"
-          hint="May include a path. Use a port such as :5432 for plain TCP."
-          placeholder="shop.example.com"
-          text={field('domain')}
+          label="User"
+          hint="For basic authentication; leave empty to disable it"
+          text={draft('site.user')}
         />
         <Field
-          label="Service"
-          hint="An existing service, or a name for a new one"
-          choices={store.services.all().map(({ name }) => name)}
-          text={field('service')}
+          label="Password"
+          hint="Only a hash of the password is stored"
+          isPassword
+          text={password}
         />
-        <Field
-          label="Image"
-          hint="Only needed for a new service"
-          placeholder="nginx:1.29"
-          isCode
-          text={field('image')}
+        <Field label="Protocol" {...bind('protocol')} placeholder="http" choices={protocols} />
+        <Check
+          word="Remove the path prefix from requests"
+          isOn={stripPrefix.value !== ''}
+          onChange={(isOn) => (stripPrefix.value = isOn ? 'yes' : '')}
         />
-        <Field
-          label="Port"
-          hint="The container port, if the service has more than one"
-          text={field('port')}
-        />
-        <Field
-          label="Role"
-          hint="The new service runs on hosts that have this role"
-          text={field('role')}
-        />
-        <Field
-          label="Certificate"
-          hint="Use acme for an automatic certificate, or off for plain HTTP"
-          placeholder="acme"
-          choices={['acme', 'off']}
-          text={field('tls')}
-        />
-        <RequestFields password={password} />
       </section>
       <Problem text={problem.value} />
       <div class="buttons">

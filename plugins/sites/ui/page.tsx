@@ -1,21 +1,18 @@
 /** The site list, with each site's status, service, load balancers and certificate. */
-import { useComputed } from '@preact/signals';
 import { formatCertificateStatus } from '../operations/format-certificate.ts';
 import type { SiteRow } from '../operations/site-answers.ts';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
 import { nowMs } from '../../../daemon/ui/data/clock.ts';
 import { notice } from '../../../daemon/ui/actions/action.ts';
 import { Badge } from '../../../daemon/ui/parts/badge.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Filter } from '../../../daemon/ui/parts/filter.tsx';
 import { matches } from '../../../daemon/ui/parts/matches.ts';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
 import { Reason } from '../../../daemon/ui/parts/reason.tsx';
 import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
 import { at, route } from '../../../daemon/ui/route.ts';
 import { AddSite } from './add-site.tsx';
-import { SitePage } from './site-page.tsx';
-import { pollIntervalMs, toneOf } from './site-tones.ts';
+import { SitePage, pollIntervalMs, toneOf } from './site-page.tsx';
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
 
 const shownMax = 200;
 const columns = ['Site', 'Status', 'Details', 'Service', 'Load balancers', 'Certificate'];
@@ -28,28 +25,22 @@ export default function Sites() {
 }
 
 function List() {
-  const refreshKey = useComputed(
-    () => `${Math.floor(nowMs.value / pollIntervalMs)} ${notice.value?.text}`,
-  );
-  const { answer, problem } = useAnswer<readonly SiteRow[]>('site/ls', {}, refreshKey.value);
-  const rows = answer.value;
+  const sites = usePolled<readonly SiteRow[]>('site/ls', {}, pollIntervalMs, notice.value?.text);
+  const rows = sites.data;
   const wanted = route.value.query.get('find') ?? '';
   const found = (rows ?? []).filter((row) =>
     matches(wanted, [row.name, row.service, ...row.balancers]),
   );
   return (
     <>
-      <div class="over-list">
-        <h1>Sites</h1>
+      <PageHead title="Sites" of={sites}>
         {rows !== null && rows.length > 0 && (
           <Filter label="Filter sites" hint="name, service, host" />
         )}
         <a class="button main" href={at(['sites', 'new'])}>
           Add site
         </a>
-      </div>
-      <Problem text={problem.value} />
-      {rows === null && problem.value === null && <p class="muted">Loading…</p>}
+      </PageHead>
       {rows?.length === 0 && (
         <section class="card empty">
           <h2>No sites yet</h2>
@@ -63,7 +54,7 @@ function List() {
         <section class="card">
           <DataTable label="Sites" columns={columns}>
             {found.slice(0, shownMax).map((row) => (
-              <Site key={row.name} row={row} isKnown={problem.value === null} />
+              <Site key={row.name} row={row} isKnown={sites.problem === null} />
             ))}
           </DataTable>
         </section>

@@ -1,22 +1,34 @@
 /** The page of one site, with its load balancers, request counts, certificates and DNS records. */
-import { useComputed } from '@preact/signals';
 import { formatCertificateStatus } from '../operations/format-certificate.ts';
 import { formatDnsStatus } from '../operations/format-dns.ts';
 import type { CertificateRow, SiteDetails } from '../operations/site-answers.ts';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
 import { nowMs } from '../../../daemon/ui/data/clock.ts';
-import { confirmAction } from '../../../daemon/ui/actions/action.ts';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { Badge } from '../../../daemon/ui/parts/badge.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
 import { Reason } from '../../../daemon/ui/parts/reason.tsx';
-import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
 import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
 import { StatusIcon } from '../../../daemon/ui/parts/status-icon.tsx';
 import { statusLabel, type Tone } from '../../../daemon/ui/parts/tone.ts';
 import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
 import { at, go } from '../../../daemon/ui/route.ts';
-import { pollIntervalMs, toneOf } from './site-tones.ts';
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+
+/** The polling interval. The live stream does not include sites. */
+export const pollIntervalMs = 3_000;
+
+const tones: Readonly<Record<string, Tone>> = {
+  serving: 'ok',
+  valid: 'ok',
+  coming: 'busy',
+  waiting: 'busy',
+  partly: 'warn',
+  failing: 'warn',
+  down: 'bad',
+  expired: 'bad',
+  missing: 'bad',
+};
 
 const httpColumns = ['Host', 'Status', 'Details', 'Requests', '5xx responses', 'Active'];
 const tcpColumns = ['Host', 'Status', 'Details', 'Connections', 'Active'];
@@ -29,18 +41,17 @@ interface PartProps {
 }
 
 export function SitePage({ name }: { readonly name: string }) {
-  const refreshKey = useComputed(() => String(Math.floor(nowMs.value / pollIntervalMs)));
-  const { answer, problem } = useAnswer<SiteDetails>('site/show', { site: name }, refreshKey.value);
-  const site = answer.value;
-  const tone = (state: string): Tone => (problem.value === null ? toneOf(state) : 'unknown');
+  const { data: site, problem } = usePolled<SiteDetails>(
+    'site/show',
+    { site: name },
+    pollIntervalMs,
+  );
+  const tone = (state: string): Tone => (problem === null ? toneOf(state) : 'unknown');
   return (
     <>
-      <div class="over-list">
-        <h1>{name}</h1>
-        {site !== null && <OperatorButton onClick={() => remove(site.name)}>Remove</OperatorButton>}
-      </div>
-      <Problem text={problem.value} />
-      {site === null && problem.value === null && <p class="muted">Loading…</p>}
+      <PageHead title={name} of={{ data: site, problem }}>
+        {site !== null && <ActionButton of={remove(site.name)}>Remove</ActionButton>}
+      </PageHead>
       {site !== null && (
         <>
           <About site={site} tone={tone} />
@@ -145,7 +156,7 @@ function Names({ site: { certificates, names }, tone }: PartProps) {
                 <Badge tone={tone(row.state)} label={statusLabel(row.state)} />,
                 <MessageText text={capitalize(formatCertificateStatus(row, nowMs.value))} />,
                 row.kind === 'acme' && row.state !== 'valid' && (
-                  <OperatorButton onClick={() => renew(row)}>Request now</OperatorButton>
+                  <ActionButton of={renew(row)}>Request now</ActionButton>
                 ),
               ]}
             />
@@ -156,19 +167,19 @@ function Names({ site: { certificates, names }, tone }: PartProps) {
   );
 }
 
-function remove(site: string): void {
-  confirmAction({
+function remove(site: string): Action {
+  return {
     title: `Remove site ${site}`,
     call: 'site/rm',
     params: { site },
     word: 'Remove site',
     done: `Removed ${site}`,
     onDone: () => go(at(['sites'])),
-  });
+  };
 }
 
-function renew({ name }: CertificateRow): void {
-  confirmAction({
+function renew({ name }: CertificateRow): Action {
+  return {
     title: `Request a certificate for ${name}`,
     call: 'cert/renew',
     params: { name },
@@ -178,5 +189,9 @@ function renew({ name }: CertificateRow): void {
     hasNoPlan: true,
     word: 'Request certificate',
     done: `Issued a new certificate for ${name}`,
-  });
+  };
+}
+
+export function toneOf(state: string): Tone {
+  return tones[state] ?? 'unknown';
 }

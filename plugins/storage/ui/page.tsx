@@ -2,29 +2,26 @@
  * The Storage page. For each storage, it shows the primary host, the replication lag and any quarantined data (files
  * that Trellis kept instead of deleting).
  */
-import { useComputed } from '@preact/signals';
 import type { AsideRow, StorageCopyRow, StorageRow } from '../operations/storage-answers.ts';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
-import { nowMs } from '../../../daemon/ui/data/clock.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { size } from '../../../daemon/ui/data/size.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
-import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
+import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
 import { Badge } from '../../../daemon/ui/parts/badge.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Filter } from '../../../daemon/ui/parts/filter.tsx';
 import { matches } from '../../../daemon/ui/parts/matches.ts';
 import { Menu } from '../../../daemon/ui/parts/menu.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
 import { Reason } from '../../../daemon/ui/parts/reason.tsx';
-import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
 import { ServiceLinks } from '../../../daemon/ui/parts/service-links.tsx';
-import { StatusIcon } from '../../../daemon/ui/parts/status-icon.tsx';
 import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
 import { at, route } from '../../../daemon/ui/route.ts';
 import { replicaStatus, whyCannotInitialize } from './replica-status.ts';
 import { Snapshots } from './snapshots.tsx';
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { Warning } from '../../../daemon/ui/actions/warning.tsx';
 
 /** The polling interval. The live stream does not include the replication status. */
 const pollIntervalMs = 10_000;
@@ -32,26 +29,25 @@ const columns = ['Host', 'Status', 'Details', 'Size', 'Actions'];
 
 export default function Storage() {
   // Refresh periodically, and also whenever a new notification appears, which means that a user action has completed.
-  const refreshKey = useComputed(
-    () => `${Math.floor(nowMs.value / pollIntervalMs)} ${notice.value?.text}`,
+  const list = usePolled<readonly StorageRow[]>(
+    'storage/ls',
+    {},
+    pollIntervalMs,
+    notice.value?.text,
   );
-  const { answer, problem } = useAnswer<readonly StorageRow[]>('storage/ls', {}, refreshKey.value);
-  const rows = answer.value;
+  const rows = list.data;
   const wanted = route.value.query.get('find') ?? '';
   const shown = (rows ?? []).filter((row) => matches(wanted, searchTerms(row)));
   return (
     <>
-      <div class="over-list">
-        <h1>Storage</h1>
+      <PageHead title="Storage" of={list}>
         {rows !== null && rows.length > 0 && (
           <Filter label="Filter storage" hint="name, path, host, service" />
         )}
-      </div>
-      <Problem text={problem.value} />
-      {rows === null && problem.value === null && <p class="muted">Loading…</p>}
+      </PageHead>
       {rows?.length === 0 && <None />}
       {shown.map((row) => (
-        <Card key={row.id === '' ? row.path : row.id} row={row} refresh={refreshKey.value} />
+        <Card key={row.id === '' ? row.path : row.id} row={row} refresh={list.refresh} />
       ))}
       {rows !== null && rows.length > 0 && shown.length === 0 && (
         <p class="muted">No storage matches the filter.</p>
@@ -99,14 +95,16 @@ function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: st
         </span>
         {isWanted && <StorageActions row={row} />}
       </div>
-      {isWanted && <UsedBy services={services} />}
-      {lostWrites !== undefined && (
-        <p class="warning">
-          <StatusIcon tone="warn" word="Warning" />{' '}
-          <span>
-            <MessageText text={`${name} ${lostWrites.text}; ${lostWrites.todo}.`} />
-          </span>
+      {isWanted && services.length === 0 && <p class="muted">Not used by any service.</p>}
+      {isWanted && services.length > 0 && (
+        <p>
+          Used by <ServiceLinks names={services} />
         </p>
+      )}
+      {lostWrites !== undefined && (
+        <Warning>
+          <MessageText text={`${name} ${lostWrites.text}; ${lostWrites.todo}.`} />
+        </Warning>
       )}
       <DataTable label={`Hosts of ${name}`} columns={columns} class="replicas">
         {hosts.map((copy) => (
@@ -115,15 +113,6 @@ function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: st
       </DataTable>
       {method === 'snapshots' && <Snapshots name={name} refresh={refresh} />}
     </section>
-  );
-}
-
-function UsedBy({ services }: Pick<StorageRow, 'services'>) {
-  if (services.length === 0) return <p class="muted">Not used by any service.</p>;
-  return (
-    <p>
-      Used by <ServiceLinks names={services} />
-    </p>
   );
 }
 
@@ -167,15 +156,14 @@ function StorageActions({ row }: { readonly row: StorageRow }) {
 
 function Convert({ name, method }: { readonly name: string; readonly method: string }) {
   const to = method === 'rsync' ? 'snapshots' : 'rsync';
-  const ask = (): void =>
-    confirmAction({
-      title: `Convert ${name} to ${to}`,
-      call: 'storage/convert',
-      params: { name, to },
-      word: `Convert to ${to}`,
-      done: `Converted ${name} to ${to}`,
-    });
-  return <OperatorButton onClick={ask}>Convert to {to}…</OperatorButton>;
+  const ask: Action = {
+    title: `Convert ${name} to ${to}`,
+    call: 'storage/convert',
+    params: { name, to },
+    word: `Convert to ${to}`,
+    done: `Converted ${name} to ${to}`,
+  };
+  return <ActionButton of={ask}>Convert to {to}…</ActionButton>;
 }
 
 function HostRows({ row, copy }: { readonly row: StorageRow; readonly copy: StorageCopyRow }) {
@@ -224,23 +212,21 @@ interface QuarantinedDataProps {
 }
 
 function QuarantinedData({ of, host, aside: { name, at: since, bytes } }: QuarantinedDataProps) {
-  const ask = (): void =>
-    confirmAction({
-      title: `Permanently delete the quarantined data ${name} of ${of} from ${host}`,
-      call: 'storage/discard',
-      params: { name: of, aside: name, host },
-      word: `Delete ${name}`,
-      typed: name,
-      done: `Deleted ${name} of ${of} from ${host}`,
-    });
-  const restore = (): void =>
-    confirmAction({
-      title: `Restore ${of} from the quarantined data ${name} on ${host}`,
-      call: 'storage/restore',
-      params: { name: of, aside: name, host },
-      word: `Restore ${name}`,
-      done: `Restored ${of} from ${name} on ${host}`,
-    });
+  const ask: Action = {
+    title: `Permanently delete the quarantined data ${name} of ${of} from ${host}`,
+    call: 'storage/discard',
+    params: { name: of, aside: name, host },
+    word: `Delete ${name}`,
+    typed: name,
+    done: `Deleted ${name} of ${of} from ${host}`,
+  };
+  const restore: Action = {
+    title: `Restore ${of} from the quarantined data ${name} on ${host}`,
+    call: 'storage/restore',
+    params: { name: of, aside: name, host },
+    word: `Restore ${name}`,
+    done: `Restored ${of} from ${name} on ${host}`,
+  };
   return (
     <Row
       cells={[
@@ -256,8 +242,8 @@ function QuarantinedData({ of, host, aside: { name, at: since, bytes } }: Quaran
         </>,
         bytes !== null && size(bytes),
         <div class="buttons">
-          <OperatorButton onClick={restore}>Restore…</OperatorButton>
-          <OperatorButton onClick={ask}>Delete…</OperatorButton>
+          <ActionButton of={restore}>Restore…</ActionButton>
+          <ActionButton of={ask}>Delete…</ActionButton>
         </div>,
       ]}
     />

@@ -1,11 +1,11 @@
 /** Lists the snapshots of one storage, with buttons to take, restore and delete them. */
 import type { SnapshotRow, SnapshotsAnswer } from '../operations/storage-answers.ts';
 import { useAnswer } from '../../../daemon/ui/data/answer.ts';
-import { confirmAction } from '../../../daemon/ui/actions/action.ts';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Problem } from '../../../daemon/ui/parts/problem.tsx';
-import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
+import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
 
 const columns = ['Time', 'Label', 'Type', 'Hosts', 'Actions'];
 
@@ -13,20 +13,19 @@ const columns = ['Time', 'Label', 'Type', 'Hosts', 'Actions'];
 export function Snapshots({ name, refresh }: { readonly name: string; readonly refresh: string }) {
   const { answer, problem } = useAnswer<SnapshotsAnswer>('storage/snapshots', { name }, refresh);
   const { snapshots = [], unreachable = [] } = answer.value ?? {};
-  const take = (): void =>
-    confirmAction({
-      title: `Take a snapshot of ${name}`,
-      call: 'storage/snapshot',
-      params: { name },
-      word: 'Take snapshot',
-      done: `Took a snapshot of ${name}`,
-    });
+  const take: Action = {
+    title: `Take a snapshot of ${name}`,
+    call: 'storage/snapshot',
+    params: { name },
+    word: 'Take snapshot',
+    done: `Took a snapshot of ${name}`,
+  };
   return (
     <>
       <div class="over-list">
         <h3>Snapshots</h3>
         <div class="buttons">
-          <OperatorButton onClick={take}>Take snapshot…</OperatorButton>
+          <ActionButton of={take}>Take snapshot…</ActionButton>
         </div>
       </div>
       <Problem text={problem.value} />
@@ -49,22 +48,20 @@ export function Snapshots({ name, refresh }: { readonly name: string; readonly r
 function Snapshot({ name, snapshot }: { readonly name: string; readonly snapshot: SnapshotRow }) {
   const { id, label, at, reason, hosts } = snapshot;
   const called = label === '' ? id : label;
-  const rollBack = (): void =>
-    confirmAction({
-      title: `Roll back ${name} to ${called}`,
-      call: 'storage/rollback',
-      params: { name, to: id },
-      word: 'Roll back',
-      done: `Rolled back ${name}. To undo this, roll back to its newest before-rollback snapshot`,
-    });
-  const remove = (): void =>
-    confirmAction({
-      title: `Delete snapshot ${called} of ${name}`,
-      call: 'storage/snapshot',
-      params: { name, rm: id },
-      word: 'Delete snapshot',
-      done: `Deleted snapshot ${called} from the hosts that are online`,
-    });
+  const rollBack: Action = {
+    title: `Roll back ${name} to ${called}`,
+    call: 'storage/rollback',
+    params: { name, to: id },
+    word: 'Roll back',
+    done: `Rolled back ${name}. To undo this, roll back to its newest before-rollback snapshot`,
+  };
+  const remove: Action = {
+    title: `Delete snapshot ${called} of ${name}`,
+    call: 'storage/snapshot',
+    params: { name, rm: id },
+    word: 'Delete snapshot',
+    done: `Deleted snapshot ${called} from the hosts that are online`,
+  };
   return (
     <Row
       cells={[
@@ -78,8 +75,8 @@ function Snapshot({ name, snapshot }: { readonly name: string; readonly snapshot
         // data changes.
         reason !== 'latest' && (
           <div class="buttons">
-            <OperatorButton onClick={rollBack}>Roll back…</OperatorButton>
-            <OperatorButton onClick={remove}>Delete…</OperatorButton>
+            <ActionButton of={rollBack}>Roll back…</ActionButton>
+            <ActionButton of={remove}>Delete…</ActionButton>
           </div>
         ),
       ]}

@@ -11,8 +11,11 @@ import type {
   ActivityEntry,
   ActivityPage,
 } from '../../../daemon/ui/activity/entry.ts';
-import { recentActivity } from '../../../daemon/ui/activity/recent.ts';
-import { groupByMinute, matchesFilter } from '../../../daemon/ui/activity/minutes.ts';
+import {
+  groupByMinute,
+  matchesFilter,
+  recentActivity,
+} from '../../../daemon/ui/activity/minutes.ts';
 import type { ActivityFilter } from '../../../daemon/ui/activity/minutes.ts';
 import { formatChanges } from '../../../daemon/ui/parts/format-changes.ts';
 

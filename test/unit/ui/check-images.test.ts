@@ -7,7 +7,7 @@ const real = { fetch };
 for (const name of ['sessionStorage', 'localStorage'])
   Object.defineProperty(globalThis, name, { value: new FakeStorage(), configurable: true });
 Object.defineProperty(globalThis, 'location', { value: { pathname: '/ui/' }, configurable: true });
-const { checkImages } = await import('../../../daemon/ui/add/check-images.ts');
+const { checkImages } = await import('../../../daemon/ui/add/prepare-file.ts');
 
 const asked: unknown[] = [];
 const host = async (address: string, { body }: { body: string }): Promise<Response> => {

@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest';
 import { LogFeed } from '../../../daemon/ui/log/feed.ts';
 import type { LogSource } from '../../../daemon/ui/log/feed.ts';
-import { findFurther } from '../../../daemon/ui/log/find-further.ts';
 import { pageOf, sourceKey } from '../../../daemon/ui/log/rows.ts';
 import type { LogRow } from '../../../daemon/ui/log/rows.ts';
 import { rowsMax } from '../../../daemon/ui/log/window.ts';
 import { eventually } from '../../await.ts';
+import { findFurther } from '../../../daemon/ui/log/find.ts';
 
 const beginMs = Date.parse('2026-12-20T14:00:00Z');
 const atOf = (ms: number): string => `${new Date(beginMs + ms).toISOString().slice(0, 23)}000000Z`;

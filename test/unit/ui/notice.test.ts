@@ -1,8 +1,11 @@
 import { afterEach, expect, test } from 'vitest';
-import { notifyFailure, notice } from '../../../daemon/ui/actions/action.ts';
-import { scheduleDismissal } from '../../../daemon/ui/actions/notice-dismissal.ts';
-import type { Later } from '../../../daemon/ui/actions/notice-dismissal.ts';
-import { isUndoable } from '../../../daemon/ui/actions/undoable.ts';
+import {
+  notifyFailure,
+  notice,
+  isUndoable,
+  scheduleDismissal,
+  type Later,
+} from '../../../daemon/ui/actions/action.ts';
 
 afterEach(() => void (notice.value = null));
 
