@@ -178,12 +178,10 @@ function listFlags(build: ServiceReading): string[] {
     const found = value ?? variables[name];
     return found === undefined ? [] : [`${name}=${found}`];
   });
+  const labels = build.pairs('labels')?.map(([name, value]) => `${name}=${value ?? ''}`);
   return [
     ...each('--build-arg', args),
-    ...each(
-      '--label',
-      build.pairs('labels')?.map(([name, value]) => `${name}=${value ?? ''}`),
-    ),
+    ...each('--label', labels),
     ...each('--add-host', hostLines(build)),
     ...each('--cache-from', build.texts('cache_from')),
     ...each('--ssh', sshKeys(build)),

@@ -5,7 +5,7 @@
  */
 import type { FileNode, MapEntry, Place } from '../file/file-tree.ts';
 import { mergeService } from './merge.ts';
-import { entryOf, textIn, scalarText, withEntry, withoutEntry, nodeAt } from './nodes.ts';
+import { entryOf, textIn, scalarText, withoutEntry, nodeAt, mapEntries } from './nodes.ts';
 import { treeOf, withVariables, type Loading } from './parse-file.ts';
 import { directoryOf, shownPath } from './paths.ts';
 import { rebased } from './rebase.ts';
@@ -22,12 +22,12 @@ interface Source {
 /** Resolves `extends` in all services of a file. `names` lists the services in all files of the project. */
 export function withExtends(tree: FileNode, loading: Loading, names: readonly string[]): FileNode {
   const services = nodeAt(tree, 'services');
-  if (tree.kind !== 'map' || services?.kind !== 'map') return tree;
+  if (services?.kind !== 'map') return tree;
   if (!services.entries.some(({ value }) => entryOf(value, field) !== undefined)) return tree;
   const work = new ExtendsResolver(loading, names);
   const own = { services: services.entries, file: '' };
-  const extended = services.entries.map((entry) => ({ ...entry, value: work.whole(entry, own) }));
-  return withEntry(tree, 'services', { ...services, entries: extended });
+  const extended = mapEntries(services, (entry) => work.whole(entry, own));
+  return mapEntries(tree, ({ key, value }) => (key === 'services' ? extended : value));
 }
 
 class ExtendsResolver {
@@ -105,7 +105,6 @@ class ExtendsResolver {
 
 /** Drops `depends_on` and `links` entries inherited from another file if they refer to services outside this project. */
 function withoutExternalDependencies(service: FileNode, here: readonly string[]): FileNode {
-  if (service.kind !== 'map') return service;
   const isHere = (name: string): boolean => here.includes(name);
   const kept = (node: FileNode): FileNode => {
     if (node.kind === 'map')
@@ -113,10 +112,9 @@ function withoutExternalDependencies(service: FileNode, here: readonly string[])
     if (node.kind !== 'list') return node;
     return { ...node, items: node.items.filter((item) => isHere(targetOf(item))) };
   };
-  const entries = service.entries.map((entry) =>
-    ['depends_on', 'links'].includes(entry.key) ? { ...entry, value: kept(entry.value) } : entry,
+  return mapEntries(service, ({ key, value }) =>
+    ['depends_on', 'links'].includes(key) ? kept(value) : value,
   );
-  return { ...service, entries };
 }
 
 /** Returns the service name of a link, such as 'db' for 'db:database'. */

@@ -3,7 +3,7 @@
  * slow services as unhealthy.
  */
 import { formatDuration, parseDuration } from '../durations.ts';
-import { fieldsOf, type FileNode, type MapEntry } from '../file/file-tree.ts';
+import type { FileNode, MapEntry } from '../file/file-tree.ts';
 import { scalarText, nodeAt, textsOf, textIn } from './nodes.ts';
 import type { DesiredFields, HealthCheck, ServiceReading } from './reading.ts';
 
@@ -20,11 +20,7 @@ export const healthFields = [
 export function healthOf(service: ServiceReading): DesiredFields {
   const node = service.node('healthcheck');
   if (node === undefined) return {};
-  const { errors, fieldNames } = service.project;
-  const fields = fieldsOf(node, `${service.path}.healthcheck`, errors, {
-    known: healthFields,
-    outer: fieldNames,
-  });
+  const fields = service.fieldsIn(node, 'healthcheck', healthFields, service.project.fieldNames);
   if (fields === null) return {};
   if (checkIn(node) === 'none') return { imageHealth: false };
   const test = fields.get('test')?.value;

@@ -6,7 +6,7 @@ import { join, type FileNode, type FileErrors } from '../file/file-tree.ts';
 import { withExtends } from './extend.ts';
 import { withIncluded } from './include.ts';
 import { mergeFiles, withoutTags } from './merge.ts';
-import { nodeAt } from './nodes.ts';
+import { nodeAt, mapEntries } from './nodes.ts';
 import { treeOf, withVariables, type ComposeText, type Loading } from './parse-file.ts';
 import { rebased } from './rebase.ts';
 import { flagOf } from '../file/field-reader.ts';
@@ -69,17 +69,13 @@ function rewrite(
   errors: FileErrors,
 ): FileNode {
   if (key === undefined) return plainFlag(node, path, errors);
-  if (node.kind === 'scalar') return node;
   if (node.kind === 'list')
     return key === '*'
       ? { ...node, items: node.items.map((item) => rewrite(item, rest, path, errors)) }
       : node;
-  const entries = node.entries.map((entry) =>
-    key === '*' || key === entry.key
-      ? { ...entry, value: rewrite(entry.value, rest, join(path, entry.key), errors) }
-      : entry,
+  return mapEntries(node, ({ key: name, value }) =>
+    key === '*' || key === name ? rewrite(value, rest, join(path, name), errors) : value,
   );
-  return { ...node, entries };
 }
 
 function plainFlag(node: FileNode, path: string, errors: FileErrors): FileNode {

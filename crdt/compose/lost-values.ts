@@ -134,38 +134,21 @@ function missed({ known, now, values, read }: Reading): ReadonlySet<string> {
     if (lost.has(name)) continue;
     const { [name]: _own, ...others } = values;
     const without = read(others) ?? now;
-    const isMissed = (place: string): boolean =>
-      isOfValue(place, {
-        given: all.get(place),
-        without: without.get(place),
-        before: known.get(place),
-        isShown: marks.has(all.get(place) ?? '', name),
-      });
+    // Whether the value that a field had at the last apply must have come from this variable, judging by what the field
+    // contains with and without it.
+    const isMissed = (place: string): boolean => {
+      const [given, unset, before] = [all.get(place), without.get(place), known.get(place)];
+      if (given === unset || before === unset) return false;
+      if (marks.has(given ?? '', name))
+        return unset === undefined && before !== undefined && before !== '';
+      // A field that was absent at the last apply may still have come from the variable, because some values produce no
+      // field (`restart: always` is the default). This only applies to top-level service fields, not to list or map
+      // entries.
+      return before !== undefined || (given === undefined && place.split('\n').length === 2);
+    };
     if (open.some(isMissed)) lost.add(name);
   }
   return lost;
-}
-
-/**
- * Whether the value that a field had at the last apply must have come from the variable being tested, judging by what
- * the field contains with and without that variable.
- */
-function isOfValue(
-  place: string,
-  texts: {
-    readonly given: string | undefined;
-    readonly without: string | undefined;
-    readonly before: string | undefined;
-    readonly isShown: boolean;
-  },
-): boolean {
-  const { given, without, before, isShown } = texts;
-  if (given === without || before === without) return false;
-  if (isShown) return without === undefined && before !== undefined && before !== '';
-  // A field that was absent at the last apply may still have come from the variable, because some values produce no
-  // field (`restart: always` is the default). This only applies to top-level service fields, not to list or map
-  // entries.
-  return before !== undefined || (given === undefined && place.split('\n').length === 2);
 }
 
 /** Finds the placeholders that stand for unset variables in the converted Compose file. */

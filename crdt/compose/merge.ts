@@ -5,7 +5,7 @@
  */
 import { isNull } from '../file/field-reader.ts';
 import type { FileNode, ListNode, MapEntry, MapNode } from '../file/file-tree.ts';
-import { itemsOf, placeOf, textIn, scalarText } from './nodes.ts';
+import { itemsOf, placeOf, textIn, scalarText, mapEntries } from './nodes.ts';
 
 const replacing = '!override';
 const removing = '!reset';
@@ -71,10 +71,7 @@ export function mergeService(base: FileNode, over: FileNode): FileNode {
 export function withoutTags({ tag: _tag, ...node }: FileNode): FileNode {
   if (node.kind !== 'map') return node;
   const kept = node.entries.filter(({ value }) => value.tag !== removing);
-  return {
-    ...node,
-    entries: kept.map((entry) => ({ ...entry, value: withoutTags(entry.value) })),
-  };
+  return mapEntries({ ...node, entries: kept }, ({ value }) => withoutTags(value));
 }
 
 function mergeField(base: FileNode, over: FileNode, path: readonly string[]): FileNode {

@@ -22,9 +22,10 @@ export function textIn(node: FileNode | undefined, key: string): string | undefi
   return scalarText(nodeAt(node, key));
 }
 
-export function withEntry(map: MapNode, key: string, value: FileNode): MapNode {
-  const entries = map.entries.map((entry) => (entry.key === key ? { ...entry, value } : entry));
-  return { ...map, entries };
+/** Returns a map with the value of each entry replaced by the result of `change`. Other nodes are returned unchanged. */
+export function mapEntries(node: FileNode, change: (entry: MapEntry) => FileNode): FileNode {
+  if (node.kind !== 'map') return node;
+  return { ...node, entries: node.entries.map((entry) => ({ ...entry, value: change(entry) })) };
 }
 
 export function withoutEntry(map: MapNode, key: string): MapNode {

@@ -5,6 +5,7 @@ import { mergeTags } from './merge.ts';
 import type { ProjectFiles } from './project-files.ts';
 import { warnAt, type ComposeWarning } from './warnings.ts';
 import { replaceVariables, unsetVariableMessage, type Variables } from './variables.ts';
+import { mapEntries } from './nodes.ts';
 
 export interface ComposeText {
   readonly text: string;
@@ -32,6 +33,11 @@ export interface Loading {
    * 'services.db'.
    */
   readonly owners: Map<string, Variables>;
+}
+
+/** Returns the variables that apply at a path such as 'services.db', including those of an included project. */
+export function variablesAt({ owners, variables }: Loading, path: string): Variables {
+  return owners.get(path) ?? variables;
 }
 
 /** Parses a Compose file. Returns null and reports errors if it is not valid YAML. */
@@ -88,14 +94,10 @@ export function withVariables(tree: FileNode, loading: Loading): FileNode {
       );
     return { ...node, value: text, text, isPlain: false };
   };
-  const replaceIn = (node: MapNode, hasNames: boolean): MapNode => ({
-    ...node,
-    entries: node.entries.map((entry) =>
-      !hasNames && entry.key.startsWith('x-') && entry.key !== extensionKey
-        ? entry
-        : { ...entry, value: replace(entry.value, entry.key) },
-    ),
-  });
+  const replaceIn = (node: MapNode, hasNames: boolean): FileNode =>
+    mapEntries(node, ({ key, value }) =>
+      !hasNames && key.startsWith('x-') && key !== extensionKey ? value : replace(value, key),
+    );
   return replace(tree);
 }
 

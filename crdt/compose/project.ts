@@ -15,7 +15,6 @@ import type { Project } from './reading.ts';
 import { readDeclaredFiles } from './top-files.ts';
 import { readNetworks } from './top-networks.ts';
 import { readVolumes } from './top-volumes.ts';
-import type { Variables } from './variables.ts';
 
 export function projectOf(
   top: ReadonlyMap<string, MapEntry>,
@@ -30,12 +29,6 @@ export function projectOf(
   },
 ): Project {
   const { name, loading, services, active, idle, imageChecks } = found;
-  const { errors, warnings, files, owners, variables } = loading;
-  const to = {
-    errors,
-    warnings,
-    variablesAt: (path: string): Variables => owners.get(path) ?? variables,
-  };
   const containers = new Map(
     active.flatMap(({ key, value }) => {
       const container = textIn(value, 'container_name');
@@ -46,13 +39,11 @@ export function projectOf(
     sharedFields.flatMap((field) => sharedService(textIn(value, field), containers) ?? []),
   );
   return {
-    ...to,
+    ...loading,
     name,
     fieldNames,
-    unset: loading.unset,
     unpassed: new Set(),
     siteHints: [],
-    files,
     services,
     containers,
     idle: new Map(idle.map(({ key, value }) => [key, textsOf(nodeAt(value, 'profiles'))])),
@@ -65,11 +56,11 @@ export function projectOf(
     checkedImages: new Set(),
     inhabited: new Set(shared),
     links: linksIn(active, containers),
-    volumes: readVolumes(top.get('volumes'), { ...to, files }),
-    pathScopes: readPathScopes(top.get(extensionKey), errors),
-    networks: readNetworks(name, top.get('networks'), to),
-    secrets: readDeclaredFiles('secrets', top.get('secrets'), to),
-    configs: readDeclaredFiles('configs', top.get('configs'), to),
+    volumes: readVolumes(top.get('volumes'), loading),
+    pathScopes: readPathScopes(top.get(extensionKey), loading.errors),
+    networks: readNetworks(name, top.get('networks'), loading),
+    secrets: readDeclaredFiles('secrets', top.get('secrets'), loading),
+    configs: readDeclaredFiles('configs', top.get('configs'), loading),
     bound: new Set(),
     missing: new Set(),
     builds: [],

@@ -1,39 +1,28 @@
 /** State and helpers shared by the readers of Compose fields. */
 import { flagOf, isNull } from '../file/field-reader.ts';
 import { join, fieldsOf } from '../file/file-tree.ts';
-import type { FileErrors, FileNode, MapEntry, Place } from '../file/file-tree.ts';
+import type { FileNode, MapEntry, Place, ScalarNode } from '../file/file-tree.ts';
 import type { TagLookupPolicy, DeclaredBuild } from './image-build.ts';
 import { scalarText, nodeAt, textsOf, textIn, itemsOf } from './nodes.ts';
 import type { PathScopes } from './path-scopes.ts';
-import type { ProjectFiles } from './project-files.ts';
 import type { DeclaredFile } from './top-files.ts';
 import type { DeclaredNetwork } from './top-networks.ts';
 import type { DeclaredVolume } from './top-volumes.ts';
 import type { Variables } from './variables.ts';
 import { warnAt, type ComposeWarning } from './warnings.ts';
-import { rewrittenType, valueText } from './yaml-values.ts';
+import { variablesAt, type Loading } from './parse-file.ts';
 
 /** The source of a service's health check. `image` means the image's check, which may not exist. */
 export type HealthCheck = 'own' | 'image' | 'none';
 
-export interface Project {
+export interface Project extends Loading {
   readonly name: string;
   /** The valid field names of a service. */
   readonly fieldNames: readonly string[];
-  readonly errors: FileErrors;
-  readonly warnings: ComposeWarning[];
   /** Suggested commands for reverse proxy routes; see `proxies/site-hints.ts`. */
   readonly siteHints: ComposeWarning[];
-  /** Variables that are referenced without a default and are not set. */
-  readonly unset: Set<string>;
   /** Variables that should be passed through to containers but are not set. */
   readonly unpassed: Set<string>;
-  /**
-   * Returns the variables that apply at a path such as 'services.db'. Services from an included project also see that
-   * project's variables.
-   */
-  variablesAt(path: string): Variables;
-  readonly files: ProjectFiles;
   /** Maps the Compose name of each enabled service to its cluster-wide name. */
   readonly services: ReadonlyMap<string, string>;
   /** The profiles of each service that is not enabled. */
@@ -146,13 +135,17 @@ export class ServiceReading {
     return nodeAt(this.node('deploy'), ...keys);
   }
 
-  /** Returns the known entries of the map `node`, which is the value of `field`, and reports the others. */
+  /**
+   * Returns the known entries of the map `node`, which is the value of `field`, and reports the others. A key in
+   * `outer` is reported as indented too far.
+   */
   fieldsIn(
     node: FileNode,
     field: string,
     known: readonly string[],
+    outer: readonly string[] = [],
   ): ReadonlyMap<string, MapEntry> | null {
-    return fieldsOf(node, this.pathOf(field), this.project.errors, { known });
+    return fieldsOf(node, this.pathOf(field), this.project.errors, { known, outer });
   }
 
   /** Returns the source position of a field, or of the service if the field is not set. */
@@ -161,7 +154,7 @@ export class ServiceReading {
   }
 
   get variables(): Variables {
-    return this.project.variablesAt(`services.${this.name}`);
+    return variablesAt(this.project, `services.${this.name}`);
   }
 
   /** Reads a string field. Returns undefined if it is missing, invalid, or empty, as after expanding an unset variable. */
@@ -232,6 +225,31 @@ export class ServiceReading {
       });
     return this.error(node, field, 'must be a map or a list of NAME=VALUE strings');
   }
+}
+
+// Docker Compose parses unquoted values in `environment`, `labels` and similar maps as YAML, and then reformats them.
+const integer = /^[-+]?(0x[\da-f_]+|0o[0-7_]+|0b[01_]+|\d[\d_]*)$/i;
+const decimal = /^[-+]?(\.\d[\d_]*|\d[\d_]*(\.[\d_]*)?)(e[-+]?\d+)?$/i;
+const date = /^\d{4}-\d\d?-\d\d?([Tt ]\d\d?:\d\d?:\d\d?\S*)?$/;
+
+/** Returns a scalar as the container sees it. For example, `True` becomes `true`. */
+function valueText({ value, text }: ScalarNode): string {
+  return typeof value === 'boolean' ? String(value) : text;
+}
+
+/**
+ * Returns the type that Docker Compose would reformat a value as, turning `1.10` into `1.1` or `022` into `18`. Returns
+ * null if the text would not change.
+ */
+function rewrittenType({ value, text, isPlain }: ScalarNode): 'number' | 'date' | null {
+  if (typeof value !== 'number' && isPlain !== true) return null;
+  if (date.test(text)) return 'date';
+  if (integer.test(text)) return /^(0|-?[1-9]\d{0,18})$/.test(text) ? null : 'number';
+  if (!decimal.test(text)) return null;
+  // Docker Compose is written in Go, which prints numbers below 0.0001 or from 1,000,000 up with an exponent, changing
+  // their text.
+  const size = Math.abs(Number(text));
+  return String(Number(text)) === text && size >= 1e-4 && size < 1e6 ? null : 'number';
 }
 
 /** Returns undefined for an empty list or map, so that the field is left out. */

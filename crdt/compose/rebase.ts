@@ -4,7 +4,7 @@
  */
 import type { FileNode } from '../file/file-tree.ts';
 import { joined } from './paths.ts';
-import { textIn, placeOf } from './nodes.ts';
+import { textIn, placeOf, mapEntries } from './nodes.ts';
 
 type Change = (node: FileNode) => FileNode;
 
@@ -61,9 +61,7 @@ function text(change: (value: string) => string): Change {
 function each(change: Change): Change {
   return (node) => {
     if (node.kind === 'list') return { ...node, items: node.items.map(change) };
-    if (node.kind === 'scalar') return change(node);
-    const entries = node.entries.map((entry) => ({ ...entry, value: change(entry.value) }));
-    return { ...node, entries };
+    return node.kind === 'map' ? mapEntries(node, ({ value }) => change(value)) : change(node);
   };
 }
 
@@ -71,11 +69,9 @@ function each(change: Change): Change {
 function fields(changes: Readonly<Record<string, Change>>, short: Change = (node) => node): Change {
   return (node) => {
     if (node.kind !== 'map') return short(node);
-    const entries = node.entries.map((entry) => {
-      const change = Object.hasOwn(changes, entry.key) ? changes[entry.key] : undefined;
-      return change === undefined ? entry : { ...entry, value: change(entry.value) };
-    });
-    return { ...node, entries };
+    return mapEntries(node, ({ key, value }) =>
+      Object.hasOwn(changes, key) ? (changes[key]?.(value) ?? value) : value,
+    );
   };
 }
 

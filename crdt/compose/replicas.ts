@@ -5,7 +5,7 @@
  */
 import type { ContainerSettings } from '../containers/container-settings.ts';
 import { networkVolumesOf } from '../containers/network-volume.ts';
-import { fieldsOf, type FileNode } from '../file/file-tree.ts';
+import type { FileNode } from '../file/file-tree.ts';
 import { perHostMax } from '../kinds/count.ts';
 import { isHostSpecific } from './host-paths.ts';
 import { areSchedulerLabels, isJob, jobOf } from './jobs.ts';
@@ -132,11 +132,7 @@ const perNode = 'max_replicas_per_node';
 function checkDeploy(service: ServiceReading): void {
   const deploy = service.node('deploy');
   if (deploy === undefined) return;
-  const path = `${service.path}.deploy`;
-  const fields = fieldsOf(deploy, path, service.project.errors, {
-    known: deployFields,
-    outer: service.project.fieldNames,
-  });
+  const fields = service.fieldsIn(deploy, 'deploy', deployFields, service.project.fieldNames);
   for (const name of warned) {
     const entry = fields?.get(name);
     if (entry !== undefined && !(name === 'labels' && areSchedulerLabels(entry.value)))

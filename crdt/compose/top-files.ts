@@ -2,10 +2,11 @@
  * Reads the top-level `secrets` and `configs`, whose contents come from a local file, a variable or inline text. The
  * contents are uploaded separately and referenced by hash, so they never appear in the desired state or in output.
  */
-import { join, type FileErrors, type MapEntry, type Place } from '../file/file-tree.ts';
+import { join, type MapEntry, type Place } from '../file/file-tree.ts';
 import { scalarText } from './nodes.ts';
 import { readDeclarations, nonEmptyEntry } from './top.ts';
 import type { Variables } from './variables.ts';
+import { variablesAt, type Loading } from './parse-file.ts';
 
 export interface DeclaredFile {
   readonly at: Place;
@@ -24,12 +25,12 @@ const known = ['file', 'environment', 'content', 'external', 'name', 'labels', .
 export function readDeclaredFiles(
   section: 'secrets' | 'configs',
   entry: MapEntry | undefined,
-  to: { readonly errors: FileErrors; variablesAt(path: string): Variables },
+  loading: Loading,
 ): ReadonlyMap<string, DeclaredFile> {
-  const { errors } = to;
+  const { errors } = loading;
   return readDeclarations(section, entry, { errors, known }, (fields, { key, at }, path) => ({
     at,
-    from: sourceOf(fields, key, path, to.variablesAt(path)),
+    from: sourceOf(fields, key, path, variablesAt(loading, path)),
   }));
 }
 

@@ -3,10 +3,11 @@
  * explicit `name` is shared by all projects in the environment that use that name, as long as they run on the same
  * host.
  */
-import { join, type FileErrors, type MapEntry } from '../file/file-tree.ts';
+import { join, type MapEntry } from '../file/file-tree.ts';
 import { itemsOf, textIn, scalarText, nodeAt } from './nodes.ts';
-import { warnAt, type ComposeWarning } from './warnings.ts';
+import { warnAt } from './warnings.ts';
 import { readDeclarations, nonEmptyEntry } from './top.ts';
+import type { Loading } from './parse-file.ts';
 
 export interface DeclaredNetwork {
   /** The network's name in the cluster. */
@@ -30,19 +31,14 @@ const known = [
   'name',
 ] as const;
 
-interface To {
-  readonly errors: FileErrors;
-  readonly warnings: ComposeWarning[];
-}
-
 export const defaultNetwork = 'default';
 
 export function readNetworks(
   project: string,
   entry: MapEntry | undefined,
-  to: To,
+  loading: Loading,
 ): ReadonlyMap<string, DeclaredNetwork> {
-  const { errors, warnings } = to;
+  const { errors, warnings } = loading;
   const found = readDeclarations('networks', entry, { errors, known }, (fields, own, path) => {
     const driver = fields.get('driver');
     if (
@@ -62,7 +58,7 @@ export function readNetworks(
       textIn(own.value, 'name') ?? (external && (textIn(external.value, 'name') ?? own.key));
     return {
       name: networkName(project, own.key, engineName),
-      subnet: subnetIn(nonEmptyEntry(fields, 'ipam'), path, to),
+      subnet: subnetIn(nonEmptyEntry(fields, 'ipam'), path, loading),
       isInternal: textIn(own.value, 'internal') === 'true',
     };
   });
@@ -89,7 +85,7 @@ function plain(name: string): string {
 }
 
 /** Returns the first IPv4 subnet in `ipam`, or null if there is none. Warns about the settings that are ignored. */
-function subnetIn(entry: MapEntry | undefined, path: string, { warnings }: To): string | null {
+function subnetIn(entry: MapEntry | undefined, path: string, { warnings }: Loading): string | null {
   if (entry === undefined) return null;
   const where = join(path, 'ipam');
   const ranges = itemsOf(nodeAt(entry.value, 'config'));

@@ -9,11 +9,12 @@ import {
   secretOptions,
   type NetworkVolume,
 } from '../containers/network-volume.ts';
-import { join, type FileErrors, type MapEntry } from '../file/file-tree.ts';
+import { join, type MapEntry } from '../file/file-tree.ts';
 import { textIn, scalarText } from './nodes.ts';
 import type { ProjectFiles } from './project-files.ts';
-import { warnAt, type ComposeWarning } from './warnings.ts';
+import { warnAt } from './warnings.ts';
 import { readDeclarations, nonEmptyEntry } from './top.ts';
+import type { Loading } from './parse-file.ts';
 
 export interface DeclaredVolume {
   /** The explicit Docker volume name, or null if none is set. */
@@ -34,13 +35,9 @@ const known = ['driver', 'driver_opts', 'external', 'labels', 'name'] as const;
  */
 export function readVolumes(
   entry: MapEntry | undefined,
-  to: {
-    readonly errors: FileErrors;
-    readonly warnings: ComposeWarning[];
-    readonly files: ProjectFiles;
-  },
+  loading: Loading,
 ): ReadonlyMap<string, DeclaredVolume> {
-  const { errors, warnings } = to;
+  const { errors, warnings } = loading;
   return readDeclarations('volumes', entry, { errors, known }, (fields, own, path) => {
     const explicitName = textIn(own.value, 'name') || null;
     const driver = fields.get('driver');
@@ -61,14 +58,14 @@ export function readVolumes(
         join(path, 'external'),
         `${path}.external: the project gets its own private volume instead, which other projects cannot access`,
       );
-    return { engineName, ...placeIn(nonEmptyEntry(fields, 'driver_opts'), path, to) };
+    return { engineName, ...placeIn(nonEmptyEntry(fields, 'driver_opts'), path, loading) };
   });
 }
 
 function placeIn(
   entry: MapEntry | undefined,
   path: string,
-  { errors, warnings, files }: Parameters<typeof readVolumes>[1],
+  { errors, warnings, files }: Loading,
 ): Pick<DeclaredVolume, 'directory' | 'memory' | 'share'> {
   const nowhere = { directory: null, memory: null, share: null };
   if (entry === undefined) return nowhere;

@@ -29,82 +29,74 @@ const depthMax = 16;
 /** Limits how much interpolation can grow a string. Variables that refer to each other can double a value on every line. */
 const growthMax = 1 << 20;
 
-export function replaceVariables(text: string, values: Variables, report: VariableReport): string {
-  return text.includes('$') ? new Replacement(values, report).all(text, 0) : text;
+interface Scope {
+  readonly values: Variables;
+  readonly report: VariableReport;
 }
 
-class Replacement {
-  readonly #values: Variables;
-  readonly #report: VariableReport;
+export function replaceVariables(text: string, values: Variables, report: VariableReport): string {
+  return text.includes('$') ? expand(text, { values, report }, 0) : text;
+}
 
-  constructor(values: Variables, report: VariableReport) {
-    this.#values = values;
-    this.#report = report;
+function expand(text: string, scope: Scope, depth: number): string {
+  if (depth > depthMax) {
+    scope.report.error('variables are nested too deeply');
+    return '';
   }
-
-  all(text: string, depth: number): string {
-    if (depth > depthMax) {
-      this.#report.error('variables are nested too deeply');
-      return '';
-    }
-    let out = '';
-    let at = 0;
-    for (let dollar = text.indexOf('$'); dollar >= 0; dollar = text.indexOf('$', at)) {
-      if (out.length > text.length + growthMax) break;
-      out += text.slice(at, dollar);
-      const rest = text.slice(dollar + 1);
-      const plain = name.exec(rest)?.[0];
-      if (rest.startsWith('$')) {
-        out += '$';
-        at = dollar + 2;
-      } else if (rest.startsWith('{')) {
-        const end = endOf(text, dollar + 2);
-        if (end < 0) {
-          this.#report.error('${ has no closing }; write $$ for a literal $');
-          return out;
-        }
-        out += this.#braced(text.slice(dollar + 2, end), depth);
-        at = end + 1;
-      } else if (plain !== undefined) {
-        out += this.#value(plain);
-        at = dollar + 1 + plain.length;
-      } else {
-        out += '$';
-        at = dollar + 1;
+  let out = '';
+  let at = 0;
+  for (let dollar = text.indexOf('$'); dollar >= 0; dollar = text.indexOf('$', at)) {
+    if (out.length > text.length + growthMax) break;
+    out += text.slice(at, dollar);
+    const rest = text.slice(dollar + 1);
+    const plain = name.exec(rest)?.[0];
+    if (rest.startsWith('$')) {
+      out += '$';
+      at = dollar + 2;
+    } else if (rest.startsWith('{')) {
+      const end = endOf(text, dollar + 2);
+      if (end < 0) {
+        scope.report.error('${ has no closing }; write $$ for a literal $');
+        return out;
       }
+      out += expandBraced(text.slice(dollar + 2, end), scope, depth);
+      at = end + 1;
+    } else if (plain !== undefined) {
+      out += valueOf(plain, scope);
+      at = dollar + 1 + plain.length;
+    } else {
+      out += '$';
+      at = dollar + 1;
     }
-    if (out.length <= text.length + growthMax) return out + text.slice(at);
-    this.#report.error('variables expand to more than 1 MiB; move the data to a file');
+  }
+  if (out.length <= text.length + growthMax) return out + text.slice(at);
+  scope.report.error('variables expand to more than 1 MiB; move the data to a file');
+  return '';
+}
+
+/** Expands the text between `${` and `}`. */
+function expandBraced(inner: string, scope: Scope, depth: number): string {
+  const key = name.exec(inner)?.[0] ?? '';
+  const [, operator, other = ''] = /^(:?[-?+]|$)([\s\S]*)$/.exec(inner.slice(key.length)) ?? [];
+  if (key === '' || operator === undefined) {
+    scope.report.error(`\${${inner}} is not a valid variable; write $$ for a literal $`);
     return '';
   }
+  if (operator === '') return valueOf(key, scope);
+  const value = Object.hasOwn(scope.values, key) ? scope.values[key] : undefined;
+  const isGiven = value !== undefined && (value !== '' || !operator.startsWith(':'));
+  if (operator.endsWith('+')) return isGiven ? expand(other, scope, depth + 1) : '';
+  if (isGiven) return value;
+  if (operator.endsWith('-')) return expand(other, scope, depth + 1);
+  const words = expand(other, scope, depth + 1);
+  scope.report.error(`${key}: ${words === '' ? 'this variable must be set' : words}`);
+  return '';
+}
 
-  #braced(inner: string, depth: number): string {
-    const key = name.exec(inner)?.[0] ?? '';
-    const [, operator, other = ''] = /^(:?[-?+]|$)([\s\S]*)$/.exec(inner.slice(key.length)) ?? [];
-    if (key === '' || operator === undefined) {
-      this.#report.error(`\${${inner}} is not a valid variable; write $$ for a literal $`);
-      return '';
-    }
-    if (operator === '') return this.#value(key);
-    const value = this.#own(key);
-    const isGiven = value !== undefined && (value !== '' || !operator.startsWith(':'));
-    if (operator.endsWith('+')) return isGiven ? this.all(other, depth + 1) : '';
-    if (isGiven) return value;
-    if (operator.endsWith('-')) return this.all(other, depth + 1);
-    const words = this.all(other, depth + 1);
-    this.#report.error(`${key}: ${words === '' ? 'this variable must be set' : words}`);
-    return '';
-  }
-
-  #value(key: string): string {
-    const value = this.#own(key);
-    if (value === undefined) this.#report.unset(key);
-    return value ?? '';
-  }
-
-  #own(key: string): string | undefined {
-    return Object.hasOwn(this.#values, key) ? this.#values[key] : undefined;
-  }
+function valueOf(key: string, { values, report }: Scope): string {
+  const value = Object.hasOwn(values, key) ? values[key] : undefined;
+  if (value === undefined) report.unset(key);
+  return value ?? '';
 }
 
 /**

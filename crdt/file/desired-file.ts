@@ -183,7 +183,10 @@ function similarNameHint(name: string, names: Iterable<string>, errors: FileErro
 }
 
 /** Fills in the defaults of each spec, and drops those that are contradictory. */
-function withDefaults<K extends ObjectKind>(kind: K, specs: readonly SpecOf<K>[]): ObjectOf<K>[] {
+export function withDefaults<K extends ObjectKind>(
+  kind: K,
+  specs: readonly SpecOf<K>[],
+): ObjectOf<K>[] {
   return specs
     .map((spec) => objectFromLeaves(kind, '' as ObjectId, objectToLeaves(kind, spec)))
     .filter((object): object is ObjectOf<K> => !isProblem(object));

@@ -3,7 +3,8 @@
  * daemon never opens a path named in it.
  */
 import { flagOf, valueOf } from './field-reader.ts';
-import type { FileErrors, FileNode, MapEntry } from './file-tree.ts';
+import type { FileErrors, FileNode } from './file-tree.ts';
+import { mapEntries } from '../compose/nodes.ts';
 
 /** A file that is sent along with a desired-state file, either as text or as the hash of separately uploaded contents. */
 export interface SentFile {
@@ -34,11 +35,6 @@ export function mapFromFiles(tree: FileNode, replace: (named: FromFile) => FileN
   return mapEntries(tree, ({ key, value }) =>
     key === 'files' ? mapEntries(value, (file) => body(file.value)) : value,
   );
-}
-
-function mapEntries(node: FileNode, change: (entry: MapEntry) => FileNode): FileNode {
-  if (node.kind !== 'map') return node;
-  return { ...node, entries: node.entries.map((entry) => ({ ...entry, value: change(entry) })) };
 }
 
 function fromIn(node: FileNode): Omit<FromFile, 'isTemplate'> | null {

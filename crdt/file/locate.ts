@@ -1,5 +1,6 @@
 /** Finds source positions by key path, for errors that are detected after parsing. */
 import type { FileNode, MapEntry, FileErrors } from './file-tree.ts';
+import { nodeAt } from '../compose/nodes.ts';
 
 /** A path of keys and list indexes from the root of the file. */
 export type Where = readonly (string | number)[];
@@ -13,9 +14,8 @@ export function pathOf(where: Where): string {
 
 /** Returns the keys of a section as written, including those of objects with errors. */
 export function keysIn(tree: FileNode, section: string): readonly string[] {
-  const found =
-    tree.kind === 'map' ? tree.entries.find((entry) => entry.key === section) : undefined;
-  return found?.value.kind === 'map' ? found.value.entries.map((entry) => entry.key) : [];
+  const found = nodeAt(tree, section);
+  return found?.kind === 'map' ? found.entries.map((entry) => entry.key) : [];
 }
 
 /** Returns the source position of a path, or of its deepest existing ancestor. */

@@ -5,6 +5,7 @@
 import { splitWords } from '../compose/shell-words.ts';
 import type { FileErrors, FileNode, ListNode, MapEntry, ScalarNode } from './file-tree.ts';
 import { hostAddressHint, isHostAddress, readHostAddress } from '../addresses/host-address.ts';
+import { textIn } from '../compose/nodes.ts';
 
 type Value = string | number;
 
@@ -143,9 +144,4 @@ function entryOf(at: FileNode, key: string, value: Value): MapEntry {
 
 function placeOf({ line, column }: FileNode): { line: number; column: number } {
   return { line, column };
-}
-
-function textIn(node: FileNode, key: string): string | undefined {
-  const value = node.kind === 'map' ? node.entries.find((one) => one.key === key)?.value : null;
-  return value?.kind === 'scalar' && value.value !== null ? value.text : undefined;
 }

@@ -57,12 +57,11 @@ export function parseArgs(table: readonly Command[], argv: readonly string[]): P
   };
   const params: Record<string, unknown> = {};
   for (const flag of [...globalFlags, ...(command.flags ?? [])]) {
+    if (flag.name !== 'env' && command.flags?.includes(flag) !== true) continue;
     const value = scan.values.get(flag.name);
-    const isOwn = flag.name === 'env' || command.flags?.includes(flag) === true;
-    if (value !== undefined && isOwn) params[flag.param ?? camelCase(flag.name)] = value;
-    const further = flag.further === undefined ? undefined : scan.values.get(flag.further);
-    if (flag.further !== undefined && further !== undefined && isOwn)
-      params[flag.further] = further;
+    if (value !== undefined) params[flag.param ?? camelCase(flag.name)] = value;
+    if (flag.further !== undefined && scan.values.has(flag.further))
+      params[flag.further] = scan.values.get(flag.further);
   }
   if (!globals.isHelp) Object.assign(params, bindPositionals(command, scan.positionals));
   return { command, params, globals };
@@ -193,13 +192,16 @@ function unexpectedArgument(command: Command, word: string | undefined): Cluster
 type FlagValue = boolean | string | number | string[] | Record<string, string | null>;
 
 interface Scan {
+  readonly command: Command;
+  /** The command's flags, followed by the global ones. */
+  readonly flags: readonly Flag[];
   readonly values: Map<string, FlagValue>;
   readonly positionals: string[];
 }
 
 function scanFlags(command: Command, words: readonly string[]): Scan {
   const flags = [...(command.flags ?? []), ...globalFlags];
-  const scan: Scan = { values: new Map(), positionals: [] };
+  const scan: Scan = { command, flags, values: new Map(), positionals: [] };
   const fixed = (command.positionals ?? []).filter(
     (positional) => positional.isRest !== true,
   ).length;
@@ -214,9 +216,7 @@ function scanFlags(command: Command, words: readonly string[]): Scan {
       scan.positionals.push(word);
       continue;
     }
-    for (const part of splitShort(flags, word)) {
-      i += parseFlag({ command, flags, word: part, next: words[i + 1], values: scan.values });
-    }
+    for (const part of splitShort(flags, word)) i += parseFlag(scan, part, words[i + 1]);
   }
   return scan;
 }
@@ -230,14 +230,11 @@ function splitShort(flags: readonly Flag[], word: string): string[] {
 }
 
 /** Parses and stores one flag, and returns how many of the following arguments it consumed. */
-function parseFlag(options: {
-  command: Command;
-  flags: readonly Flag[];
-  word: string;
-  next: string | undefined;
-  values: Map<string, FlagValue>;
-}): number {
-  const { command, flags, word, next, values } = options;
+function parseFlag(
+  { command, flags, values }: Scan,
+  word: string,
+  next: string | undefined,
+): number {
   const equals = word.startsWith('--') ? word.indexOf('=') : -1;
   let name = equals < 0 ? word : word.slice(0, equals);
   let inline = equals < 0 ? undefined : word.slice(equals + 1);
@@ -332,12 +329,8 @@ export function findFlag(flags: readonly Flag[], text: string): Flag | undefined
 }
 
 function unknownFlag(command: Command, flags: readonly Flag[], name: string): ClusterError {
-  const near = name.startsWith('--')
-    ? suggest(
-        name.slice(2),
-        flags.map((flag) => flag.name),
-      )
-    : null;
+  const known = flags.map((flag) => flag.name);
+  const near = name.startsWith('--') ? suggest(name.slice(2), known) : null;
   const words = command.words.join(' ');
   const ofValue = /^-\d/.test(name) ? '; put `--` before an argument that starts with a dash' : '';
   const hint = near === null ? ofValue : `, did you mean --${near}?`;

@@ -1,6 +1,11 @@
 /** The CLI's client for the daemon's unix socket. The message types are in operations/wire.ts. */
 import { statSync } from 'node:fs';
-import { request, type IncomingMessage } from 'node:http';
+import {
+  request,
+  type IncomingMessage,
+  type ClientRequest,
+  type OutgoingHttpHeaders,
+} from 'node:http';
 import type { Duplex } from 'node:stream';
 import { ClusterError, errorTable, reasonOf, type ErrorCode } from '../errors.ts';
 import { readProgress, wireLineBytesMax } from '../operations/wire.ts';
@@ -56,73 +61,74 @@ class RemoteError extends ClusterError {
  */
 export function makeClient(socket: string, operator?: string): Client {
   const who = operator === undefined || operator === '' ? {} : { 'trellis-operator': operator };
-  const unreachable = (error: unknown) => unreachableError(socket, error);
-  return {
-    async call(call, params, hooks = {}) {
-      const response = await send({ socket, call, params, hooks, who }).catch((error: unknown) => {
-        throw unreachable(error);
-      });
-      const type = response.headers['content-type'] ?? '';
-      if (!type.startsWith('application/x-ndjson')) return readJsonResponse(response);
-      for await (const line of readLines(response)) {
-        const end = handleLine(line, hooks);
-        if (end !== null) return end.data;
-      }
-      throw new ClusterError('INTERNAL', {
-        reason: 'the daemon closed the connection before finishing its response',
-      });
-    },
-    open: (call, params) => openDuplexCall({ socket, call, params, who, unreachable }),
-  };
-}
-
-/** Returns the data of a result line, throws for an error line, and passes other lines to the hooks. */
-function handleLine(line: ServerLine, hooks: CallHooks): { data: unknown } | null {
-  switch (line.type) {
-    case 'progress': {
-      const { message, code } = readProgress(line);
-      hooks.onProgress?.(message, line.plan, code);
-      return null;
-    }
-    case 'data':
-      hooks.onData?.(line.data);
-      return null;
-    case 'result':
-      return { data: line.data };
-    case 'error':
-      throw new RemoteError(line.error);
-  }
-}
-
-function send(options: {
-  socket: string;
-  call: string;
-  params: Params;
-  hooks: CallHooks;
-  who: Readonly<Record<string, string>>;
-}): Promise<IncomingMessage> {
-  const { socket, call, params, hooks, who } = options;
-  const body = JSON.stringify(params);
-  return new Promise((resolve, reject) => {
-    const outgoing = request({
+  const post = (call: string, headers: OutgoingHttpHeaders): ClientRequest =>
+    request({
       socketPath: socket,
       path: `/api/v1/${call}`,
       method: 'POST',
-      headers: {
-        ...who,
-        'content-type': 'application/json',
-        'content-length': Buffer.byteLength(body),
-        accept: 'application/x-ndjson, application/json',
-        connection: 'close',
-      },
+      headers: { ...who, ...headers },
     });
-    if (hooks.timeoutMs !== undefined) {
-      outgoing.setTimeout(hooks.timeoutMs, () => outgoing.destroy(new Error('request timed out')));
-    }
-    outgoing.on('response', resolve);
-    outgoing.on('error', reject);
-    outgoing.end(body);
-  });
+  const unreachable = (error: unknown) => unreachableError(socket, error);
+  return {
+    async call(call, params, hooks = {}) {
+      const body = JSON.stringify(params);
+      const response = await new Promise<IncomingMessage>((resolve, reject) => {
+        const outgoing = post(call, {
+          'content-type': 'application/json',
+          'content-length': Buffer.byteLength(body),
+          accept: 'application/x-ndjson, application/json',
+          connection: 'close',
+        });
+        if (hooks.timeoutMs !== undefined)
+          outgoing.setTimeout(hooks.timeoutMs, () =>
+            outgoing.destroy(new Error('request timed out')),
+          );
+        outgoing.on('response', resolve).on('error', reject).end(body);
+      }).catch((error: unknown) => {
+        throw unreachable(error);
+      });
+      const type = response.headers['content-type'] ?? '';
+      return type.startsWith('application/x-ndjson')
+        ? readStreamedResponse(response, hooks)
+        : readJsonResponse(response);
+    },
+    async open(call, params) {
+      const { promise, resolve, reject } = Promise.withResolvers<Duplex>();
+      const outgoing = post(call, {
+        connection: 'Upgrade',
+        upgrade: 'trellis-stream',
+        'trellis-params': Buffer.from(JSON.stringify(params)).toString('base64url'),
+      });
+      outgoing.on('upgrade', (_response, connection, head) => {
+        if (head.length > 0) connection.unshift(head);
+        resolve(connection);
+      });
+      outgoing.on('response', (response) => {
+        const reason = 'the daemon did not upgrade the connection to a stream';
+        readJsonResponse(response).then(() => reject(protocolError(reason)), reject);
+      });
+      outgoing.on('error', (error) => reject(unreachable(error)));
+      outgoing.end();
+      return wrapDuplex(await promise);
+    },
+  };
+}
+
+function protocolError(reason: string, cause?: unknown): ClusterError {
+  return new ClusterError('INTERNAL', { reason }, cause);
+}
+
+/** Passes progress and data lines to the hooks, and returns the data of the result line. */
+async function readStreamedResponse(response: IncomingMessage, hooks: CallHooks): Promise<unknown> {
+  let result: unknown;
+  for await (const line of responseLines(response)) {
+    if (line.type === 'progress') {
+      const { message, code } = readProgress(line);
+      hooks.onProgress?.(message, line.plan, code);
+    } else if (line.type === 'data') hooks.onData?.(line.data);
+    else if (line.type === 'result') result = line.data;
+  }
+  return result;
 }
 
 async function readJsonResponse(response: IncomingMessage): Promise<unknown> {
@@ -133,64 +139,18 @@ async function readJsonResponse(response: IncomingMessage): Promise<unknown> {
   try {
     body = text === '' ? null : JSON.parse(text);
   } catch (error) {
-    throw new ClusterError(
-      'INTERNAL',
-      { reason: "the daemon's response is not valid JSON" },
-      error,
-    );
+    throw protocolError("the daemon's response is not valid JSON", error);
   }
   const isError = (response.statusCode ?? 500) >= 400;
   if (!isError) return body;
   if (isErrorBody(body)) throw new RemoteError(body.error);
-  throw new ClusterError('INTERNAL', {
-    reason: `the daemon responded with HTTP status ${response.statusCode}`,
-  });
+  throw protocolError(`the daemon responded with HTTP status ${response.statusCode}`);
 }
 
 function isErrorBody(body: unknown): body is { error: WireError } {
   if (typeof body !== 'object' || body === null || !('error' in body)) return false;
   const { error } = body;
   return typeof error === 'object' && error !== null && 'code' in error && 'message' in error;
-}
-
-async function openDuplexCall(options: {
-  socket: string;
-  call: string;
-  params: Params;
-  who: Readonly<Record<string, string>>;
-  unreachable: (error: unknown) => ClusterError;
-}): Promise<DuplexCall> {
-  const { socket, call, params, who, unreachable } = options;
-  const { promise, resolve, reject } = Promise.withResolvers<Duplex>();
-  const outgoing = request({
-    socketPath: socket,
-    path: `/api/v1/${call}`,
-    method: 'POST',
-    headers: {
-      ...who,
-      connection: 'Upgrade',
-      upgrade: 'trellis-stream',
-      'trellis-params': Buffer.from(JSON.stringify(params)).toString('base64url'),
-    },
-  });
-  outgoing.on('upgrade', (_response, connection, head) => {
-    if (head.length > 0) connection.unshift(head);
-    resolve(connection);
-  });
-  outgoing.on('response', (response) => {
-    readJsonResponse(response).then(
-      () =>
-        reject(
-          new ClusterError('INTERNAL', {
-            reason: 'the daemon did not upgrade the connection to a stream',
-          }),
-        ),
-      reject,
-    );
-  });
-  outgoing.on('error', (error) => reject(unreachable(error)));
-  outgoing.end();
-  return wrapDuplex(await promise);
 }
 
 function wrapDuplex(connection: Duplex): DuplexCall {
@@ -206,31 +166,25 @@ function wrapDuplex(connection: Duplex): DuplexCall {
         };
         connection.on('drain', done).on('close', done);
       }),
-    lines: duplexLines(connection),
+    lines: responseLines(connection),
     close: () => void connection.destroy(),
   };
 }
 
-async function* duplexLines(connection: Duplex): AsyncGenerator<ServerLine> {
-  for await (const line of readLines(connection)) {
+/**
+ * Parses a response as newline-delimited JSON, up to and including its result line. Throws for an error line, and if a
+ * line exceeds the size limit, so the buffer cannot grow without bound.
+ */
+async function* responseLines(source: AsyncIterable<unknown>): AsyncGenerator<ServerLine> {
+  const tooLong = (): Error =>
+    protocolError("a line in the daemon's response exceeds the size limit");
+  for await (const text of splitLines(source, { bytesMax: wireLineBytesMax, tooLong })) {
+    const line = JSON.parse(text) as ServerLine;
     if (line.type === 'error') throw new RemoteError(line.error);
     yield line;
     if (line.type === 'result') return;
   }
-  throw new ClusterError('INTERNAL', {
-    reason: 'the daemon closed the connection before finishing its response',
-  });
-}
-
-/**
- * Parses a stream as newline-delimited JSON. Throws if a line exceeds the size limit, so the buffer cannot grow without
- * bound.
- */
-export async function* readLines(source: AsyncIterable<unknown>): AsyncGenerator<ServerLine> {
-  const reason = "a line in the daemon's response exceeds the size limit";
-  const tooLong = (): Error => new ClusterError('INTERNAL', { reason });
-  for await (const line of splitLines(source, { bytesMax: wireLineBytesMax, tooLong }))
-    yield JSON.parse(line) as ServerLine;
+  throw protocolError('the daemon closed the connection before finishing its response');
 }
 
 /** Whether the path exists. A path in a directory that this user cannot access is assumed to exist. */
@@ -263,12 +217,6 @@ function unreachableError(socket: string, error: unknown): ClusterError {
       refused.message = `cannot connect to the daemon at ${socket}; start it with \`systemctl start trellis\`, and check \`journalctl -u trellis\` if that fails`;
     return refused;
   }
-  if (code === 'ECONNRESET' || code === 'EPIPE') {
-    return new ClusterError('DAEMON_UNREACHABLE', { socket: `${socket} (connection lost)` }, error);
-  }
-  return new ClusterError(
-    'DAEMON_UNREACHABLE',
-    { socket: `${socket} (${reasonOf(error)})` },
-    error,
-  );
+  const cause = code === 'ECONNRESET' || code === 'EPIPE' ? 'connection lost' : reasonOf(error);
+  return new ClusterError('DAEMON_UNREACHABLE', { socket: `${socket} (${cause})` }, error);
 }

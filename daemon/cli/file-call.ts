@@ -9,7 +9,7 @@ import type { ApplyNotes } from '../operations/desired/apply-answers.ts';
 import { warningMark, type PlanRows, type ProgressCode } from '../operations/wire.ts';
 import type { Params } from './client.ts';
 import type { Run } from './spec.ts';
-import { applyConfirmedPlan } from './confirmed-plan.ts';
+import { applyConfirmedPlan } from './confirm.ts';
 import { plainText } from './plain-text.ts';
 
 /** Calls the command's operation with a file. Progress lines that are printed during the call are added to `printed`. */

@@ -1,6 +1,7 @@
-/** Flags and arguments that many commands share. */
-import type { Flag, Positional } from './spec.ts';
+/** Flags, arguments and access rules that many commands share. */
+import type { Flag, Positional, Run, ToConfirm } from './spec.ts';
 import { dryRun } from './views/edits.ts';
+import type { Operation } from '../operations/operation.ts';
 
 const waitMsMax = 3_600_000;
 
@@ -60,11 +61,41 @@ export const expectedPlanFlag = {
 /** The same parameter for commands that do not offer the flag. Confirmation prompts and the web UI send it. */
 export const expectedPlanParam = { ...expectedPlanFlag, only: 'api' } as const;
 
+export const nowFlag = {
+  name: 'now',
+  kind: 'boolean',
+  summary: 'Replace all instances at once instead of doing a rolling update',
+} as const satisfies Flag;
+
+export const maxFlag = {
+  name: 'max',
+  short: 'n',
+  kind: 'integer',
+  value: 'N',
+  summary: 'Maximum number of entries to show (default: 50)',
+  min: 1,
+  max: 10_000,
+  default: 50,
+} as const satisfies Flag;
+
 /** Flags shared by commands that change the cluster's configuration. */
 export const editFlags = [dryRunFlag, ...waitFlags, expectedPlanParam] as const;
 
 /** The access rules of a command that only reads. */
 export const reads = { access: 'viewer', privilege: 'none', isMutation: false } as const;
+
+/** The access rules of a command that changes something, but nothing that a host reads, writes or runs as root. */
+export function mutation<const Access extends Operation['access']>(access: Access) {
+  return { access, privilege: 'none', isMutation: true } as const;
+}
+
+/** The rules of a command that changes the configuration and can wait for the result. */
+export const changes = { ...mutation('operator'), timeLimitMs: waitTimeLimitMs } as const;
+
+/** Asks for confirmation with the result of a dry run. */
+export async function confirmDryRun(run: Run): Promise<ToConfirm> {
+  return (await import('./confirm.ts')).previewDryRun(run);
+}
 
 export const hostArg = {
   name: 'HOST',
@@ -76,4 +107,17 @@ export const hostArg = {
 
 export function hostFlag(summary: string) {
   return { name: 'host', kind: 'string', value: 'H', summary, complete: 'host', max: 64 } as const;
+}
+
+/** A flag for a file that the CLI reads itself. */
+export function localFileFlag<const Name extends string>(
+  name: Name,
+  value: string,
+  summary: string,
+) {
+  return { name, kind: 'string', value, summary, complete: 'file', only: 'cli' } as const;
+}
+
+export function followFlag(summary: string) {
+  return { name: 'follow', short: 'f', kind: 'boolean', summary } as const;
 }

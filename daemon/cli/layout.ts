@@ -2,6 +2,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import type { PlanRows } from '../operations/wire.ts';
 import type { Style } from './terminal.ts';
+import type { View } from './view.ts';
 
 const gap = '  ';
 /** Columns are never shrunk below this width to fit the terminal. */
@@ -38,6 +39,26 @@ export function table(
   });
   const titles = head.every((title) => title === '') ? [] : linesOf(shown);
   return `${[...titles.map((line) => style.bold(line)), ...lines].join('\n')}\n`;
+}
+
+/** The cells of a table row, by column title. */
+type Cells = Readonly<Record<string, string>>;
+
+/** Formats a table whose rows all have the same keys, which become the column titles. */
+export function recordTable(rows: readonly Cells[], style: Style): string {
+  const cells = rows.map((row) => Object.values(row));
+  return table(Object.keys(rows[0] ?? {}), cells, style);
+}
+
+/** Creates the view for a list: a table with a row for each item, or the text `empty` if there are none. */
+export function listView<Row>(
+  empty: string,
+  cellsOf: (row: Row, style: Style) => Cells,
+): View<readonly Row[]> {
+  return (rows, { style }) => {
+    const cells = rows.map((row) => cellsOf(row, style));
+    return recordTable(cells, style) || empty;
+  };
 }
 
 function widthsOf(head: readonly string[], rows: readonly (readonly string[])[]): number[] {

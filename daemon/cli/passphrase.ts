@@ -4,9 +4,8 @@ import { ClusterError } from '../errors.ts';
 import type { Run } from './spec.ts';
 import { unreadable } from './unreadable.ts';
 
-/** Returns the first line of the `--passphrase-file` file, or null if the flag was not given. */
-export function passphraseFromFile(run: Run): string | null {
-  const file = run.params['passphraseFile'];
+/** Returns the first line of a file, by default that of `--passphrase-file`, or null if no file was given. */
+export function passphraseFromFile(run: Run, file = run.params['passphraseFile']): string | null {
   if (typeof file !== 'string') return null;
   const text = readTextFile(file);
   if ((statSync(file).mode & 0o077) !== 0) {
@@ -18,9 +17,17 @@ export function passphraseFromFile(run: Run): string | null {
   return line;
 }
 
-/** Prompts twice for a new passphrase. Returns null for empty input, which means that one should be generated. */
-export async function newPassphrase(run: Run, operator: string | null): Promise<string | null> {
-  const whose = operator === null ? '' : ` for operator ${operator}`;
+/**
+ * Reads a new passphrase from `file`, or else prompts for it twice on a terminal. Returns null if there is none, which
+ * means that one should be generated.
+ */
+export async function newPassphrase(
+  run: Run,
+  file: unknown,
+  { canAsk = true, whose = '' } = {},
+): Promise<string | null> {
+  if (typeof file === 'string') return passphraseFromFile(run, file);
+  if (!canAsk || !run.terminal.isInTty) return null;
   const typed = await run.terminal.askSecret(
     `New passphrase${whose} (leave empty to generate one): `,
   );

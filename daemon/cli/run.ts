@@ -6,9 +6,9 @@ import { parseArgs, type Parsed } from './args.ts';
 import { makeClient, type Client, type Params } from './client.ts';
 import { Interrupted, interruptedExit } from './interrupted.ts';
 import { plainText } from './plain-text.ts';
-import { progressHooks, show } from './show.ts';
+import { show, callOperation } from './show.ts';
 import { socketPath } from './socket.ts';
-import type { Run, ToConfirm } from './spec.ts';
+import type { Run } from './spec.ts';
 import { rejectReservedCommand } from './reserved-commands.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
@@ -38,8 +38,9 @@ async function dispatch(
   connect: (socket: string) => Client,
 ): Promise<number> {
   if (argv[0] === '--version' || argv[0] === '-V' || argv[0] === 'version') {
-    const { showVersion } = await import('./version.ts');
-    return showVersion(terminal, wantsJson(argv));
+    const { version } = await import('../version.ts');
+    terminal.out(wantsJson(argv) ? `${JSON.stringify({ version })}\n` : `trellis ${version}\n`);
+    return 0;
   }
   const socket = () =>
     socketPath(terminal.env, { isRoot: process.getuid?.() === 0, home: homedir() }, isOpen);
@@ -108,28 +109,16 @@ async function runPlain(run: Run): Promise<number> {
   const { command } = run;
   const isAsked = !run.options.isConfirmed && run.params['dryRun'] !== true;
   const call = (more: Params): Promise<unknown> =>
-    run.client.call(
-      command.call ?? '',
-      { ...command.fixed, ...run.params, ...more },
-      progressHooks(run),
-    );
-  const data =
-    command.confirm !== undefined && isAsked
-      ? await confirmed(run, await command.confirm(run), call)
-      : await call({});
+    callOperation(run, { ...command.fixed, ...run.params, ...more });
+  let data: unknown;
+  if (command.confirm !== undefined && isAsked) {
+    const { lines, plan, params } = await command.confirm(run);
+    const { askForConfirmation, applyConfirmedPlan } = await import('./confirm.ts');
+    await askForConfirmation(run, lines);
+    data = await applyConfirmedPlan(plan, (more) => call({ ...params, ...more }));
+  } else data = await call({});
   show(run, data);
   return command.isFailure?.(data as never) === true ? 1 : 0;
-}
-
-async function confirmed(
-  run: Run,
-  { lines, plan, params }: ToConfirm,
-  call: (more: Params) => Promise<unknown>,
-): Promise<unknown> {
-  const { askForConfirmation } = await import('./confirm.ts');
-  await askForConfirmation(run, lines);
-  const { applyConfirmedPlan } = await import('./confirmed-plan.ts');
-  return await applyConfirmedPlan(plan, (more) => call({ ...params, ...more }));
 }
 
 function showError(error: ClusterError, isJson: boolean, terminal: Terminal): number {

@@ -4,6 +4,7 @@ import { camelCase } from './args.ts';
 import { planTable } from './layout.ts';
 import { plainData, plainText } from './plain-text.ts';
 import type { Run } from './spec.ts';
+import type { Params } from './client.ts';
 
 /** The plan that a command has already printed with its progress, so that the result does not repeat it. */
 const printedPlans = new WeakMap<Run['options'], string>();
@@ -34,8 +35,13 @@ export function progressHooks(run: Run): {
   };
 }
 
-/** Prints the result as a single JSON value with `--json`, and otherwise as text, using the command's formatter. */
-export function show(run: Run, data: unknown): void {
+/** Calls the command's operation and prints its progress. */
+export function callOperation(run: Run, params: Params): Promise<unknown> {
+  return run.client.call(run.command.call ?? '', params, progressHooks(run));
+}
+
+/** Prints the result as a single JSON value with `--json`, and otherwise as text, by default with the command's view. */
+export function show(run: Run, data: unknown, ownView = run.command.view): void {
   const { terminal, options, command } = run;
   if (options.isJson) {
     terminal.out(`${JSON.stringify(data ?? null)}\n`);
@@ -44,7 +50,7 @@ export function show(run: Run, data: unknown): void {
   const flag = command.flags?.find(
     ({ name, param, view }) => view !== undefined && run.params[param ?? camelCase(name)] === true,
   );
-  const view = flag?.view ?? command.view;
+  const view = flag?.view ?? ownView;
   const text =
     view === undefined
       ? JSON.stringify(data ?? null, null, 2)

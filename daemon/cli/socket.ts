@@ -10,8 +10,7 @@ export function socketPath(
   user: { readonly isRoot: boolean; readonly home: string },
   isOpen: (socket: string) => boolean = () => false,
 ): string {
-  const socket = env['TRELLIS_SOCKET'];
-  if (socket !== undefined && socket !== '') return socket;
+  if (env['TRELLIS_SOCKET']) return env['TRELLIS_SOCKET'];
   const own = `${runDir(env, user)}/trellis.sock`;
   const isChosen = (env['TRELLIS_RUN'] ?? '') !== '' || (env['TRELLIS_STATE'] ?? '') !== '';
   return !isChosen && own !== rootSocket && !isOpen(own) && isOpen(rootSocket) ? rootSocket : own;
@@ -21,14 +20,9 @@ function runDir(
   env: Readonly<Record<string, string | undefined>>,
   user: { readonly isRoot: boolean; readonly home: string },
 ): string {
-  const run = env['TRELLIS_RUN'];
-  if (run !== undefined && run !== '') return run;
+  if (env['TRELLIS_RUN']) return env['TRELLIS_RUN'];
   if (user.isRoot) return '/run/trellis';
-  const xdgRun = env['XDG_RUNTIME_DIR'];
-  if (xdgRun !== undefined && xdgRun !== '') return `${xdgRun}/trellis`;
-  const state = env['TRELLIS_STATE'];
-  if (state !== undefined && state !== '') return `${state}/run`;
-  const xdgState = env['XDG_STATE_HOME'];
-  const base = xdgState !== undefined && xdgState !== '' ? xdgState : `${user.home}/.local/state`;
-  return `${base}/trellis/run`;
+  if (env['XDG_RUNTIME_DIR']) return `${env['XDG_RUNTIME_DIR']}/trellis`;
+  if (env['TRELLIS_STATE']) return `${env['TRELLIS_STATE']}/run`;
+  return `${env['XDG_STATE_HOME'] || `${user.home}/.local/state`}/trellis/run`;
 }

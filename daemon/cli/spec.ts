@@ -171,16 +171,7 @@ export interface ToConfirm {
   readonly params?: Params;
 }
 
-export type Section =
-  | 'cluster'
-  | 'hosts'
-  | 'desired state'
-  | 'services'
-  | 'sites'
-  | 'leases'
-  | 'looking'
-  | 'tools';
-export const sections: readonly Section[] = [
+export const sections = [
   'cluster',
   'hosts',
   'desired state',
@@ -189,7 +180,8 @@ export const sections: readonly Section[] = [
   'leases',
   'looking',
   'tools',
-];
+] as const;
+export type Section = (typeof sections)[number];
 
 /** Flags that every command accepts, before or after the command name. */
 export const globalFlags: readonly Flag[] = [

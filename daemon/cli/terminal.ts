@@ -82,14 +82,9 @@ export function processTerminal(): Terminal {
         process.exit(interruptedExit);
       });
     },
-    ask: async (question) => {
-      const { askLine } = await import('./ask-line.ts');
-      return askLine(question, stdin, stderr);
-    },
-    askSecret: async (question) => {
-      const { readSecret } = await import('./secret.ts');
-      return readSecret(question, stdin, stderr);
-    },
+    ask: async (question) => (await import('./prompts.ts')).askLine(question, stdin, stderr),
+    askSecret: async (question) =>
+      (await import('./prompts.ts')).readSecret(question, stdin, stderr),
     readInput: (bytesMax) => readAll(stdin, bytesMax ?? inputBytesMaxDefault),
   };
 }

@@ -26,11 +26,8 @@ export async function buildImages(
   const images = builds.filter(({ isFallback }) => isFallback).map(({ image }) => image);
   const env = run.params['env'] === undefined ? {} : { env: run.params['env'] };
   const params = { ...env, images: [...new Set(images)] };
-  const { endpoint, found } = (await run.client.call(
-    'image/find',
-    params,
-    progressHooks(run),
-  )) as ImagesFound;
+  const answer = await run.client.call('image/find', params, progressHooks(run));
+  const { endpoint, found } = answer as ImagesFound;
   const there = new Set(found.map(({ image }) => image));
   const wanted = builds.filter(({ isFallback, image }) => !isFallback || !there.has(image));
   if (there.size > 0)
@@ -46,7 +43,7 @@ export async function buildImages(
   checkEngineAccess(endpoint);
   for (const build of wanted) {
     run.terminal.note(`building ${build.image} from ${formatBuildContext(build)}`);
-    await buildImage(build, { directory, endpoint }, run);
+    await buildImage(run, build, directory, endpoint);
   }
   return [...new Set(wanted.map(({ image }) => image))];
 }
@@ -130,13 +127,6 @@ function formatBuildContext({ context }: Pick<ImageBuild, 'context'>): string {
   return /^\.\/?$/.test(context) ? 'this directory' : context;
 }
 
-interface BuildPlace {
-  /** The directory of the Compose file, which relative paths are resolved against. */
-  readonly directory: string;
-  /** The endpoint of the container engine that the daemon uses. */
-  readonly endpoint: string;
-}
-
 /** How many of the last output lines are kept for a failed build. */
 const lastLinesMax = 12;
 const lineCharsMax = 500;
@@ -158,19 +148,22 @@ export function buildArguments(build: ImageBuild): readonly string[] {
 }
 
 /**
- * Builds one image with `docker build`. Rejects with TOOL_MISSING or BUILD_FAILED; with JSON output, the latter includes
- * the last lines of the build.
+ * Builds one image with `docker build` on the daemon's container engine at `endpoint`, resolving relative paths against
+ * `directory`. Rejects with TOOL_MISSING or BUILD_FAILED; with JSON output, the latter includes the last lines of the
+ * build.
  */
 async function buildImage(
+  run: Run,
   build: ImageBuild,
-  place: BuildPlace,
-  { terminal, options }: Pick<Run, 'terminal' | 'options'>,
+  directory: string,
+  endpoint: string,
 ): Promise<void> {
+  const { terminal, options } = run;
   // On a terminal, Docker draws its own progress display. Otherwise its output is relayed line by line.
   const isDrawn = terminal.isOutTty && process.stderr.isTTY;
   const child = spawn('docker', buildArguments(build), {
-    cwd: place.directory,
-    env: { ...environment(place, terminal.env), ...build.secrets },
+    cwd: directory,
+    env: { ...environment(endpoint, terminal.env), ...build.secrets },
     stdio: ['pipe', isDrawn ? 2 : 'pipe', isDrawn ? 2 : 'pipe'],
   });
   const last: string[] = [];
@@ -192,10 +185,7 @@ async function buildImage(
   if (code !== 0) throw failed(build, code, { last, isSeen: !options.isJson });
 }
 
-function environment(
-  { endpoint }: BuildPlace,
-  own: Terminal['env'],
-): Record<string, string | undefined> {
+function environment(endpoint: string, own: Terminal['env']): Terminal['env'] {
   return {
     ...own,
     DOCKER_HOST: endpoint,

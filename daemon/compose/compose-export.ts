@@ -7,19 +7,18 @@ import { composeText, type Exported } from '../../crdt/compose/export/project.ts
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
 import type { Params } from '../cli/client.ts';
 import { ClusterError } from '../errors.ts';
+import type { Desired } from './file-input.ts';
 
-interface Desired {
-  readonly services?: object;
+interface Selection {
+  readonly env?: unknown;
+  readonly source?: unknown;
 }
 
 interface Cluster {
   call(name: string, params: Params): Promise<unknown>;
 }
 
-export async function composeExport(
-  cluster: Cluster,
-  of: Parameters<typeof exportedOf>[1],
-): Promise<string> {
+export async function composeExport(cluster: Cluster, of: Selection): Promise<string> {
   return composeText(await exportedOf(cluster, of));
 }
 
@@ -33,10 +32,7 @@ export async function projectText(cluster: Cluster, name: string): Promise<strin
  * Collects the services to export. Throws NOT_FOUND if the source has none, or USAGE if there are several projects to
  * choose from.
  */
-async function exportedOf(
-  cluster: Cluster,
-  { env, source }: { readonly env?: unknown; readonly source?: unknown },
-): Promise<Exported> {
+async function exportedOf(cluster: Cluster, { env, source }: Selection): Promise<Exported> {
   const scope = { ...(env === undefined ? {} : { env }), format: 'json' };
   const whole = (await cluster.call('desired/export', scope)) as Desired;
   const all = objectsIn(JSON.stringify(whole));
@@ -78,10 +74,6 @@ function onlyOf([first, ...others]: readonly string[]): string | null {
 
 /** Derives a project name from a source path: '/etc/site.yaml' becomes 'site'. */
 function projectOf(source: string | null): string {
-  const file =
-    source
-      ?.split('/')
-      .at(-1)
-      ?.replace(/\.\w+$/, '') ?? '';
-  return plainName(file) || 'services';
+  const file = source?.split('/').at(-1) ?? '';
+  return plainName(file.replace(/\.\w+$/, '')) || 'services';
 }

@@ -14,6 +14,7 @@ import type { ComposeFile } from './project-texts.ts';
 import type { ComposeProject } from '../../crdt/compose/read.ts';
 import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
+import { withoutUndefined } from '../../crdt/compose/reading.ts';
 
 export async function composeInput(run: Run, file: ComposeFile): Promise<DesiredInput> {
   const files = projectDirectory(file.directory);
@@ -55,11 +56,8 @@ function allBuilt(images: ProjectImages): ProjectImages {
   return { ...images, builds: images.builds.map((build) => ({ ...build, isFallback: false })) };
 }
 
-function callerVariables(run: Run): Variables {
-  const entries = Object.entries(run.terminal.env);
-  return Object.fromEntries(
-    entries.flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
-  );
+function callerVariables({ terminal }: Run): Variables {
+  return withoutUndefined(terminal.env) as Variables;
 }
 
 type Here = Pick<ProjectInput, 'directory' | 'services'>;
@@ -91,10 +89,8 @@ function previousProject(
   if (made.isNamed || directory === null || others.length === 0) return {};
   const now = imagesIn(made);
   const found = others.flatMap((other) => {
-    const isSame = isSameDirectory(other.directory, directory);
-    const likeness = isSame
-      ? similarityOf(now, new Map(Object.entries(other.images ?? {})))
-      : 'none';
+    if (!isSameDirectory(other.directory, directory)) return [];
+    const likeness = similarityOf(now, other.images ?? {});
     return likeness === 'none' ? [] : [{ ...other, likeness }];
   });
   const sure = found.find((one) => one.likeness === 'whole' || !isGone(one.directory));
@@ -127,8 +123,9 @@ function imagesIn({ name, text }: Made): ReadonlyMap<string, string> {
  */
 function similarityOf(
   now: ReadonlyMap<string, string>,
-  before: ReadonlyMap<string, string>,
+  images: Readonly<Record<string, string>>,
 ): 'whole' | 'most' | 'none' {
+  const before = new Map(Object.entries(images));
   const shared = [...now].filter(([name, image]) => before.get(name) === image).length;
   const larger = Math.max(now.size, before.size);
   if (shared > 1 && shared === larger) return 'whole';
@@ -139,10 +136,7 @@ function similarityOf(
  * Returns an error if applying a renamed project would create an empty second project while the original keeps running,
  * or else null.
  */
-function renamedProjectError(
-  name: string,
-  { formerly }: Pick<ProjectInput, 'formerly'>,
-): ClusterError | null {
+function renamedProjectError(name: string, { formerly }: ProjectInput): ClusterError | null {
   if (formerly === undefined) return null;
   return new ClusterError('CONFLICT', {
     reason: `${describeMatch(formerly)}; applying it as ${name} would create a second project with no data`,
@@ -169,7 +163,7 @@ function otherOrigin(
   const isOther =
     images !== undefined &&
     isGone(origin.directory) &&
-    similarityOf(imagesIn(made), new Map(Object.entries(images))) === 'none';
+    similarityOf(imagesIn(made), images) === 'none';
   if (isOther) return origin;
   return origin.isSelf && isSameDirectory(origin.directory, directory) ? null : origin;
 }

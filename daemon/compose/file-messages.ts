@@ -46,18 +46,12 @@ export function noDotEnv({ directory }: Pick<FilePlace, 'directory'>): string {
   return `there is no .env file ${directory === '' ? 'next to it' : `in ${directory}`}`;
 }
 
-export function warningNotes(
-  { fileName }: Pick<FilePlace, 'fileName'>,
-  warnings: readonly ComposeWarning[],
-): readonly string[] {
+export function warningNotes(fileName: string, warnings: readonly ComposeWarning[]): string[] {
   return warnings.map(({ file = fileName, line, message }) => `${file}, line ${line}: ${message}`);
 }
 
 /** Turns warnings into an error for `--strict`, so that no setting is ignored. */
-export function refuseWarnings(
-  { fileName }: Pick<FilePlace, 'fileName'>,
-  warnings: readonly ComposeWarning[],
-): void {
+export function refuseWarnings(fileName: string, warnings: readonly ComposeWarning[]): void {
   if (warnings.length === 0) return;
   const errors = warnings.map(
     ({ file = fileName, line, path, message }) =>

@@ -68,18 +68,14 @@ export function choosePinnedHost(info: ClusterInfo, bound: Bound): BoundHost | n
     });
   const isThere = applied.storage?.[name] !== undefined;
   if (found !== undefined && isThere && said !== null && host !== pinned)
-    refuseMove(found, { name, used, home: info.project?.runsOn ?? pinned });
+    refuseMove(found, name, used, info.project?.runsOn ?? pinned);
   const words = parts.every(isDirectory) ? 'mounts' : 'uses';
   const why =
     stranded === null ? '' : `: ${stranded.name} does not have ${missingPathsOf(stranded)}`;
   const isKnown = pinned === host && others.length === 0;
   const stays = isKnown ? [] : [`${name} stays on ${host} because it ${words} ${used} there${why}`];
   if (found?.isSelf !== true)
-    return {
-      host,
-      notes: [...stays, ...missingPathNotes(hosts, found, { name, role })],
-      toMake: [],
-    };
+    return { host, notes: [...stays, ...missingPathNotes(hosts, found, bound)], toMake: [] };
   if (missing.length === 0) return { host, notes: stays, toMake: [] };
   // Do not recreate a directory that an earlier apply used, because its disk may just be unmounted.
   const known = pathsIn(applied);
@@ -132,14 +128,7 @@ function strandedOn({ hosts, project }: ClusterInfo, pinned: string | undefined)
  * Rejects moving an existing project to a host that is offline or lacks its paths. The project would keep running where
  * it is and wait forever for the new host.
  */
-function refuseMove(
-  host: Host,
-  {
-    name,
-    used,
-    home = 'its current host',
-  }: { name: string; used: string; home?: string | undefined },
-): void {
+function refuseMove(host: Host, name: string, used: string, home = 'its current host'): void {
   const lacked = missingPathsOf(host);
   if (host.isAlive && lacked === '') return;
   const reason = host.isAlive

@@ -2,7 +2,7 @@
  * Converts a Compose file to desired state using inputs that only the client has: variables, `.env` and local files.
  * Both the CLI and the web UI use it, so it has no direct access to the machine. It is loaded only for Compose files.
  */
-import { readCompose, type ComposeProject } from '../../crdt/compose/read.ts';
+import { readCompose, type ComposeProject, type ComposeInput } from '../../crdt/compose/read.ts';
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import type { Variables } from '../../crdt/compose/variables.ts';
 import type { FileError } from '../../crdt/file/file-tree.ts';
@@ -133,7 +133,7 @@ export async function readProject(
     notes: [
       ...[project.warning ?? []].flat(),
       ...(given.isChosen ? texts.more.map(({ fileName }) => `also using ${fileName}`) : []),
-      ...(requested === null && previous.length > 0 ? [profileNote(previous)] : []),
+      ...(requested === undefined && previous.length > 0 ? [profileNote(previous)] : []),
       ...(await reader.notesOn(made)),
       ...known.notes,
       ...(stay === null ? [] : [stay]),
@@ -150,12 +150,8 @@ export async function readProject(
  * Whether to show the hint on how to let a pinned project fail over. It is shown in every preview and on the first
  * apply, unless the project could not move anyway.
  */
-function isUnpinShown(
-  { isApplied }: ComposeClient,
-  { project }: ProjectGround,
-  stay: string | null,
-): boolean {
-  return project === null ? stay === null : project.mayMove && !isApplied;
+function isUnpinShown(client: ComposeClient, info: ProjectGround, stay: string | null): boolean {
+  return info.project === null ? stay === null : info.project.mayMove && !client.isApplied;
 }
 
 /** Asks the hosts whether they have the project's directories and devices, if that affects the choice of host. */
@@ -206,12 +202,7 @@ async function fetchProjectInfo(
   return info;
 }
 
-interface ReadingAs {
-  readonly role: string;
-  readonly mayMove: boolean;
-  readonly profiles: readonly string[];
-  readonly imageChecks?: ReadonlyMap<string, boolean>;
-}
+type ReadingAs = Pick<ComposeInput, 'role' | 'mayMove' | 'profiles' | 'imageChecks'>;
 
 /** Converts the same Compose files repeatedly with different options. */
 class Reader {
@@ -263,7 +254,7 @@ class Reader {
     const made = this.read(as);
     requireServices(this.#file, made);
     if (this.client.params['strict'] === true)
-      refuseWarnings(this.#file, [...this.#texts.warnings, ...made.warnings]);
+      refuseWarnings(this.#file.fileName, [...this.#texts.warnings, ...made.warnings]);
     return made;
   }
 
@@ -273,14 +264,13 @@ class Reader {
       siteHints.length === 0 ? [] : await this.client.call('site/ls', envOf(this.client));
     const names = new Set((sites as readonly { readonly name: string }[]).map(({ name }) => name));
     const { warnings: before, hasEnvFile } = this.#texts;
+    const { fileName } = this.#file;
+    const hints = siteHints.filter(({ path }) => !names.has(path));
     return [
       // Remove duplicates, because `.env` can be read twice: for interpolation, and as a service's `env_file`.
-      ...new Set(warningNotes(this.#file, [...before, ...warnings])),
+      ...new Set(warningNotes(fileName, [...before, ...warnings])),
       ...(unset.length > 0 && !hasEnvFile ? [noDotEnv(this.#file)] : []),
-      ...warningNotes(
-        this.#file,
-        siteHints.filter(({ path }) => !names.has(path)),
-      ),
+      ...warningNotes(fileName, hints),
     ];
   }
 
@@ -297,17 +287,13 @@ class Reader {
   }
 }
 
-/** Returns the requested profiles, or null to keep those of the last apply. An empty name selects no profiles. */
-function requestedProfiles(
-  { params }: ComposeClient,
-  variables: Variables,
-): readonly string[] | null {
+/** Returns the requested profiles, or undefined to keep those of the last apply. An empty name selects no profiles. */
+function requestedProfiles({ params }: ComposeClient, variables: Variables): string[] | undefined {
   const flags = params['profile'];
-  const listed = variables['COMPOSE_PROFILES']?.split(',');
-  const requested = Array.isArray(flags) ? flags.map(String) : (listed ?? null);
-  return requested === null
-    ? null
-    : requested.map((name) => name.trim()).filter((name) => name !== '');
+  const names = Array.isArray(flags)
+    ? flags.map(String)
+    : variables['COMPOSE_PROFILES']?.split(',');
+  return names?.map((name) => name.trim()).filter((name) => name !== '');
 }
 
 function profileNote(profiles: readonly string[]): string {

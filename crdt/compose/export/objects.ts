@@ -1,7 +1,5 @@
 /** Parses the services and storage of a desired-state file and fills in defaults, as applying the file would. */
-import { parseDesiredFile } from '../../file/desired-file.ts';
-import type { ObjectId } from '../../ids.ts';
-import { isProblem, objectFromLeaves, objectToLeaves } from '../../kinds/object.ts';
+import { parseDesiredFile, withDefaults } from '../../file/desired-file.ts';
 import type { Service, Storage } from '../../objects.ts';
 
 export interface FileObjects {
@@ -9,21 +7,10 @@ export interface FileObjects {
   readonly storage: readonly Storage[];
 }
 
-const placeholderId = '' as ObjectId;
-
 /** Returns the services and storage in a desired-state file, skipping anything invalid. */
 export function objectsIn(text: string): FileObjects {
   const parsed = parseDesiredFile(text, 'export');
   if ('errors' in parsed) return { services: [], storage: [] };
   const { services, storage = [] } = parsed.ok;
-  return {
-    services: services.flatMap((spec) => {
-      const service = objectFromLeaves('service', placeholderId, objectToLeaves('service', spec));
-      return isProblem(service) ? [] : [service];
-    }),
-    storage: storage.flatMap((spec) => {
-      const one = objectFromLeaves('storage', placeholderId, objectToLeaves('storage', spec));
-      return isProblem(one) ? [] : [one];
-    }),
-  };
+  return { services: withDefaults('service', services), storage: withDefaults('storage', storage) };
 }

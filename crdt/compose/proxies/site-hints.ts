@@ -7,10 +7,7 @@ import type { DesiredFields, ServiceReading } from '../reading.ts';
 import { warnAt, type ComposeWarning } from '../warnings.ts';
 import { shellWord } from '../shell-words.ts';
 import { labelsIn } from '../jobs.ts';
-import { caddyRoutes } from './caddy.ts';
-import { nginxProxyRoutes } from './nginx-proxy.ts';
-import type { Route } from './route.ts';
-import { traefikRoutes } from './traefik.ts';
+import { caddyRoutes, nginxProxyRoutes, traefikRoutes, type Route } from './routes.ts';
 
 /**
  * A hint that suggests a `trellis site add` command in place of another reverse proxy's route. `path` is the domain
@@ -64,15 +61,7 @@ function bySite(routes: readonly Route[]): ReadonlyMap<string, Route> {
 }
 
 function commandFor(service: ServiceReading, fields: DesiredFields, route: Route): string {
-  const {
-    site,
-    port,
-    protocol = 'http',
-    isPrefixStripped,
-    isPlainHttp,
-    allow = [],
-    untranslated,
-  } = route;
+  const { site, port, protocol = 'http', isPlainHttp, allow = [], untranslated } = route;
   const command = [
     site,
     '--service',
@@ -80,7 +69,7 @@ function commandFor(service: ServiceReading, fields: DesiredFields, route: Route
     ...(port === undefined ? [] : ['--port', port]),
     ...(isPlainHttp ? ['--tls', 'off'] : []),
     ...(protocol === 'http' ? [] : ['--protocol', protocol]),
-    ...(isPrefixStripped === true && site.includes('/') ? ['--strip-prefix'] : []),
+    ...(route.isPrefixStripped === true && site.includes('/') ? ['--strip-prefix'] : []),
     ...allow.flatMap((network) => ['--allow', network]),
   ];
   const ports = (fields['ports'] ?? []) as readonly { readonly container: number }[];

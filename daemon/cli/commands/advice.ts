@@ -1,5 +1,5 @@
 /** Commands that show or apply recommendations for fitting all instances onto the hosts. */
-import { dryRunFlag, expectedPlanFlag, reads } from '../flags.ts';
+import { dryRunFlag, expectedPlanFlag, reads, mutation } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import { planAdvice, planRoom } from '../views/desired.ts';
 import type { AdviceAnswer, PlanAnswer } from '../../operations/edit-answers.ts';
@@ -20,9 +20,7 @@ export const adviceCommands = section('desired state', {
     about:
       'Services with `relocatable: yes` are moved automatically. This command also moves other services, except those with `relocatable: no`. ' +
       'Run `trellis plan advise` to see which instances would move.',
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('operator'),
     flags: [{ ...dryRunFlag, view: planRoom }, expectedPlanFlag],
     examples: ['trellis plan make-room --dry-run', 'trellis plan make-room'],
     answer: typed<PlanAnswer>(),

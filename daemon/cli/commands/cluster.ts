@@ -1,6 +1,6 @@
 /** Commands for creating, joining and leaving a cluster, and for logging in. */
 import { command, section, typed } from '../command.ts';
-import { dryRunFlag, reads } from '../flags.ts';
+import { dryRunFlag, reads, mutation, localFileFlag, timeoutFlag } from '../flags.ts';
 import {
   currentLogin,
   inviteTable,
@@ -31,14 +31,11 @@ const watchMsMax = 3_600_000;
 
 const inviteArg = { name: 'ID', param: 'id', complete: 'invite', min: 4, max: 32 } as const;
 
-export const passphraseFile = {
-  name: 'passphrase-file',
-  kind: 'string',
-  value: 'FILE',
-  summary: 'Read the passphrase from the first line of FILE (mode 0600)',
-  complete: 'file',
-  only: 'cli',
-} as const;
+export const passphraseFile = localFileFlag(
+  'passphrase-file',
+  'FILE',
+  'Read the passphrase from the first line of FILE (mode 0600)',
+);
 
 const roleFlag = {
   name: 'role',
@@ -121,9 +118,7 @@ export const clusterCommands = section('cluster', {
     about:
       "The first operator's passphrase is entered at a prompt, read from a file, or generated and shown once. " +
       'The recovery key is also shown only once. Store it somewhere outside the cluster.',
-    access: 'public',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('public'),
     isSocketOnly: true,
     timeLimitMs: joinTimeLimitMs,
     flags: [
@@ -169,9 +164,7 @@ export const clusterCommands = section('cluster', {
     summary: 'Print a one-line command that joins a new host to the cluster',
     about:
       'The command works on a freshly installed machine without internet access. It contains a secret code, so send it privately.',
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('operator'),
     flags: [
       roleFlag,
       {
@@ -252,12 +245,8 @@ export const clusterCommands = section('cluster', {
     positionals: [inviteArg],
     flags: [
       {
-        name: 'timeout',
-        kind: 'duration',
-        value: 'TIME',
-        param: 'timeoutMs',
+        ...timeoutFlag,
         summary: 'Maximum time to wait (default: 1h)',
-        min: 1,
         max: watchMsMax,
         default: watchMsMax,
       },
@@ -268,9 +257,7 @@ export const clusterCommands = section('cluster', {
   }),
   'invite revoke': command({
     summary: 'Revoke an invitation',
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('operator'),
     positionals: [inviteArg],
     examples: ['trellis invite revoke 3f2a9c'],
     answer: typed<{ readonly id: string }>(),
@@ -281,20 +268,15 @@ export const clusterCommands = section('cluster', {
     about:
       'The invitation code is read from --code-file, TRELLIS_CODE or standard input, in that order, and never from the command line. ' +
       'Instead of the code you can pass the output of `trellis invite` (plain or --json), which also includes the peer addresses and the cluster certificate.',
-    access: 'public',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('public'),
     isSocketOnly: true,
     timeLimitMs: joinTimeLimitMs,
     flags: [
-      {
-        name: 'code-file',
-        kind: 'string',
-        value: 'F',
-        summary: 'File that contains the invitation code or the output of `trellis invite`',
-        complete: 'file',
-        only: 'cli',
-      },
+      localFileFlag(
+        'code-file',
+        'F',
+        'File that contains the invitation code or the output of `trellis invite`',
+      ),
       {
         name: 'peer',
         kind: 'strings',
@@ -302,14 +284,11 @@ export const clusterCommands = section('cluster', {
         param: 'peers',
         summary: 'HTTPS API address of a host in the cluster (repeatable)',
       },
-      {
-        name: 'ca-file',
-        kind: 'string',
-        value: 'F',
-        summary: "File that contains the cluster's CA certificate in PEM format",
-        complete: 'file',
-        only: 'cli',
-      },
+      localFileFlag(
+        'ca-file',
+        'F',
+        "File that contains the cluster's CA certificate in PEM format",
+      ),
       {
         name: 'name',
         kind: 'string',
@@ -330,9 +309,7 @@ export const clusterCommands = section('cluster', {
   }),
   leave: command({
     summary: 'Leave the cluster gracefully and clean up this host',
-    access: 'local',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('local'),
     timeLimitMs: joinTimeLimitMs,
     flags: [
       { name: 'force', kind: 'boolean', summary: 'Leave even if no other host can be notified' },
@@ -346,9 +323,7 @@ export const clusterCommands = section('cluster', {
   login: command({
     summary: 'Log in as an operator on this host for up to 12 hours',
     about: 'After logging in, run `trellis ui` to get a login link for the web UI.',
-    access: 'public',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('public'),
     flags: [
       {
         name: 'operator',
@@ -370,9 +345,7 @@ export const clusterCommands = section('cluster', {
     about:
       'The link logs the browser in as you. That session lasts until you log out in the browser or on this host, or until this login expires. ' +
       'The link is valid for 10 minutes and works for the first person who opens it. Every host also serves the web UI at /ui/, where you can log in with your passphrase.',
-    access: 'viewer',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('viewer'),
     // The browser's session is derived from a login that is stored on this host.
     isSocketOnly: true,
     examples: ['trellis ui'],
@@ -384,9 +357,7 @@ export const clusterCommands = section('cluster', {
     summary: 'Log out on this host and revoke the session key',
     about:
       'All hosts reject anything signed with the session key afterwards, even with a copy of it. Browser sessions opened with `trellis ui` are logged out too.',
-    access: 'viewer',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('viewer'),
     endsLogin: true,
     flags: [
       {
@@ -422,9 +393,7 @@ export const clusterCommands = section('cluster', {
   }),
   'operator redeem': command({
     summary: 'Exchange the code of a web UI login link for a bearer token',
-    access: 'public',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('public'),
     answer: typed<LoginAnswer>(),
   }),
 });

@@ -19,9 +19,9 @@ import type {
   OutputText,
 } from '../../operations/wire.ts';
 import { command, section, typed } from '../command.ts';
-import { dryRunFlag, editFlags, reads } from '../flags.ts';
+import { dryRunFlag, editFlags, reads, mutation, confirmDryRun, followFlag } from '../flags.ts';
 import { imageLs, imagePush, volumeLs } from '../views/services.ts';
-import { anyServiceArg, confirmDryRun, onlyHostFlag, projectFlag } from './services.ts';
+import { anyServiceArg, onlyHostFlag, projectFlag } from './services.ts';
 
 export const imagePattern = /^[A-Za-z0-9][A-Za-z0-9._/:@-]{0,511}$/;
 const imageArg = { name: 'NAME', param: 'image', pattern: [imagePattern] } as const;
@@ -40,12 +40,7 @@ const instanceFlag = {
 } as const;
 
 const logFlags = [
-  {
-    name: 'follow',
-    short: 'f',
-    kind: 'boolean',
-    summary: 'Stream new output until interrupted',
-  },
+  followFlag('Stream new output until interrupted'),
   {
     name: 'tail',
     short: 'n',
@@ -187,9 +182,7 @@ export const containerCommands = section('services', {
     summary: 'Run a command in a service instance on any host',
     about:
       "Exits with the command's exit code. A TTY is allocated if standard input and output are terminals.",
-    access: 'local',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('local'),
     positionals: [anyServiceArg, commandArg],
     flags: [
       onlyHostFlag,
@@ -241,9 +234,7 @@ export const containerCommands = section('services', {
   }),
   'instance exec': command({
     summary: 'Run a command in an instance on this host',
-    access: 'local',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('local'),
     withoutEnv: true,
     positionals: [instanceArg, commandArg],
     flags: execFlags,
@@ -254,9 +245,7 @@ export const containerCommands = section('services', {
   'image push': command({
     summary: 'Push a local image to the cluster',
     about: "Hosts then fetch the image's layers from each other, so no registry is needed.",
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('operator'),
     timeLimitMs: transferTimeLimitMs,
     positionals: [imageArg],
     flags: editFlags,
@@ -275,9 +264,7 @@ export const containerCommands = section('services', {
     summary: 'Remove unused images from the cluster',
     about:
       'An image cannot be removed while a service needs it to run or to roll back. Hosts free the disk space within about an hour.',
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('operator'),
     positionals: [
       { ...imagesArg, isOptional: true, complete: 'image', countMax: 250, default: [] },
     ],
@@ -329,9 +316,7 @@ export const containerCommands = section('services', {
   }),
   'volume rm': command({
     summary: 'Delete volumes and all data in them',
-    access: 'local',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('local'),
     positionals: [
       {
         name: 'NAME',

@@ -9,8 +9,11 @@ import {
   timeoutFlag,
   waitFlag,
   waitFlags,
-  waitTimeLimitMs,
   editFlags,
+  mutation,
+  changes,
+  nowFlag,
+  maxFlag,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import {
@@ -130,7 +133,6 @@ const initOnFlag = {
   complete: 'host',
   isName: true,
 } as const satisfies Flag;
-const writes = { access: 'operator', privilege: 'none', isMutation: true } as const;
 
 export const desiredCommands = section('desired state', {
   apply: command({
@@ -139,8 +141,7 @@ export const desiredCommands = section('desired state', {
       'The change is atomic: if the file is rejected, nothing changes. Images that a Compose file builds are built on this host, and images that exist ' +
       'only on this host are pushed to the cluster first. Without --file, the Compose file in the current directory or a parent directory is used. ' +
       'Objects are tracked by the path of the file that created them. If that path differs between machines, use --source NAME.',
-    ...writes,
-    timeLimitMs: waitTimeLimitMs,
+    ...changes,
     flags: [
       fileFlag,
       ...projectFlags,
@@ -169,11 +170,7 @@ export const desiredCommands = section('desired state', {
       },
       pruneFlag,
       overwriteFlag,
-      {
-        name: 'now',
-        kind: 'boolean',
-        summary: 'Replace all instances at once instead of doing a rolling update',
-      },
+      nowFlag,
       setFlag,
       initOnFlag,
       {
@@ -306,8 +303,7 @@ export const desiredCommands = section('desired state', {
   'plan apply': command({
     summary: 'Apply a plan exactly as `trellis plan` showed it',
     about: 'Fails with STALE if any input of the plan has changed since then.',
-    ...writes,
-    timeLimitMs: waitTimeLimitMs,
+    ...changes,
     positionals: [{ name: 'ID', param: 'id', min: 6, max: 64 }],
     flags: [
       { ...waitFlag, summary: 'Wait until the services are healthy or have failed' },
@@ -323,7 +319,7 @@ export const desiredCommands = section('desired state', {
     about:
       'Use this after a host comes back online. Services with `relocatable: yes` are rebalanced automatically five minutes after the host returns. Each ' +
       'instance is removed once its replacement is ready.',
-    ...writes,
+    ...mutation('operator'),
     flags: [fileDryRunFlag, expectedPlanFlag],
     examples: ['trellis plan spread --dry-run', 'trellis plan spread'],
     answer: typed<PlanAnswer>(),
@@ -340,8 +336,7 @@ export const desiredCommands = section('desired state', {
     summary: 'Resolve a conflict by choosing one of its values',
     about:
       'Give either the number that `trellis conflicts ls` shows or the value itself, as JSON or text.',
-    ...writes,
-    timeLimitMs: waitTimeLimitMs,
+    ...changes,
     positionals: [
       { name: 'ID', param: 'id', complete: 'conflict', min: 4, max: 64 },
       { name: 'N|VALUE', param: 'choice' },
@@ -382,16 +377,7 @@ export const desiredCommands = section('desired state', {
         min: 4,
         max: 64,
       },
-      {
-        name: 'max',
-        short: 'n',
-        kind: 'integer',
-        value: 'N',
-        summary: 'Maximum number of entries to show (default: 50)',
-        min: 1,
-        max: 10_000,
-        default: 50,
-      },
+      maxFlag,
     ],
     examples: [
       'trellis history',
@@ -408,8 +394,7 @@ export const desiredCommands = section('desired state', {
     about:
       'Each field that still has the value set by that change is restored to its previous value. Objects that the change created are removed, unless they are in use ' +
       'or have been modified since. An undo is itself a change and can be undone.',
-    ...writes,
-    timeLimitMs: waitTimeLimitMs,
+    ...changes,
     positionals: [
       {
         name: 'CHANGE',
@@ -431,7 +416,7 @@ export const desiredCommands = section('desired state', {
   }),
   'file put': command({
     summary: 'Upload packed files to the cluster for services to use',
-    ...writes,
+    ...mutation('operator'),
     positionals: [{ name: 'HASH', param: 'hash', pattern: [/^[0-9a-f]{64}$/] }],
     answer: typed<{ readonly hash: string; readonly sizeBytes: number }>(),
     messages: typed<null>(),

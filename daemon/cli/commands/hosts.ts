@@ -8,6 +8,9 @@ import {
   timeoutFlag,
   waitFlag,
   waitTimeLimitMs,
+  mutation,
+  changes,
+  confirmDryRun,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import { edited } from '../views/edits.ts';
@@ -36,13 +39,6 @@ import type { HostLoadAnswer } from '../../operations/hosts/load-answers.ts';
 
 /** Long enough for a connection attempt to a host's old addresses to time out first. */
 export const reconnectMsMax = 45_000;
-
-const editsConfiguration = {
-  access: 'operator',
-  privilege: 'none',
-  isMutation: true,
-  timeLimitMs: waitTimeLimitMs,
-} as const;
 
 const optionalHostArg = { ...hostArg, isOptional: true } as const;
 const roleArg = { name: 'ROLE', param: 'role', complete: 'role', isName: true } as const;
@@ -111,7 +107,7 @@ export const hostCommands = section('hosts', {
     about:
       'An empty value removes the key. A frozen host does not acquire leases automatically. It keeps the leases that it already holds, and ' +
       'fencing still applies.',
-    ...editsConfiguration,
+    ...changes,
     positionals: [
       hostArg,
       {
@@ -144,7 +140,7 @@ export const hostCommands = section('hosts', {
   }),
   'host rename': command({
     summary: 'Rename a host',
-    ...editsConfiguration,
+    ...changes,
     positionals: [hostArg, { name: 'NAME', param: 'name', isName: true }],
     flags: editFlags,
     examples: ['trellis host rename h2 web-1'],
@@ -156,9 +152,7 @@ export const hostCommands = section('hosts', {
     about:
       'This is needed only if all hosts changed their addresses at the same time. Run it on one host, once for each unreachable host. ' +
       'The hosts then exchange their new addresses.',
-    access: 'local',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('local'),
     timeLimitMs: 2 * reconnectMsMax,
     positionals: [hostArg, { name: 'ADDRESS', param: 'address' }],
     flags: [dryRunFlag],
@@ -183,7 +177,7 @@ export const hostCommands = section('hosts', {
       'Each instance is removed once its replacement is ready. The command returns when nothing more can move, and lists what remains. ' +
       "If you interrupt it, the drain continues. The drain is rejected if a service's data exists only on that host. With --partly, " +
       'such services keep running there and everything else moves. With --wait, the command also fails if an instance fits on no other host.',
-    ...editsConfiguration,
+    ...changes,
     positionals: [hostArg],
     flags: [
       {
@@ -228,7 +222,7 @@ export const hostCommands = section('hosts', {
   }),
   'host undrain': command({
     summary: 'Allow a drained host to run services again',
-    ...editsConfiguration,
+    ...changes,
     positionals: [hostArg],
     flags: editFlags,
     examples: ['trellis host undrain h2'],
@@ -240,7 +234,7 @@ export const hostCommands = section('hosts', {
     about:
       'Removing an online host requires --force, so run `trellis leave` on that host instead. The command also refuses to remove a voter that is needed for quorum. ' +
       'In that case, choose new voters first with `trellis env force-voters`.',
-    ...editsConfiguration,
+    ...changes,
     positionals: [hostArg],
     flags: [
       { name: 'force', kind: 'boolean', summary: 'Remove the host even if it is online' },
@@ -254,7 +248,7 @@ export const hostCommands = section('hosts', {
     examples: ['trellis host remove h3', 'trellis host remove h3 --yes'],
     answer: typed<HostRemovedAnswer>(),
     view: hostRemoved,
-    confirm: async (run) => (await import('../confirm.ts')).previewDryRun(run),
+    confirm: confirmDryRun,
   }),
   'host wait': command({
     summary: 'Wait until a host reaches a given state',
@@ -294,7 +288,7 @@ export const hostCommands = section('hosts', {
   }),
   'role add': command({
     summary: 'Assign roles to hosts',
-    ...editsConfiguration,
+    ...changes,
     positionals: [rolesArg],
     flags: roleChangeFlags,
     examples: [
@@ -306,7 +300,7 @@ export const hostCommands = section('hosts', {
   }),
   'role rm': command({
     summary: 'Remove roles from hosts',
-    ...editsConfiguration,
+    ...changes,
     positionals: [rolesArg],
     flags: roleChangeFlags,
     examples: ['trellis role rm web --host h2'],
@@ -315,7 +309,7 @@ export const hostCommands = section('hosts', {
   }),
   'role create': command({
     summary: 'Create a role',
-    ...editsConfiguration,
+    ...changes,
     positionals: [{ name: 'ROLE', param: 'role', isName: true }],
     flags: [
       {
@@ -339,13 +333,13 @@ export const hostCommands = section('hosts', {
   }),
   'role delete': command({
     summary: 'Delete a role that no service uses',
-    ...editsConfiguration,
+    ...changes,
     positionals: [roleArg],
     flags: editFlags,
     examples: ['trellis role delete web --yes'],
     answer: typed<EditAnswer>(),
     view: edited,
-    confirm: async (run) => (await import('../confirm.ts')).previewDryRun(run),
+    confirm: confirmDryRun,
   }),
   'host lacks': command({
     summary: 'List which of the given directories and devices are missing on this host',

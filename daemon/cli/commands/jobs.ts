@@ -1,9 +1,8 @@
 /** Commands for managing jobs, which are services that run once or on a schedule. */
 import type { JobHistory, JobRow, RunRow } from '../../operations/jobs/job-answers.ts';
 import { command, section, typed } from '../command.ts';
-import { reads, timeoutFlag, waitTimeLimitMs } from '../flags.ts';
+import { reads, timeoutFlag, waitTimeLimitMs, changes, followFlag } from '../flags.ts';
 import { jobHistory, jobLs } from '../views/jobs.ts';
-import { changes } from './services.ts';
 
 const jobArg = { name: 'JOB', param: 'job', complete: 'service', min: 1, max: 63 } as const;
 
@@ -23,13 +22,7 @@ export const jobCommands = section('services', {
     ...changes,
     positionals: [jobArg],
     flags: [
-      {
-        name: 'follow',
-        short: 'f',
-        kind: 'boolean',
-        summary: "Stream the job's output until it exits",
-        only: 'cli',
-      },
+      { ...followFlag("Stream the job's output until it exits"), only: 'cli' },
       { ...timeoutFlag, summary: 'Maximum time to wait' },
     ],
     examples: ['trellis job run backup', 'trellis job run backup --follow'],

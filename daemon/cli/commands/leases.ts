@@ -12,11 +12,18 @@ import type {
   MoveAnswer,
   ParkAnswer,
   YieldAnswer,
+  LockTicket,
 } from '../../operations/leases/lease-answers.ts';
-import type { LockTicket } from '../../operations/leases/lock-ticket.ts';
 import { command, section, typed } from '../command.ts';
-import { dryRunFlag, editFlags, hostFlag, reads, waitTimeLimitMs } from '../flags.ts';
-import type { Run } from '../spec.ts';
+import {
+  dryRunFlag,
+  editFlags,
+  hostFlag,
+  reads,
+  mutation,
+  changes,
+  confirmDryRun,
+} from '../flags.ts';
 import { edited } from '../views/edits.ts';
 import {
   envReport,
@@ -79,8 +86,6 @@ function confirmFlag(what: string, max: number) {
   return { name: 'confirm', kind: 'string', value: 'NAME', summary, max } as const;
 }
 
-const confirmDryRun = async (run: Run) => (await import('../confirm.ts')).previewDryRun(run);
-
 export const leaseCommands = section('leases', {
   'lease ls': command({
     summary: 'List leases and the hosts that hold them',
@@ -104,9 +109,7 @@ export const leaseCommands = section('leases', {
     about:
       `${leaseNameHelp} The target host prepares first. The workload is then stopped gracefully on the current holder and started on the target. ` +
       'If anything fails before the workload is stopped, it stays on the current holder.',
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('operator'),
     timeLimitMs: moveTimeLimitMs,
     positionals: [leaseArg],
     flags: [
@@ -129,9 +132,7 @@ export const leaseCommands = section('leases', {
   'lease release': command({
     summary: "Stop a lease's workload and release the lease",
     about: `${leaseNameHelp} Another candidate may then acquire the lease. The previous holder does not try again for 15 seconds.`,
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('operator'),
     timeLimitMs: moveTimeLimitMs,
     positionals: [leaseArg],
     flags: [dryRunFlag, hereParam],
@@ -143,10 +144,7 @@ export const leaseCommands = section('leases', {
   'lease freeze': command({
     summary: 'Disable automatic failover and handover for a lease',
     about: `${leaseNameHelp} The current holder keeps the lease, but its workload is still stopped if the holder loses contact with the hosts that vote on the lease.`,
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
-    timeLimitMs: waitTimeLimitMs,
+    ...changes,
     positionals: [leaseArg],
     flags: editFlags,
     examples: ['trellis lease freeze db'],
@@ -155,10 +153,7 @@ export const leaseCommands = section('leases', {
   }),
   'lease unfreeze': command({
     summary: 'Re-enable automatic failover for a lease',
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
-    timeLimitMs: waitTimeLimitMs,
+    ...changes,
     positionals: [leaseArg],
     flags: editFlags,
     examples: ['trellis lease unfreeze db'],
@@ -170,9 +165,7 @@ export const leaseCommands = section('leases', {
     about:
       'No other host takes over a parked lease, however long its holder is offline, and its workload can keep running. The lease stays parked until you run `trellis lease unpark` ' +
       'for the same host, or `trellis lease force-active`.',
-    access: 'local',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('local'),
     positionals: [{ ...leaseArg, isOptional: true }],
     flags: parkFlags,
     examples: ['trellis lease park', 'trellis lease park db', 'trellis lease park --host h2'],
@@ -183,9 +176,7 @@ export const leaseCommands = section('leases', {
     summary: 'Re-enable failover for leases that `trellis lease park` pinned to a host',
     about:
       'The holder keeps the leases and renews them as usual, so another host can take over again if the holder fails.',
-    access: 'local',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('local'),
     positionals: [{ ...leaseArg, isOptional: true }],
     flags: parkFlags,
     examples: ['trellis lease unpark', 'trellis lease unpark --host h2'],
@@ -197,9 +188,7 @@ export const leaseCommands = section('leases', {
     about:
       'If no other host is ready for a lease, its workload is stopped gracefully and the lease is released. This host then acquires no leases for ten minutes. When systemd or ' +
       'OpenRC shuts the host down, this happens automatically for all leases that are not parked.',
-    access: 'local',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('local'),
     timeLimitMs: moveTimeLimitMs,
     flags: [
       {
@@ -217,9 +206,7 @@ export const leaseCommands = section('leases', {
     about:
       'Use this if the lost host had pinned the lease with `trellis lease park`, or was one of only two hosts that vote on leases. If that host is still running, two hosts will run the workload at ' +
       'once and data may be lost, so power it off first. Requires two confirmations.',
-    access: 'admin',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('admin'),
     timeLimitMs: moveTimeLimitMs,
     positionals: [leaseArg],
     flags: [
@@ -275,9 +262,7 @@ export const leaseCommands = section('leases', {
   },
   'lock prepare': command({
     summary: 'Get the details that a command needs to request a lock from the guard process',
-    access: 'local',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('local'),
     isSocketOnly: true,
     flags: [
       {
@@ -328,10 +313,7 @@ export const leaseCommands = section('leases', {
       '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL` and `acme.profile NAME` control where and how certificates are ordered. ' +
       '`acme.dnsHook PROGRAM` names a program that sets DNS records for wildcard certificates. `lb.trust NETWORKS` lists upstream proxies that are trusted ' +
       "to report the client's address. Use `off` to clear any of these settings.",
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
-    timeLimitMs: waitTimeLimitMs,
+    ...changes,
     positionals: [
       {
         name: 'KEY',
@@ -376,9 +358,7 @@ export const leaseCommands = section('leases', {
     about:
       'Use this only if a majority of the voters is permanently down or has lost its state. List every current voter as either a survivor ' +
       'or dead. If a host that you declare dead is still running, two hosts may run the same exclusive service at once. Requires two confirmations.',
-    access: 'admin',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('admin'),
     timeLimitMs: moveTimeLimitMs,
     flags: [
       {

@@ -18,7 +18,7 @@ import type {
   StatusAnswer,
 } from '../../operations/overview/overview-answers.ts';
 import { command, section, typed } from '../command.ts';
-import { hostFlag, reads } from '../flags.ts';
+import { hostFlag, reads, mutation, followFlag, maxFlag } from '../flags.ts';
 import {
   alertList,
   auditReport,
@@ -55,9 +55,7 @@ export const monitoringCommands = section('looking', {
     summary: 'Acknowledge an alert or finding',
     about:
       'The acknowledgment is shared with all hosts. A problem that is resolved and then recurs must be acknowledged again. Acknowledging a finding also acknowledges its alerts.',
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('operator'),
     positionals: [
       { name: 'ID', param: 'id', isOptional: true, complete: 'alert', min: 1, max: 200 },
     ],
@@ -209,22 +207,8 @@ export const monitoringCommands = section('looking', {
     about: 'Give times in UTC (14:02:11, 2026-12-20T14:02:11Z) or relative to now (5m).',
     ...reads,
     flags: [
-      {
-        name: 'follow',
-        short: 'f',
-        kind: 'boolean',
-        summary: 'Stream new events until interrupted',
-      },
-      {
-        name: 'max',
-        short: 'n',
-        kind: 'integer',
-        value: 'N',
-        summary: 'Number of past events to show (default: 50)',
-        min: 0,
-        max: 10_000,
-        default: 50,
-      },
+      followFlag('Stream new events until interrupted'),
+      { ...maxFlag, summary: 'Number of past events to show (default: 50)', min: 0 },
       {
         name: 'from',
         kind: 'string',
@@ -293,16 +277,7 @@ export const monitoringCommands = section('looking', {
     ...reads,
     flags: [
       onHost,
-      {
-        name: 'max',
-        short: 'n',
-        kind: 'integer',
-        value: 'N',
-        summary: 'Maximum number of entries to show (default: 50)',
-        min: 1,
-        max: 10_000,
-        default: 50,
-      },
+      maxFlag,
       {
         name: 'unauthenticated',
         alias: 'strangers',

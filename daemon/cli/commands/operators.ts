@@ -1,6 +1,15 @@
 /** Commands for managing operators, their permissions and logins, and wall displays. */
 import { passphraseFile } from './cluster.ts';
-import { waitFlags, dryRunFlag, reads, waitTimeLimitMs } from '../flags.ts';
+import {
+  waitFlags,
+  dryRunFlag,
+  reads,
+  mutation,
+  changes,
+  confirmDryRun,
+  localFileFlag,
+  hostFlag,
+} from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import {
   displayAdded,
@@ -46,9 +55,7 @@ export const operatorCommands = section('cluster', {
     about:
       "Open the link in the display's browser. It shows findings, hosts and services without a login, and stays valid until you run `trellis display rm`, " +
       'even across restarts. The link points to this host. While this host is offline, the display shows the last known state.',
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('operator'),
     positionals: [{ ...display, complete: [] }],
     examples: ['trellis display add hall'],
     answer: typed<DisplayAnswer>(),
@@ -63,9 +70,7 @@ export const operatorCommands = section('cluster', {
   }),
   'display rm': command({
     summary: 'Revoke the link of a wall display',
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('operator'),
     positionals: [display],
     examples: ['trellis display rm hall'],
     answer: typed<{ readonly name: string }>(),
@@ -82,9 +87,7 @@ export const operatorCommands = section('cluster', {
     summary: 'Create an enrollment code for a new operator',
     about:
       'The new operator runs `trellis operator enter` on any host and chooses a passphrase, which you never see. Send the code privately.',
-    access: 'admin',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('admin'),
     positionals: [{ ...name, complete: [] }],
     flags: [
       permissionFlag,
@@ -107,18 +110,9 @@ export const operatorCommands = section('cluster', {
     summary: 'Enroll as an operator with a code and choose a passphrase',
     about:
       'The code is read from --code-file or TRELLIS_CODE. If neither is set, you are prompted for it.',
-    access: 'public',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('public'),
     flags: [
-      {
-        name: 'code-file',
-        kind: 'string',
-        value: 'F',
-        summary: 'File that contains the enrollment code',
-        complete: 'file',
-        only: 'cli',
-      },
+      localFileFlag('code-file', 'F', 'File that contains the enrollment code'),
       passphraseFile,
     ],
     examples: ['trellis operator enter', 'trellis operator enter --code-file code'],
@@ -128,9 +122,7 @@ export const operatorCommands = section('cluster', {
   'operator grant': command({
     summary: 'Grant an additional permission to an operator',
     about: 'Permissions cannot be reduced. To reduce them, remove the operator and add them again.',
-    access: 'admin',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('admin'),
     positionals: [name],
     flags: [permissionFlag],
     examples: ['trellis operator grant ben --permission admin'],
@@ -141,22 +133,17 @@ export const operatorCommands = section('cluster', {
     summary: 'Remove an operator and revoke their logins, codes and invitations',
     about:
       'Their configuration changes are kept. Run `trellis operator revert` to list and revert them.',
-    access: 'admin',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('admin'),
     positionals: [name],
     flags: [dryRunFlag],
     examples: ['trellis operator rm ben', 'trellis operator rm ben --yes'],
     answer: typed<OperatorRemovedAnswer>(),
     view: operatorRemoved,
-    confirm: async (run) => (await import('../confirm.ts')).previewDryRun(run),
+    confirm: confirmDryRun,
   }),
   'operator revert': command({
     summary: "Revert an operator's changes, except those that someone has modified since",
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
-    timeLimitMs: waitTimeLimitMs,
+    ...changes,
     positionals: [name],
     flags: [
       {
@@ -168,14 +155,11 @@ export const operatorCommands = section('cluster', {
         min: 0,
       },
       {
-        name: 'host',
-        kind: 'string',
-        value: 'HOST',
-        summary:
+        ...hostFlag(
           'Revert only changes from logins used on the given host, even if it has been removed',
-        complete: 'host',
+        ),
+        value: 'HOST',
         min: 1,
-        max: 64,
       },
       {
         name: 'login',
@@ -206,20 +190,15 @@ export const operatorCommands = section('cluster', {
     summary: 'Change your passphrase',
     about:
       'If someone may know your old passphrase, changing it is not enough. Use --new-key to also generate a new key and revoke all of your logins.',
-    access: 'viewer',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('viewer'),
     flags: [
       { name: 'new-key', kind: 'boolean', summary: 'Also generate a new key (admins only)' },
       passphraseFile,
-      {
-        name: 'new-passphrase-file',
-        kind: 'string',
-        value: 'FILE',
-        summary: 'Read the new passphrase from the first line of FILE (mode 0600)',
-        complete: 'file',
-        only: 'cli',
-      },
+      localFileFlag(
+        'new-passphrase-file',
+        'FILE',
+        'Read the new passphrase from the first line of FILE (mode 0600)',
+      ),
     ],
     examples: ['trellis operator passwd', 'trellis operator passwd --new-key'],
     answer: typed<PassphraseAnswer>(),
@@ -230,9 +209,7 @@ export const operatorCommands = section('cluster', {
     about:
       'Use this if all passphrases are lost or operators have removed each other. --without revokes the operators that you do not trust, and changes made by the remaining operators become valid again. ' +
       '--check only verifies your copy of the key. The key is read from --key-file or entered at a prompt.',
-    access: 'public',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('public'),
     isSocketOnly: true,
     flags: [
       {
@@ -257,14 +234,7 @@ export const operatorCommands = section('cluster', {
         kind: 'boolean',
         summary: 'Verify the recovery key without changing anything',
       },
-      {
-        name: 'key-file',
-        kind: 'string',
-        value: 'FILE',
-        summary: 'File that contains the recovery key',
-        complete: 'file',
-        only: 'cli',
-      },
+      localFileFlag('key-file', 'FILE', 'File that contains the recovery key'),
       passphraseFile,
     ],
     examples: ['trellis operator recover --check', 'trellis operator recover --without ben'],

@@ -18,10 +18,12 @@ import {
   reads,
   timeoutFlag,
   waitFlag,
-  waitTimeLimitMs,
   watchFlag,
+  changes,
+  confirmDryRun,
+  nowFlag,
 } from '../flags.ts';
-import type { Run, ToConfirm } from '../spec.ts';
+import type { Run } from '../spec.ts';
 import { edited } from '../views/edits.ts';
 import {
   instanceList,
@@ -34,14 +36,6 @@ import {
 import { applyReport } from '../views/desired.ts';
 import { moveSummary } from '../views/leases.ts';
 import { serviceLoad } from '../views/load.ts';
-
-/** The access rules of a command that changes services and can wait for the result. */
-export const changes = {
-  access: 'operator',
-  privilege: 'none',
-  isMutation: true,
-  timeLimitMs: waitTimeLimitMs,
-} as const;
 
 export const anyServiceArg = {
   name: 'SERVICE',
@@ -82,17 +76,8 @@ const noPlanFlag = {
 } as const;
 const savedChangeFlags = [noPlanFlag, dryRunFlag, ...waitForServicesFlags] as const;
 const changeFlags = [{ ...noPlanFlag, only: 'api' }, dryRunFlag, ...waitForServicesFlags] as const;
-const nowFlag = {
-  name: 'now',
-  kind: 'boolean',
-  summary: 'Replace all instances at once instead of doing a rolling update',
-} as const;
 
 const imageList = { kind: 'strings', max: 512, countMax: 1_000 } as const;
-
-export async function confirmDryRun(run: Run): Promise<ToConfirm> {
-  return (await import('../confirm.ts')).previewDryRun(run);
-}
 
 export const serviceCommands = section('services', {
   ps: command({

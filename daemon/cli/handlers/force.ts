@@ -5,7 +5,7 @@
  */
 import { ClusterError } from '../../errors.ts';
 import { askForConfirmation, dryRun } from '../confirm.ts';
-import { progressHooks, show } from '../show.ts';
+import { show, callOperation } from '../show.ts';
 import type { Run } from '../spec.ts';
 
 export async function run(run: Run): Promise<number> {
@@ -34,15 +34,9 @@ export async function run(run: Run): Promise<number> {
       plan,
     });
   }
-  const call = command.call ?? '';
   // Send the name of the lease holder that the prompt showed, so that only that host is declared dead, even if another
   // host has acquired the lease since.
   const of = from === undefined ? {} : { of: from ?? '' };
-  const data = await run.client.call(
-    call,
-    { ...params, ...of, confirm: given },
-    progressHooks(run),
-  );
-  show(run, data);
+  show(run, await callOperation(run, { ...params, ...of, confirm: given }));
   return 0;
 }

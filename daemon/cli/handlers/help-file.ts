@@ -1,12 +1,15 @@
 /**
- * Implements `trellis help file [FIELD]`, the reference for the desired-state file. The field definitions are imported
- * on demand, because they are part of the configuration replication (CRDT) code, which would slow down the startup of
- * other commands.
+ * Implements `trellis help file [FIELD]`, the reference for the desired-state file. This module is imported on
+ * demand, because the field definitions are part of the configuration replication (CRDT) code, which would slow down
+ * the startup of other commands.
  */
-import type {
-  composeReference as ComposeReference,
-  FieldReference,
-  KindReference,
+import {
+  composeReference,
+  everyField,
+  fileReference,
+  fileSchema,
+  type FieldReference,
+  type KindReference,
 } from '../../../crdt/kinds/reference.ts';
 import { ClusterError } from '../../errors.ts';
 import { columns } from '../help.ts';
@@ -17,12 +20,7 @@ import type { Style } from '../terminal.ts';
 const closestMax = 3;
 const plainColumns = 100;
 
-export async function helpFile(
-  { params, options, terminal }: Run,
-  asked: readonly string[],
-): Promise<number> {
-  const { composeReference, everyField, fileReference, fileSchema } =
-    await import('../../../crdt/kinds/reference.ts');
+export function helpFile({ params, options, terminal }: Run, asked: readonly string[]): number {
   const kinds = fileReference();
   if (params['schema'] === true) {
     terminal.out(`${JSON.stringify(fileSchema(), null, 2)}\n`);
@@ -42,18 +40,16 @@ export async function helpFile(
     return 0;
   }
   const found = fieldsNamed(everyField(), name);
+  // Group fields that have the same description, because services and storage share some fields.
+  const groups = [...Map.groupBy(found, ({ about }) => about).values()];
   terminal.out(
-    options.isJson
-      ? asJson(found)
-      : groupByDescription(found)
-          .map((own) => explain(own, style))
-          .join('\n'),
+    options.isJson ? asJson(found) : groups.map((own) => explain(own, style)).join('\n'),
   );
   return 0;
 }
 
 function composeText(
-  { taken, refused }: ReturnType<typeof ComposeReference>,
+  { taken, refused }: ReturnType<typeof composeReference>,
   style: Style,
 ): string {
   return [
@@ -126,15 +122,6 @@ function firstSentence(text: string): string {
 }
 
 const changes = { nothing: 'containers keep running', restart: 'containers are recreated' };
-
-/** Groups fields that have the same description, because services and storage share some fields. */
-function groupByDescription(
-  found: readonly FieldReference[],
-): readonly (readonly FieldReference[])[] {
-  const groups = new Map<string, FieldReference[]>();
-  for (const field of found) groups.set(field.about, [...(groups.get(field.about) ?? []), field]);
-  return [...groups.values()];
-}
 
 function explain(same: readonly FieldReference[], style: Style): string {
   const [field] = same as [FieldReference];

@@ -12,7 +12,7 @@ export async function run(run: Run): Promise<number> {
   const isOfFile = words[0] === 'file' && findCommand(run.commands, words) === null;
   if (isOfFile || params['schema'] === true) {
     const { helpFile } = await import('./help-file.ts');
-    return await helpFile(run, words.slice(1));
+    return helpFile(run, words.slice(1));
   }
   rejectReservedCommand(words);
   terminal.out(helpText(run, words));

@@ -1,33 +1,27 @@
 /** Implements `trellis init`, which creates a new cluster. */
 import { resolve } from 'node:path';
 import { asClusterError, ClusterError } from '../../errors.ts';
-import { newPassphrase, passphraseFromFile } from '../passphrase.ts';
-import { show } from '../show.ts';
+import { newPassphrase } from '../passphrase.ts';
+import { show, callOperation } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { clusterCreated } from '../views/cluster.ts';
-import { callAndShow } from './call-and-show.ts';
 import { loginLink } from '../views/operators.ts';
 
 export async function run(run: Run): Promise<number> {
-  const { passphraseFile: _, recoveryFile, ...params } = run.params;
+  const { passphraseFile, recoveryFile, ...params } = run.params;
   if (params['name'] === undefined) {
     throw new ClusterError('USAGE', { reason: '--name is required', command: 'init' });
   }
   const operator = (params['operator'] as string | undefined) ?? 'admin';
-  const fromFile = passphraseFromFile(run);
-  const canAsk = run.terminal.isInTty && !run.options.isJson;
-  const passphrase = fromFile ?? (canAsk ? await newPassphrase(run, operator) : null);
-  await callAndShow(
-    run,
-    'cluster/init',
-    {
-      ...params,
-      ...(passphrase === null ? {} : { passphrase }),
-      // Use an absolute path, because the daemon writes the file and has a different working directory.
-      ...(typeof recoveryFile === 'string' ? { recoveryFile: resolve(recoveryFile) } : {}),
-    },
-    clusterCreated,
-  );
+  const prompt = { canAsk: !run.options.isJson, whose: ` for operator ${operator}` };
+  const passphrase = await newPassphrase(run, passphraseFile, prompt);
+  const created = await callOperation(run, {
+    ...params,
+    ...(passphrase === null ? {} : { passphrase }),
+    // Use an absolute path, because the daemon writes the file and has a different working directory.
+    ...(typeof recoveryFile === 'string' ? { recoveryFile: resolve(recoveryFile) } : {}),
+  });
+  show(run, created, clusterCreated);
   // Print the login link only on a terminal, so that this secret does not end up in a log.
   if (run.terminal.isOutTty && !run.options.isJson) await showLoginLink(run);
   return 0;
@@ -38,7 +32,7 @@ async function showLoginLink(run: Run): Promise<void> {
   try {
     const link = await run.client.call('operator/link', {});
     run.terminal.out('\n');
-    show({ ...run, command: { ...run.command, view: loginLink } }, link);
+    show(run, link, loginLink);
   } catch (error) {
     run.terminal.note(
       `could not create a login link for the web UI: ${asClusterError(error).message}`,

@@ -2,14 +2,15 @@
  * Implements `trellis invite`, which prints the join command. With `--wait`, it then waits until the invited hosts are
  * ready.
  */
-import { progressHooks } from '../show.ts';
+import { progressHooks, callOperation, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { invitation } from '../views/cluster.ts';
-import { callAndShow } from './call-and-show.ts';
+import type { InviteAnswer } from '../../operations/cluster/invite-answers.ts';
 
 export async function run(run: Run): Promise<number> {
   const { wait, ...params } = run.params;
-  const made = await callAndShow(run, 'invite/create', params, invitation);
+  const made = (await callOperation(run, params)) as InviteAnswer;
+  show(run, made, invitation);
   if (wait !== true) return 0;
   const { terminal } = run;
   terminal.setInterruptMessage('the invitation is still valid; check it with `trellis invite ls`');

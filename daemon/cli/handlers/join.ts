@@ -7,17 +7,13 @@ import { readTextFile } from '../passphrase.ts';
 import type { Run } from '../spec.ts';
 import { parseTicket } from '../ticket.ts';
 import { joinedCluster } from '../views/cluster.ts';
-import { callAndShow } from './call-and-show.ts';
+import { callOperation, show } from '../show.ts';
 
 export async function run(run: Run): Promise<number> {
   const { codeFile, caFile, ...params } = run.params;
   const ticket = parseTicket(await readCode(run, codeFile));
-  const call = {
-    ...ticket,
-    ...params,
-    ...(typeof caFile === 'string' ? { caPem: readTextFile(caFile) } : {}),
-  };
-  await callAndShow(run, 'cluster/join', call, joinedCluster);
+  const ca = typeof caFile === 'string' ? { caPem: readTextFile(caFile) } : {};
+  show(run, await callOperation(run, { ...ticket, ...params, ...ca }), joinedCluster);
   return 0;
 }
 

@@ -4,7 +4,7 @@ import type { Run } from '../spec.ts';
 import { ClusterError } from '../../errors.ts';
 import type { OperatorRow } from '../../operations/operators/operator-answers.ts';
 import { loggedIn } from '../views/cluster.ts';
-import { callAndShow } from './call-and-show.ts';
+import { callOperation, show } from '../show.ts';
 
 export async function run(run: Run): Promise<number> {
   const { passphraseFile: _, ...params } = run.params;
@@ -12,7 +12,7 @@ export async function run(run: Run): Promise<number> {
   const isAsked = fromFile === null && run.terminal.isInTty;
   if (isAsked && params['operator'] === undefined) await assertOneOperator(run);
   const passphrase = fromFile ?? (await knownPassphrase(run));
-  await callAndShow(run, 'operator/login', { ...params, passphrase }, loggedIn);
+  show(run, await callOperation(run, { ...params, passphrase }), loggedIn);
   return 0;
 }
 

@@ -10,6 +10,7 @@ import { plainText } from '../plain-text.ts';
 import { withProject } from '../project-hint.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
+import type { Style } from '../terminal.ts';
 
 export async function run(run: Run): Promise<number> {
   const { terminal, options, params } = run;
@@ -93,12 +94,9 @@ export class LineSplitter {
 
   /** Returns any final lines that did not end with a newline. */
   flush(): LogEntry[] {
-    const entries: LogEntry[] = [];
-    for (const { chunk, text } of this.#held.values()) {
-      if (text !== '') entries.push(entryOf(chunk, text));
-    }
+    const rests = [...this.#held.values()].filter(({ text }) => text !== '');
     this.#held.clear();
-    return entries;
+    return rests.map(({ chunk, text }) => entryOf(chunk, text));
   }
 }
 
@@ -107,11 +105,7 @@ function entryOf(chunk: OutputChunk, line: string): LogEntry {
   return { host, instance, stream, line: line.replace(/\r$/, '') };
 }
 
-function showEntry(
-  entry: LogEntry | OutputEnd,
-  isMany: boolean,
-  style: Run['terminal']['style'],
-): string {
+function showEntry(entry: LogEntry | OutputEnd, isMany: boolean, style: Style): string {
   const from = isMany ? style.dim(`${entry.instance} | `) : '';
   if ('line' in entry) return `${from}${entry.line}\n`;
   return `${from}${style.dim(`── ${when(entry.at)} exited: ${plainText(entry.ended)} ──`)}\n`;

@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import type { MapFile } from '../../map/response.ts';
-import { progressHooks, show } from '../show.ts';
+import { show, callOperation } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { count } from '../../../crdt/listed.ts';
 import { mapText } from '../views/map.ts';
@@ -13,13 +13,11 @@ import { mapText } from '../views/map.ts';
 export async function run(run: Run): Promise<number> {
   const { output, ...params } = run.params;
   const format = formatOf(run);
-  const data = await run.client
-    .call('cluster/map', { ...params, format }, progressHooks(run))
-    .catch((error: unknown) => {
-      throw explainOlderDaemon(error);
-    });
+  const data = await callOperation(run, { ...params, format }).catch((error: unknown) => {
+    throw explainOlderDaemon(error);
+  });
   if (typeof output !== 'string') {
-    show({ ...run, command: { ...run.command, view: mapText } }, data);
+    show(run, data, mapText);
     return 0;
   }
   const file = data as MapFile;

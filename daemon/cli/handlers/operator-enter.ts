@@ -1,21 +1,16 @@
 /** Implements `trellis operator enter`, which enrolls a new operator with a code. */
-import { firstLine, newPassphrase, passphraseFromFile, readTextFile } from '../passphrase.ts';
+import { firstLine, newPassphrase, readTextFile } from '../passphrase.ts';
 import type { Run } from '../spec.ts';
 import { ClusterError } from '../../errors.ts';
 import { operatorEntered } from '../views/operators.ts';
-import { callAndShow } from './call-and-show.ts';
+import { callOperation, show } from '../show.ts';
 
 export async function run(run: Run): Promise<number> {
-  const { passphraseFile: _, codeFile, ...params } = run.params;
+  const { passphraseFile, codeFile, ...params } = run.params;
   const code = (await readCode(run, codeFile)).trim();
-  const fromFile = passphraseFromFile(run);
-  const passphrase = fromFile ?? (run.terminal.isInTty ? await newPassphrase(run, null) : null);
-  await callAndShow(
-    run,
-    'operator/enter',
-    { ...params, code, ...(passphrase === null ? {} : { passphrase }) },
-    operatorEntered,
-  );
+  const passphrase = await newPassphrase(run, passphraseFile);
+  const chosen = passphrase === null ? {} : { passphrase };
+  show(run, await callOperation(run, { ...params, code, ...chosen }), operatorEntered);
   return 0;
 }
 

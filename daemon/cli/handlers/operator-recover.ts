@@ -1,23 +1,16 @@
 /** Implements `trellis operator recover`, which creates a new admin using the recovery key. */
 import { ClusterError } from '../../errors.ts';
-import { newPassphrase, passphraseFromFile, readTextFile } from '../passphrase.ts';
+import { newPassphrase, readTextFile } from '../passphrase.ts';
 import type { Run } from '../spec.ts';
 import { adminRecovered } from '../views/operators.ts';
-import { callAndShow } from './call-and-show.ts';
+import { callOperation, show } from '../show.ts';
 
 export async function run(run: Run): Promise<number> {
-  const { passphraseFile: _, keyFile, ...params } = run.params;
+  const { passphraseFile, keyFile, ...params } = run.params;
   const recovery = recoveryIn(await readRecoveryInput(run, keyFile));
-  const isCheck = params['check'] === true;
-  const fromFile = passphraseFromFile(run);
-  const canAsk = run.terminal.isInTty && !isCheck;
-  const passphrase = fromFile ?? (canAsk ? await newPassphrase(run, null) : null);
-  await callAndShow(
-    run,
-    'operator/recover',
-    { ...params, recovery, ...(passphrase === null ? {} : { passphrase }) },
-    adminRecovered,
-  );
+  const passphrase = await newPassphrase(run, passphraseFile, { canAsk: params['check'] !== true });
+  const chosen = passphrase === null ? {} : { passphrase };
+  show(run, await callOperation(run, { ...params, recovery, ...chosen }), adminRecovered);
   return 0;
 }
 

@@ -1,14 +1,13 @@
 /** Formats the output of `init`, `invite`, `join`, `leave`, `login` and related commands. */
 import type { LogoutAnswer, LoginAnswer } from '../../operations/operators/operator-answers.ts';
 import type {
-  InvitedHost,
   InviteRow,
   InviteWatchAnswer,
   InviteAnswer,
 } from '../../operations/cluster/invite-answers.ts';
 import { formatInviteProgress } from '../../operations/cluster/format-invite-progress.ts';
 import type { JoinOutcome, InitOutcome } from '../../operations/cluster/lifecycle.ts';
-import { pairs, table, when } from '../layout.ts';
+import { pairs, when, listView } from '../layout.ts';
 import type { ViewContext } from '../view.ts';
 import { count } from '../../../crdt/listed.ts';
 import { passphraseLines } from './operators.ts';
@@ -49,25 +48,17 @@ export function invitation(data: InviteAnswer, { style }: ViewContext): string {
   return [data.command, '', style.dim(valid), ...notes.map((text) => style.warn(text))].join('\n');
 }
 
-export function inviteTable(rows: readonly InviteRow[], { style }: ViewContext): string {
-  return (
-    table(
-      ['ID', 'ENV', 'ROLES', 'USED', 'EXPIRES', 'STATE', 'CREATED BY', 'CREATED ON', ''],
-      rows.map((row) => [
-        row.id,
-        row.env,
-        row.roles.join(','),
-        `${row.used}/${row.uses}`,
-        time(row.expiresAt),
-        row.state,
-        row.madeBy ?? '',
-        row.madeOn ?? '',
-        formatJoiningHosts(row),
-      ]),
-      style,
-    ) || 'no invitations'
-  );
-}
+export const inviteTable = listView<InviteRow>('no invitations', (row) => ({
+  ID: row.id,
+  ENV: row.env,
+  ROLES: row.roles.join(','),
+  USED: `${row.used}/${row.uses}`,
+  EXPIRES: time(row.expiresAt),
+  STATE: row.state,
+  'CREATED BY': row.madeBy ?? '',
+  'CREATED ON': row.madeOn ?? '',
+  '': formatJoiningHosts(row),
+}));
 
 export function inviteWatched({ id, progress }: InviteWatchAnswer): string {
   const ready = progress.filter(({ step }) => step === 'ready');
@@ -118,11 +109,7 @@ export function currentLogin(data: Partial<WhoAnswer>): string {
 }
 
 /** Describes the hosts that are still joining with an invitation. Older daemons do not report this progress. */
-function formatJoiningHosts({
-  progress = [],
-}: {
-  readonly progress?: readonly InvitedHost[];
-}): string {
+function formatJoiningHosts({ progress = [] }: Partial<InviteRow>): string {
   return progress
     .filter(({ step }) => step !== 'ready')
     .map(formatInviteProgress)

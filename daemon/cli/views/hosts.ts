@@ -7,7 +7,7 @@ import type {
   LeftWork,
   RoleRow,
 } from '../../operations/hosts/host-answers.ts';
-import { ago, pairs, size, state, table } from '../layout.ts';
+import { ago, pairs, size, state, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
 import { editedText, instanceTable } from './parts.ts';
@@ -23,21 +23,15 @@ interface Inventory {
   memory?: { totalBytes?: number };
 }
 
-export function hostTable(rows: readonly HostRow[], { style }: ViewContext): string {
-  return table(
-    ['NAME', 'STATE', 'ROLES', 'ADDRESS', 'VERSION', 'LAST SEEN', 'META'],
-    rows.map((row) => [
-      row.isSelf ? style.bold(row.name) : row.name,
-      hostState(row, style),
-      row.roles.join(','),
-      row.addresses[0] ?? '',
-      row.version ?? '',
-      row.isSelf ? 'this host' : ago(row.lastSeenMs),
-      metaText(row.meta),
-    ]),
-    style,
-  );
-}
+export const hostTable = listView<HostRow>('', (row, style) => ({
+  NAME: row.isSelf ? style.bold(row.name) : row.name,
+  STATE: hostState(row, style),
+  ROLES: row.roles.join(','),
+  ADDRESS: row.addresses[0] ?? '',
+  VERSION: row.version ?? '',
+  'LAST SEEN': row.isSelf ? 'this host' : ago(row.lastSeenMs),
+  META: metaText(row.meta),
+}));
 
 export function hostDetails(host: HostDetails, { style }: ViewContext): string {
   const inventory = (host.inventory ?? {}) as Inventory;
@@ -65,21 +59,13 @@ export function hostDetails(host: HostDetails, { style }: ViewContext): string {
   return host.instances.length === 0 ? text : `${text}\n${instanceTable(host.instances, style)}`;
 }
 
-export function roleTable(rows: readonly RoleRow[], { style }: ViewContext): string {
-  return (
-    table(
-      ['ROLE', 'HOSTS', 'MINIMUM', 'DEDICATED', 'SERVICES'],
-      rows.map((row) => [
-        row.exists ? row.name : `${row.name} (not created)`,
-        hostCount(row, style),
-        row.minHosts === 0 ? '' : String(row.minHosts),
-        row.dedicated ? 'yes' : '',
-        row.services.join(','),
-      ]),
-      style,
-    ) || 'no roles'
-  );
-}
+export const roleTable = listView<RoleRow>('no roles', (row, style) => ({
+  ROLE: row.exists ? row.name : `${row.name} (not created)`,
+  HOSTS: hostCount(row, style),
+  MINIMUM: row.minHosts === 0 ? '' : String(row.minHosts),
+  DEDICATED: row.dedicated ? 'yes' : '',
+  SERVICES: row.services.join(','),
+}));
 
 export function roleDetails(row: RoleRow, { style }: ViewContext): string {
   return pairs(

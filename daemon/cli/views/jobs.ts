@@ -1,43 +1,34 @@
 /** Formats the output of the `job` commands. */
 import type { JobHistory, JobRow, RunRow } from '../../operations/jobs/job-answers.ts';
 import { formatSkipped } from '../../operations/jobs/skipped-runs.ts';
-import { pairs, table, when } from '../layout.ts';
+import { pairs, when, listView, recordTable } from '../layout.ts';
 import { plainText } from '../plain-text.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
 
-export function jobLs(rows: readonly JobRow[], { style }: ViewContext): string {
-  return (
-    table(
-      ['JOB', 'ROLE', 'SCHEDULE', 'NEXT RUN', 'LAST RUN', 'RESULT'],
-      rows.map((row) => [
-        row.name,
-        row.role,
-        scheduleText(row),
-        nextText(row),
-        row.last === null ? '-' : when(row.last.started),
-        row.last === null ? '-' : resultText(row.last, style),
-      ]),
-      style,
-    ) ||
-    'no jobs; to make a service a job, set its `run` field: see `trellis help file services.run`'
-  );
-}
+const noJobs =
+  'no jobs; to make a service a job, set its `run` field: see `trellis help file services.run`';
+
+export const jobLs = listView<JobRow>(noJobs, (row, style) => ({
+  JOB: row.name,
+  ROLE: row.role,
+  SCHEDULE: scheduleText(row),
+  'NEXT RUN': nextText(row),
+  'LAST RUN': row.last === null ? '-' : when(row.last.started),
+  RESULT: row.last === null ? '-' : resultText(row.last, style),
+}));
 
 export function jobHistory(job: JobHistory, { style }: ViewContext): string {
   const text = pairs(jobPairs(job, style), style);
   if (job.runs.length === 0) return `${text}\nthe job has not run yet`;
-  return `${text}\n${table(
-    ['STARTED', 'HOST', 'DURATION', 'RESULT', 'SCHEDULED FOR'],
-    job.runs.map((run) => [
-      when(run.started),
-      run.host,
-      formatRunDuration(run),
-      resultText(run, style),
-      run.isAsked ? 'manual run' : when(run.due),
-    ]),
-    style,
-  )}${formatLastOutput(job.runs)}`;
+  const runs = job.runs.map((run) => ({
+    STARTED: when(run.started),
+    HOST: run.host,
+    DURATION: formatRunDuration(run),
+    RESULT: resultText(run, style),
+    'SCHEDULED FOR': run.isAsked ? 'manual run' : when(run.due),
+  }));
+  return `${text}\n${recordTable(runs, style)}${formatLastOutput(job.runs)}`;
 }
 
 /** Returns a job's schedule and run times as key-value rows. `trellis service show` uses them too. */

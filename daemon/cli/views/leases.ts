@@ -9,24 +9,20 @@ import type {
   ParkAnswer,
 } from '../../operations/leases/lease-answers.ts';
 import type { EnvDetails, EnvRow } from '../../operations/environments/env-answers.ts';
-import { ago, pairs, state, table, when } from '../layout.ts';
+import { ago, pairs, state, table, when, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
 import { count } from '../../../crdt/listed.ts';
 
-export function leaseTable(rows: readonly LeaseRow[], { style }: ViewContext): string {
-  const lines = rows.map((row) => [
-    row.title,
-    row.holder ?? style.bad('none'),
-    row.epoch === 0 ? '' : String(row.epoch),
-    state(row.state, style),
-    formatTimeLeft(row.expiresInMs),
-    row.candidates.join(','),
-    [...row.trouble, ...(row.frozen ? ['frozen by an operator'] : [])].join('; '),
-  ]);
-  const head = ['LEASE', 'HOLDER', 'EPOCH', 'STATE', 'TIME LEFT', 'CANDIDATES', ''];
-  return table(head, lines, style) || 'no leases';
-}
+export const leaseTable = listView<LeaseRow>('no leases', (row, style) => ({
+  LEASE: row.title,
+  HOLDER: row.holder ?? style.bad('none'),
+  EPOCH: row.epoch === 0 ? '' : String(row.epoch),
+  STATE: state(row.state, style),
+  'TIME LEFT': formatTimeLeft(row.expiresInMs),
+  CANDIDATES: row.candidates.join(','),
+  '': [...row.trouble, ...(row.frozen ? ['frozen by an operator'] : [])].join('; '),
+}));
 
 export function leaseReport(data: LeaseDetails, { style }: ViewContext): string {
   return [
@@ -61,21 +57,15 @@ export function yieldSummary(data: YieldAnswer): string {
     : `${data.host} released ${data.leases.join(', ')}`;
 }
 
-export function envTable(rows: readonly EnvRow[], { style }: ViewContext): string {
-  return table(
-    ['ENVIRONMENT', 'HOSTS', 'VOTERS', ''],
-    rows.map((row) => [
-      row.isOwn ? style.bold(row.name) : row.name,
-      `${row.live}/${row.hosts}`,
-      row.voters.join(','),
-      [
-        ...(row.hasQuorum === false && row.voters.length > 0 ? [style.bad('no quorum')] : []),
-        ...(row.frozen === true ? ['frozen'] : []),
-      ].join(', '),
-    ]),
-    style,
-  );
-}
+export const envTable = listView<EnvRow>('', (row, style) => ({
+  ENVIRONMENT: row.isOwn ? style.bold(row.name) : row.name,
+  HOSTS: `${row.live}/${row.hosts}`,
+  VOTERS: row.voters.join(','),
+  '': [
+    ...(row.hasQuorum === false && row.voters.length > 0 ? [style.bad('no quorum')] : []),
+    ...(row.frozen === true ? ['frozen'] : []),
+  ].join(', '),
+}));
 
 export function envReport(data: EnvDetails, { style }: ViewContext): string {
   const wanted = data.votersWanted;

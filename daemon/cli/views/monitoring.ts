@@ -5,18 +5,18 @@ import type { StatusAnswer, AlertRow } from '../../operations/overview/overview-
 import type { AuditRow, StrangerRow } from '../../operations/cluster/cluster-answers.ts';
 import { hasWarning, isServiceHealthy } from '../../operations/services/conditions.ts';
 import { totalsText, workClass } from '../../operations/services/health-classes.ts';
-import { ago, pairs, state, table, when } from '../layout.ts';
+import { ago, pairs, state, table, when, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import { shellQuote } from './parts.ts';
 import type { ViewContext } from '../view.ts';
-import { serviceTable } from './services.ts';
+import { serviceLs } from './services.ts';
 import { count } from '../../../crdt/listed.ts';
 import { isOpen } from '../../health/findings/kinds.ts';
 
 export function statusReport(data: StatusAnswer, { style, params }: ViewContext): string {
   const shown = data.services.filter((row) => params['all'] === true || !isServiceHealthy(row));
   const lines = [headline(data, style)];
-  if (shown.length > 0) lines.push('', serviceTable(shown, style).trimEnd());
+  if (shown.length > 0) lines.push('', serviceLs(shown, { style, params }).trimEnd());
   if (params['all'] === true && data.hosts.length > 0) {
     const rows = data.hosts.map((host) => [host.name, state(host.state, style)]);
     lines.push('', table(['HOST', 'STATE'], rows, style).trimEnd());
@@ -76,11 +76,11 @@ export function doctorReport(data: DoctorAnswer, { style }: ViewContext): string
 
 export function auditReport(
   rows: readonly (AuditRow | StrangerRow)[],
-  { style, params }: ViewContext,
+  context: ViewContext,
 ): string {
-  return params['strangers'] === true
-    ? rejectedRequestTable(rows as readonly StrangerRow[], style)
-    : auditTable(rows as readonly AuditRow[], style);
+  return context.params['strangers'] === true
+    ? rejectedRequestTable(rows as readonly StrangerRow[], context)
+    : auditTable(rows as readonly AuditRow[], context);
 }
 
 function findingCells(row: Finding, style: Style): readonly string[] {
@@ -93,35 +93,23 @@ function findingCells(row: Finding, style: Style): readonly string[] {
   return [severity === 'bad' ? style.bad(subject) : style.warn(subject), text, age, todo];
 }
 
-function auditTable(rows: readonly AuditRow[], style: Style): string {
-  const lines = rows.map((row) => [
-    when(row.at),
-    row.operator ?? (row.via === 'socket' ? 'root' : '(anonymous)'),
-    row.via,
-    [row.group, row.command, row.params['name']]
-      .filter((word) => typeof word === 'string')
-      .join(' '),
-    row.result,
-  ]);
-  return (
-    table(['TIME', 'OPERATOR', 'VIA', 'COMMAND', 'RESULT'], lines, style) ||
-    'no commands were recorded'
-  );
-}
+const auditTable = listView<AuditRow>('no commands were recorded', (row) => ({
+  TIME: when(row.at),
+  OPERATOR: row.operator ?? (row.via === 'socket' ? 'root' : '(anonymous)'),
+  VIA: row.via,
+  COMMAND: [row.group, row.command, row.params['name']]
+    .filter((word) => typeof word === 'string')
+    .join(' '),
+  RESULT: row.result,
+}));
 
-function rejectedRequestTable(rows: readonly StrangerRow[], style: Style): string {
-  const lines = rows.map((row) => [
-    when(row.at),
-    row.address,
-    row.asked,
-    row.result,
-    String(row.count),
-  ]);
-  return (
-    table(['LAST SEEN', 'ADDRESS', 'REQUEST', 'RESULT', 'COUNT'], lines, style) ||
-    'no requests were rejected'
-  );
-}
+const rejectedRequestTable = listView<StrangerRow>('no requests were rejected', (row) => ({
+  'LAST SEEN': when(row.at),
+  ADDRESS: row.address,
+  REQUEST: row.asked,
+  RESULT: row.result,
+  COUNT: String(row.count),
+}));
 
 /**
  * Formats the `status --redundancy` table, which shows how many more host failures each service can tolerate. Older

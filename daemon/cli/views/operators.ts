@@ -16,23 +16,17 @@ import type {
   RecoverAnswer,
 } from '../../operations/cluster/cluster-answers.ts';
 import { loginLinkLines } from '../../operations/operators/format-login-link.ts';
-import { table, when } from '../layout.ts';
+import { table, when, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
 
-export function operatorTable(rows: readonly OperatorRow[], { style }: ViewContext): string {
-  return (
-    table(
-      ['NAME', 'PERMISSIONS', 'STATE'],
-      rows.map((row) => [
-        row.name,
-        formatPermissions(row.rights),
-        row.expiresAt === null ? row.state : `invited, code expires ${when(row.expiresAt)}`,
-      ]),
-      style,
-    ) || 'no operators; create one with `trellis operator recover`'
-  );
-}
+const noOperators = 'no operators; create one with `trellis operator recover`';
+
+export const operatorTable = listView<OperatorRow>(noOperators, (row) => ({
+  NAME: row.name,
+  PERMISSIONS: formatPermissions(row.rights),
+  STATE: row.expiresAt === null ? row.state : `invited, code expires ${when(row.expiresAt)}`,
+}));
 
 export function loginTable({ logins, unheard }: LoginsAnswer, { style }: ViewContext): string {
   const rows = logins.map((row) => [
@@ -66,15 +60,10 @@ export function displayAdded({ name, url, fingerprint }: DisplayAnswer): string 
   ].join('\n');
 }
 
-export function displayTable(rows: readonly DisplayRow[], { style }: ViewContext): string {
-  return (
-    table(
-      ['NAME', 'ADDED BY', 'SINCE'],
-      rows.map(({ name, operator, since }) => [name, operator, when(since)]),
-      style,
-    ) || 'no wall displays on this host; run `trellis display add NAME` to create a link for one'
-  );
-}
+export const displayTable = listView<DisplayRow>(
+  'no wall displays on this host; run `trellis display add NAME` to create a link for one',
+  (row) => ({ NAME: row.name, 'ADDED BY': row.operator, SINCE: when(row.since) }),
+);
 
 export function operatorAdded(data: OperatorCodeAnswer, { style }: ViewContext): string {
   return [

@@ -6,16 +6,16 @@ import type {
   ImageToBuild,
 } from '../../operations/desired/apply-answers.ts';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
-import { splitNetworkGroups } from '../../operations/desired/split-networks.ts';
 import { fieldInFile } from '../../operations/history/format-change.ts';
 import {
+  replicationLines,
+  formatExistingStorage,
+  splitNetworkGroups,
   formatImageToBuild,
   formatUnseenImage,
-} from '../../operations/images/format-image-notes.ts';
-import { replicationLines } from '../../operations/data/format-replication.ts';
-import { formatExistingStorage } from '../../operations/data/format-existing-storage.ts';
+} from '../../operations/desired/format-notes.ts';
 import { formatStep } from '../../operations/planning/format-steps.ts';
-import { ago, planTable, state, table } from '../layout.ts';
+import { ago, planTable, state, recordTable } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import { count, andMore } from '../../../crdt/listed.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
@@ -153,32 +153,19 @@ export function shellQuote(text: string): string {
  */
 export function instanceTable(rows: readonly InstanceRow[], style: Style): string {
   const hasEpochs = rows.some((row) => row.epoch !== null);
-  return table(
-    [
-      'INSTANCE',
-      'HOST',
-      'STATE',
-      'HEALTH',
-      ...(hasEpochs ? ['EPOCH'] : []),
-      'IMAGE',
-      'PORTS',
-      'AGE',
-      '',
-    ],
-    rows.map((row) => [
-      row.instance,
-      row.host,
-      // Older daemons do not report the summarized status in `condition`, so fall back to the instance's raw state.
-      state((row.condition as string | undefined) ?? row.state, style),
-      row.health === 'none' ? '' : state(row.health, style),
-      ...(hasEpochs ? [row.epoch === null ? '' : String(row.epoch)] : []),
-      shortImage(row.image),
-      shortPorts(row.ports),
-      row.since === null ? '' : ago(Math.max(0, Date.now() - Date.parse(row.since))),
-      statusReason(row),
-    ]),
-    style,
-  );
+  const cells = rows.map((row) => ({
+    INSTANCE: row.instance,
+    HOST: row.host,
+    // Older daemons do not report the summarized status in `condition`, so fall back to the instance's raw state.
+    STATE: state((row.condition as string | undefined) ?? row.state, style),
+    HEALTH: row.health === 'none' ? '' : state(row.health, style),
+    ...(hasEpochs && { EPOCH: row.epoch === null ? '' : String(row.epoch) }),
+    IMAGE: shortImage(row.image),
+    PORTS: shortPorts(row.ports),
+    AGE: row.since === null ? '' : ago(Math.max(0, Date.now() - Date.parse(row.since))),
+    '': statusReason(row),
+  }));
+  return recordTable(cells, style);
 }
 
 /**

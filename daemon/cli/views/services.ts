@@ -9,7 +9,7 @@ import type {
 } from '../../operations/services/service-answers.ts';
 import type { ProjectRow } from '../../operations/projects/project-answers.ts';
 import { isServiceHealthy } from '../../operations/services/conditions.ts';
-import { ago, pairs, size, state, table } from '../layout.ts';
+import { ago, pairs, size, state, table, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
 import { jobPairs } from './jobs.ts';
@@ -19,24 +19,12 @@ export function instanceList(rows: readonly InstanceRow[], { style }: ViewContex
   return rows.length === 0 ? 'no instances' : instanceTable(rows, style);
 }
 
-export function serviceLs(rows: readonly ServiceRow[], { style }: ViewContext): string {
-  return rows.length === 0 ? 'no services' : serviceTable(rows, style);
-}
-
-export function projectLs(rows: readonly ProjectRow[], { style }: ViewContext): string {
-  return (
-    table(
-      ['PROJECT', 'HOST', 'SERVICES', 'STATE'],
-      rows.map(({ name, hosts, services }) => [
-        name,
-        hosts.join(', '),
-        String(services.length),
-        conditionsText(services, style),
-      ]),
-      style,
-    ) || 'no projects'
-  );
-}
+export const projectLs = listView<ProjectRow>('no projects', (row, style) => ({
+  PROJECT: row.name,
+  HOST: row.hosts.join(', '),
+  SERVICES: String(row.services.length),
+  STATE: conditionsText(row.services, style),
+}));
 
 export function serviceShow(data: ServiceDetails, { style }: ViewContext): string {
   const text = pairs(
@@ -87,51 +75,29 @@ export function imagePush(data: ImageRow & { changed: number }): string {
   );
 }
 
-export function imageLs(rows: readonly ImageRow[], { style }: ViewContext): string {
-  return (
-    table(
-      ['IMAGE', 'ID', 'SIZE', 'MANIFEST'],
-      rows.map((row) => [
-        row.reference,
-        row.imageId.replace('sha256:', '').slice(0, 12),
-        size(row.sizeBytes),
-        row.manifest.slice(0, 12),
-      ]),
-      style,
-    ) || 'no images are stored in the cluster'
-  );
-}
+export const imageLs = listView<ImageRow>('no images are stored in the cluster', (row) => ({
+  IMAGE: row.reference,
+  ID: row.imageId.replace('sha256:', '').slice(0, 12),
+  SIZE: size(row.sizeBytes),
+  MANIFEST: row.manifest.slice(0, 12),
+}));
 
-export function volumeLs(rows: readonly VolumeRow[], { style }: ViewContext): string {
-  return (
-    table(
-      ['VOLUME', 'HOST', 'INSTANCE', 'MOUNT PATH', 'IN USE'],
-      rows.map((row) => [
-        row.name,
-        row.isHostAlive ? row.host : `${row.host} ${style.bad('(dead)')}`,
-        row.instance,
-        row.path,
-        row.isUsed ? 'yes' : style.warn('no'),
-      ]),
-      style,
-    ) || 'no volumes'
-  );
-}
+export const volumeLs = listView<VolumeRow>('no volumes', (row, style) => ({
+  VOLUME: row.name,
+  HOST: row.isHostAlive ? row.host : `${row.host} ${style.bad('(dead)')}`,
+  INSTANCE: row.instance,
+  'MOUNT PATH': row.path,
+  'IN USE': row.isUsed ? 'yes' : style.warn('no'),
+}));
 
-export function serviceTable(rows: readonly ServiceRow[], style: Style): string {
-  return table(
-    ['SERVICE', 'ROLE', 'STATE', 'INSTANCES', 'HEALTHY', 'IMAGE'],
-    rows.map((row) => [
-      row.name,
-      row.role,
-      state(row.condition, style),
-      counts(row, style),
-      String(row.healthy),
-      row.image,
-    ]),
-    style,
-  );
-}
+export const serviceLs = listView<ServiceRow>('no services', (row, style) => ({
+  SERVICE: row.name,
+  ROLE: row.role,
+  STATE: state(row.condition, style),
+  INSTANCES: counts(row, style),
+  HEALTHY: String(row.healthy),
+  IMAGE: row.image,
+}));
 
 /** Summarizes a rollout, such as 'image demo/site:1 → :2, 5 min ago; roll back with `trellis service rollback site`'. */
 function changedText(change: ChangeAnswer): string {

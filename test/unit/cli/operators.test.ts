@@ -4,12 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
-import { askLine } from '../../../daemon/cli/ask-line.ts';
 import { Interrupted } from '../../../daemon/cli/interrupted.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
-import { readSecret } from '../../../daemon/cli/secret.ts';
 import { fakeClient } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';
+import { askLine, readSecret } from '../../../daemon/cli/prompts.ts';
 
 function keyboard(): { input: PassThrough; output: PassThrough } {
   const input = Object.assign(new PassThrough(), { setRawMode: () => undefined, isTTY: true });

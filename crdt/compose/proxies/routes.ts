@@ -1,6 +1,95 @@
-/** Extracts routes from the Docker labels of Traefik 1, 2 and 3. */
-import { itemsIn, type Route, type Settings } from './route.ts';
+/** Extracts the routes that a Compose file declares for Traefik, caddy-docker-proxy or nginx-proxy. */
 
+/** A route that a Compose file declares for another reverse proxy, expressed as options of `trellis site add`. */
+export interface Route {
+  /** `DOMAIN` or `DOMAIN/path`, as written in the file. */
+  readonly site: string;
+  /** The container port, or undefined if the proxy detects it automatically. */
+  readonly port: string | undefined;
+  readonly isPlainHttp: boolean;
+  readonly allow?: readonly string[];
+  /** The protocol that the service speaks. Defaults to HTTP. */
+  readonly protocol?: string | undefined;
+  readonly isPrefixStripped?: boolean;
+  /** Settings of the route that the suggested command does not reproduce. */
+  readonly untranslated: readonly string[];
+}
+
+/** The labels or the environment variables of a service. */
+type Settings = ReadonlyMap<string, string>;
+
+/** Splits a list at commas and spaces. */
+function itemsIn(text: string | undefined): string[] {
+  return (text ?? '').split(/[\s,]+/).filter((item) => item !== '');
+}
+
+/** Extracts routes from caddy-docker-proxy labels. */
+export function caddyRoutes(labels: Settings): Route[] {
+  return [...labels].flatMap(([block, addresses]) => {
+    // A name in parentheses defines a snippet.
+    if (!/^caddy(_\d+)?$/.test(block) || addresses.startsWith('(')) return [];
+    const directives = [...labels]
+      .filter(([name]) => name.startsWith(`${block}.`))
+      .map(([name, value]) => [name.slice(block.length + 1), value] as const);
+    const isProxy = (name: string): boolean => /(^|\.)(\d+_)?reverse_proxy(_\d+)?$/.test(name);
+    const others = directives.flatMap(([name]) =>
+      isProxy(name) || /^(\d+_)?handle(_path)?(_\d+)?$/.test(name)
+        ? []
+        : [name.split('.')[0] ?? ''],
+    );
+    return directives
+      .filter(([name]) => isProxy(name))
+      .flatMap(([name, value]) => {
+        // The path matcher is the first argument of the directive, or of a `handle` block around it.
+        const around = labels.get(`${block}.${name.replace(/\.?[^.]+$/, '')}`) ?? '';
+        const [matcher = ''] = [value, around].flatMap((text) => /^[/@]\S*/.exec(text) ?? []);
+        const scheme = /\b(https|h2c)\b/.exec(value)?.[1];
+        return itemsIn(addresses).map((address) => ({
+          site: address.replace(/:(80|443)$/, '') + matcher.replace(/\*$/, ''),
+          port:
+            /\b(\d{1,5}) ?(?:\}\})?$/.exec(value.trim())?.[1] ??
+            (scheme === 'https' ? '443' : '80'),
+          isPlainHttp: /^http:\/\/|:80$/.test(address),
+          untranslated: [...new Set(others)],
+          protocol: scheme,
+          isPrefixStripped: /^(\d+_)?handle_path/.test(name),
+        }));
+      });
+  });
+}
+
+const protocols: Readonly<Record<string, string>> = {
+  http: 'http',
+  https: 'https',
+  grpc: 'h2c',
+  grpcs: 'https',
+};
+
+/** Extracts routes from the environment variables of nginx-proxy. */
+export function nginxProxyRoutes(env: Settings): Route[] {
+  const isSet = (name: string): boolean => (env.get(name) ?? '') !== '';
+  if (isSet('VIRTUAL_HOST_MULTIPORTS'))
+    return [
+      { site: 'VIRTUAL_HOST_MULTIPORTS', port: undefined, isPlainHttp: false, untranslated: [] },
+    ];
+  const protocol = env.get('VIRTUAL_PROTO') || 'http';
+  const destination = env.get('VIRTUAL_DEST') ?? '';
+  const untranslated = [
+    ...(Object.hasOwn(protocols, protocol) ? [] : ['VIRTUAL_PROTO']),
+    ...(['', '/'].includes(destination) ? [] : ['VIRTUAL_DEST']),
+    ...(env.get('NETWORK_ACCESS') === 'internal' ? ['NETWORK_ACCESS (use --allow)'] : []),
+  ];
+  return itemsIn(env.get('VIRTUAL_HOST')).map((host) => ({
+    site: host + (env.get('VIRTUAL_PATH') ?? ''),
+    port: env.get('VIRTUAL_PORT') || undefined,
+    isPlainHttp: !['LETSENCRYPT_HOST', 'ACME_HOST', 'CERT_NAME'].some(isSet),
+    protocol: Object.hasOwn(protocols, protocol) ? protocols[protocol] : undefined,
+    isPrefixStripped: destination === '/',
+    untranslated,
+  }));
+}
+
+/** Extracts routes from the Docker labels of Traefik 1, 2 and 3. */
 export function traefikRoutes(written: Settings): Route[] {
   const labels = new Map([...written].map(([name, value]) => [name.toLowerCase(), value]));
   if (labels.get('traefik.enable')?.toLowerCase() === 'false') return [];

@@ -1,7 +1,29 @@
-/** Reads a passphrase from a terminal without echoing it. */
+/** Prompts for input on a terminal. */
+import { createInterface } from 'node:readline/promises';
 import { Interrupted } from './interrupted.ts';
 
 const secretCharsMax = 1024;
+
+/** Prompts for a line of input. Throws `Interrupted` on Ctrl-C or end of input. */
+export async function askLine(
+  question: string,
+  input: NodeJS.ReadableStream,
+  output: NodeJS.WritableStream,
+): Promise<string> {
+  const lines = createInterface({ input, output });
+  // Both Ctrl-C and Ctrl-D close the readline interface. Without this, `question()` would wait forever after Ctrl-D.
+  const closed = new Promise<never>((_, reject) => {
+    lines.once('close', () => reject(new Interrupted()));
+  });
+  try {
+    return await Promise.race([closed, lines.question(question)]);
+  } catch (error) {
+    output.write('\n');
+    throw (error as { code?: unknown }).code === 'ABORT_ERR' ? new Interrupted() : error;
+  } finally {
+    lines.close();
+  }
+}
 
 /**
  * Prompts for a secret. Enter submits, Ctrl-C and Ctrl-D cancel, and Backspace and Ctrl-U edit the input. The terminal
