@@ -91,7 +91,11 @@ export async function withFile(
   use: (file: FileHandle) => Promise<void>,
 ): Promise<void> {
   const file = await open(path, flags, privateFileMode);
-  await use(file).finally(() => file.close());
+  try {
+    await use(file);
+  } finally {
+    await file.close();
+  }
 }
 
 function withFileSync(path: string, flags: string, use: (fd: number) => void): void {

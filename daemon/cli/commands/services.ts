@@ -23,7 +23,6 @@ import {
   confirmDryRun,
   nowFlag,
 } from '../flags.ts';
-import type { Run } from '../spec.ts';
 import { edited } from '../views/edits.ts';
 import {
   instanceList,

@@ -16,9 +16,18 @@ export function formatPort({ host, container, protocol }: Port): string {
   return host === null ? inside : `${host} → ${inside}`;
 }
 
-/** Returns the service's TCP ports if none of them is published, and an empty list otherwise. */
+/**
+ * The default ports of SQL Server, Oracle, MySQL, PostgreSQL, Redis, PgBouncer, Cassandra, Memcached and MongoDB. A
+ * browser cannot use them, and they should not be public.
+ */
+const databasePorts = new Set([1433, 1521, 3306, 5432, 6379, 6432, 9042, 11211, 27017]);
+
+/** Returns the TCP ports that could be published for browsers, or an empty list if the service has a published port. */
 export function unpublishedPorts(ports: readonly Port[]): readonly Port[] {
-  return ports.some(isPublished) ? [] : ports.filter(({ protocol }) => protocol === 'tcp');
+  if (ports.some(isPublished)) return [];
+  return ports.filter(
+    ({ protocol, container }) => protocol === 'tcp' && !databasePorts.has(container),
+  );
 }
 
 export interface OpenPort {

@@ -45,7 +45,7 @@ import type {
 } from '../../../daemon/operations/operation.ts';
 
 import { assertDescribed, assertMessageDescribed } from '../api/openapi-assertions.ts';
-import type { Problem as AccessProblem } from '../../../daemon/health/problem.ts';
+import type { Problem } from '../../../daemon/health/problem.ts';
 
 export const session: EditSession = {
   id: '5e'.repeat(16) as SessionId,
@@ -100,7 +100,7 @@ export class FakeNode implements NodeApi {
     this.doc.edit(session.id, 'level', [levelPut(knownLevel)]);
   }
 
-  accessProblems(): readonly AccessProblem[] {
+  accessProblems(): readonly Problem[] {
     return [];
   }
 

@@ -66,3 +66,9 @@ test('explains which data is kept when a service is removed, and what would recr
     'The service has no persistent data.',
   );
 });
+
+test('does not suggest browser access for database ports', () => {
+  const inside = (container: number) => ({ ...port, container, host: null, expose: 'members' });
+  expect(unpublishedPorts([3306, 5432, 6379, 27017].map(inside))).toEqual([]);
+  expect(unpublishedPorts([5432, 8080].map(inside))).toEqual([inside(8080)]);
+});
