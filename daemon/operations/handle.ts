@@ -85,6 +85,7 @@ export function handle<Spec extends AnySpec, More extends Shape = Record<never, 
     );
   const [group = '', command = ''] = spec.call.split('/');
   const { summary, access, isMutation, isSocketOnly, endsLogin, timeLimitMs } = spec;
+  let schema: ZodType | undefined;
   return {
     group,
     command,
@@ -96,8 +97,11 @@ export function handle<Spec extends AnySpec, More extends Shape = Record<never, 
     timeLimitMs,
     isStream: spec.messages !== undefined,
     privilege: privilege === undefined ? 'none' : { of: privilege },
-    // Unknown names are rejected, so that a misspelled parameter is not silently ignored.
-    params: z.strictObject(shapeOf(spec, params)),
+    // Built on first use, because the schemas of all commands take several megabytes.
+    get params() {
+      // Unknown names are rejected, so that a misspelled parameter is not silently ignored.
+      return (schema ??= z.strictObject(shapeOf(spec, params)));
+    },
     run: async (context, given) => await run(context, given as ParamsOf<Spec, More>),
   } as Operation;
 }
