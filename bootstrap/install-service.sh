@@ -3,7 +3,7 @@
 # ---- the service -------------------------------------------------------------------------------------------------
 
 systemd_units='trellis-shutdown.service trellis.service trellis-containers.service trellis-guard.service
-trellis-firewall.service trellis-forwarding.service trellis-guard.slice'
+trellis-firewall.service trellis-forwarding.service trellis-secrets.service trellis-guard.slice'
 
 service_kind() {
   if [ -d /run/systemd/system ] && have systemctl; then echo systemd
@@ -28,7 +28,7 @@ start_service() {
       for unit in $systemd_units; do [ ! -e "$units/$unit" ] || cp "$units/$unit" "$work/units/"; done
       write_systemd_units
       systemctl daemon-reload
-      systemctl enable --quiet trellis-firewall.service trellis-forwarding.service
+      systemctl enable --quiet trellis-firewall.service trellis-forwarding.service trellis-secrets.service
       systemctl enable --quiet --now --no-block trellis-guard.service trellis-containers.service trellis.service trellis-shutdown.service
       ;;
     openrc)
@@ -59,7 +59,7 @@ start_detached() {
   setsid "$link" daemon $daemon_flags >>"$log" 2>&1 </dev/null &
   printf '%s\n' "$!" >"$run/daemon.pid"
   say "no service manager found: the daemon was started in the background (log: $log)"
-  say "at boot, run this before the container engine starts: sh $state/plugins/firewall/restore.sh; sh $state/plugins/names/restore.sh; and this afterwards: $link daemon $daemon_flags"
+  say "at boot, run this before the container engine starts: sh $state/plugins/firewall/restore.sh; sh $state/plugins/names/restore.sh; $link daemon --restore-secrets; and this afterwards: $link daemon $daemon_flags"
 }
 
 undo_service() {
@@ -128,6 +128,7 @@ stop_service() {
       case $table in trellis_*) nft delete table "$family" "$table" ;; esac
     done
   fi
+  for secrets in "$run"/secrets/*; do [ ! -d "$secrets" ] || umount -l "$secrets" 2>/dev/null; done
   # Remove the nft history file that earlier Trellis releases left behind.
   ! grep -qs trellis_x_ /.nft.history || rm -f /.nft.history
   rm -f "$log"
@@ -170,6 +171,9 @@ RuntimeDirectoryPreserve=yes
 TimeoutStopSec=10
 LimitNOFILE=65536
 OOMScoreAdjust=-900
+# Secrets pass through the daemon's memory, which must not reach a disk.
+MemorySwapMax=0
+LimitCORE=0
 # SECURITY.md explains why the file system is not restricted.
 CapabilityBoundingSet=~CAP_AUDIT_CONTROL CAP_AUDIT_READ CAP_BLOCK_SUSPEND CAP_LEASE CAP_SYSLOG CAP_SYS_BOOT CAP_SYS_PACCT
 CapabilityBoundingSet=~CAP_SYS_RAWIO CAP_SYS_TIME CAP_SYS_TTY_CONFIG CAP_WAKE_ALARM
@@ -288,6 +292,25 @@ ConditionPathExists=/var/lib/trellis/plugins/names/restore.sh
 Type=oneshot
 RemainAfterExit=yes
 ExecStart=/bin/sh /var/lib/trellis/plugins/names/restore.sh
+
+[Install]
+WantedBy=multi-user.target
+UNIT
+  cat >"$units/trellis-secrets.service" <<'UNIT'
+[Unit]
+Description=Trellis secret restore at boot
+# The engine cannot start a container until the files that it mounts exist.
+RequiresMountsFor=/var/lib/trellis
+Before=docker.service trellis.service
+ConditionDirectoryNotEmpty=/var/lib/trellis/plugins/secrets/mounts
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+EnvironmentFile=-/etc/trellis/daemon.env
+ExecStart=/usr/local/bin/trellis daemon --restore-secrets $TRELLIS_DAEMON_FLAGS
+SyslogIdentifier=trellis
+TimeoutStartSec=30
 
 [Install]
 WantedBy=multi-user.target

@@ -6,6 +6,7 @@ import type { HostAddress } from './addresses/host-address.ts';
 import type { ContainerSettings } from './containers/container-settings.ts';
 import type { FileMount, ResolvedInputs } from './files/model.ts';
 import type { HostId, ObjectId, Hash } from './ids.ts';
+import type { SecretMount } from './files/secrets.ts';
 
 export interface Service extends ContainerSettings {
   readonly id: ObjectId;
@@ -28,11 +29,12 @@ export interface Service extends ContainerSettings {
    */
   readonly publish?: Readonly<Record<string, PortReach>>;
   /**
-   * Environment variables. Values can contain {{services.X.host}}, {{services.X.ports.P}}, {{services.X.address}} and
-   * {{config.X}}.
+   * Environment variables. Values can contain {{services.X.host}}, {{services.X.ports.P}}, {{services.X.address}},
+   * {{config.X}} and {{secret.X}}.
    */
   readonly env: Readonly<Record<string, string>>;
   readonly files?: readonly FileMount[];
+  readonly secrets?: readonly SecretMount[];
   /** The signal, such as 'USR1', or command that reloads configuration files. Defaults to 'HUP'. */
   readonly reload?: string | readonly string[];
   /** A snapshot of the values and files that the service uses. Set only in plans, and only if it uses any. */

@@ -331,6 +331,7 @@ export const errorTable = {
     http: 409,
     text: 'this host is no longer a member of cluster {cluster}: {reason}; its services are stopped and its storage is kept; to use it again, run `trellis leave`, then join with a new invitation',
   },
+  VAULT_UNAVAILABLE: { exit: 1, http: 503, text: '{what}: {reason}; {todo}' },
   TOOL_MISSING: {
     exit: 1,
     http: 503,

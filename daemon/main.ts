@@ -22,6 +22,7 @@ import { surviveStrayErrors } from './net/stray-errors.ts';
 import { readinessNotifier } from './systemd-notify.ts';
 import { freeKeysFile } from './trust/recovery.ts';
 import { version } from './version.ts';
+import { daemonPlugins } from '../plugins/generated/daemon.ts';
 
 const usage = `trellis daemon: Run this host's daemon in the foreground
 
@@ -34,6 +35,7 @@ const usage = `trellis daemon: Run this host's daemon in the foreground
   --no-hosts-file      Do not modify /etc/hosts (service names then resolve only in containers)
   --auto-init          Create a single-host cluster if this host is not in a cluster yet
   --stop-containers    Stop the containers and exit; systemd runs this during shutdown
+  --restore-secrets    Restore the secrets of containers and exit; run this at boot, before the container engine
   --log-level LEVEL    Log level: debug, info, warn or error (default: info)
   --version            Print the version and exit
 
@@ -52,6 +54,13 @@ async function main(argv: readonly string[]): Promise<void> {
   if (values['stop-containers'] === true) {
     await stopContainers(process.env['DOCKER_HOST'] ?? 'unix:///var/run/docker.sock', log);
     return;
+  }
+  if (values['restore-secrets'] === true) {
+    const failures = await Promise.all(
+      daemonPlugins.flatMap((one) => one.restoreAtBoot?.(paths) ?? []),
+    );
+    for (const reason of failures.flat()) log.error('secrets.not-restored', { reason });
+    process.exit(failures.flat().length === 0 ? 0 : 1);
   }
   const notifyReady = readinessNotifier(process.env, log);
   surviveStrayErrors(log);
@@ -99,6 +108,7 @@ function parse(argv: readonly string[]) {
         'no-hosts-file': { type: 'boolean' },
         'auto-init': { type: 'boolean' },
         'stop-containers': { type: 'boolean' },
+        'restore-secrets': { type: 'boolean' },
         'log-level': { type: 'string', default: 'info' },
         version: { type: 'boolean' },
         help: { type: 'boolean', short: 'h' },

@@ -7,12 +7,18 @@ import type { Operation } from './operations/operation.ts';
 import type { HostTools } from './operations/tools.ts';
 import type { Clock, Log } from './ports.ts';
 import type { Store } from './store/open-store.ts';
+import type { Paths } from './paths.ts';
 
 export interface DaemonPlugin {
   /** Implements the commands in the plugin's `commands.ts`. */
   operations?(tools: HostTools): readonly Operation[];
   /** Creates the part that runs while this host is a cluster member. */
   host?(context: HostContext): HostPart;
+  /**
+   * Restores files that containers need and that a reboot has erased. It runs before the container engine starts,
+   * without a daemon. Returns a message for each failure.
+   */
+  restoreAtBoot?(paths: Paths): Promise<readonly string[]>;
 }
 
 export function definePlugin(plugin: DaemonPlugin): DaemonPlugin {

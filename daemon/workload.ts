@@ -6,6 +6,7 @@ import { dockerPlugin, dockerKey, type RunningDocker } from '../plugins/docker/p
 import { inventoryPlugin, inventoryKey } from '../plugins/inventory/inventory.ts';
 import {
   portForwarder,
+  secretSource,
   type DesiredView,
   type ReconcileOutcome,
   type PluginKey,
@@ -112,6 +113,7 @@ export class Workload {
       clock,
       log,
       blobs,
+      secrets: this.find(secretSource)!,
       stateDir: (plugin) => store.pluginDir(plugin),
       requestReconcile: (plugin, reason) => {
         log.debug('reconcile.requested', { plugin, reason });

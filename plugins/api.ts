@@ -19,6 +19,8 @@ import type {
 } from '../crdt/objects.ts';
 import type { Slot } from '../crdt/plan.ts';
 import type { InstanceFiles, ViewFiles } from './files-api.ts';
+import type { SecretRef } from '../crdt/files/secrets.ts';
+import type { SecretSource } from './secrets-api.ts';
 
 export interface Plugin<Running extends RunningPlugin = RunningPlugin> {
   /** The plugin's name in kebab-case, unique on a host. Used as the prefix of logs, metrics and state keys. */
@@ -32,6 +34,8 @@ export type PluginKey<Service> = string & { readonly service?: Service };
 
 /** The name of the plugin that forwards published ports to containers. */
 export const portForwarder: PluginKey<{ readonly forwarding: PortForwarding }> = 'names';
+
+export const secretSource: PluginKey<SecretSource> = 'secret-source';
 
 export interface RunningPlugin {
   /**
@@ -124,6 +128,8 @@ export interface PluginContext {
    */
   publish(value: unknown): void;
   readonly blobs: Blobs;
+  /** Omitted only where no desired state refers to a secret. */
+  readonly secrets?: SecretSource;
   /**
    * Claims an action that only one host in the environment may ever perform, identified by a lease name and a number.
    * Resolves to true if this host is the first to claim it. Numbers must increase for each lease name. Rejects if no
@@ -210,8 +216,11 @@ export interface DesiredInstance extends InstanceFiles {
   /** Set if the image is stored in the cluster: the manifest blob to fetch and the image ID to run. */
   readonly clusterImage: { readonly manifest: Hash; readonly imageId: string } | null;
   readonly command: readonly string[];
-  /** Environment variables, with templates already rendered. */
+  /** Environment variables, with templates already rendered. Secrets appear as placeholders; see `placeholderOf`. */
   readonly env: Readonly<Record<string, string>>;
+  /** The secrets in the instance's variables, commands and files. It is not created or started while any is missing. */
+  readonly secrets?: readonly SecretRef[];
+  readonly hasVolatileSecrets?: true;
   readonly ports: readonly ServicePort[];
   /** Where each published port can be reached from, by port name. Changing this does not recreate the container. */
   readonly publish?: Readonly<Record<string, PortReach>>;

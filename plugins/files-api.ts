@@ -3,10 +3,11 @@
  * types.
  */
 import type { Hash } from '../crdt/ids.ts';
+import type { SecretContent } from './secrets-api.ts';
 
 export interface DesiredFile {
   readonly name: string;
-  readonly content: { readonly text: string } | { readonly blob: Hash };
+  readonly content: { readonly text: string } | { readonly blob: Hash } | SecretContent;
   /** A hash of the file's content, mode and owner. */
   readonly hash: string;
   readonly mode: number;

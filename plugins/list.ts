@@ -5,4 +5,6 @@ export const plugins: readonly string[] = [
   'storage', // Storage replication and snapshots
   'files', // Configuration values and files
   'firewall', // Port filtering
+  'reboots', // Reboot alerts, and one release of secrets per boot
+  'secrets', // The vault and the delivery of secrets
 ];

@@ -181,6 +181,8 @@ export interface InstanceFact {
    * yet.
    */
   readonly isDue?: true;
+  /** The first few secrets that the instance is waiting for, before it can start or be updated. */
+  readonly missingSecrets?: readonly string[];
   /** The revision of the service spec that the container was created from. Omitted if it is unknown or not reported. */
   readonly revision?: string;
   /** Set while the instance is draining: it gets no new traffic and is about to stop. */

@@ -3,19 +3,27 @@
  * existing environment.
  */
 import { hasBody, effectiveValue, type ConfigValue } from '../files/model.ts';
-import { firstUses, resolveName, undeclaredValueMessage } from '../files/references.ts';
+import {
+  firstUses,
+  resolveName,
+  undeclaredValueMessage,
+  knownNames,
+  undeclaredSecretMessage,
+} from '../files/references.ts';
 import type { Known, TemplateNames } from '../files/references.ts';
 import type { SpecLists } from '../kinds/kinds.ts';
 import type { ServiceSpec } from '../kinds/service.ts';
 import { errorsMax, nearest, type FileErrors, type FileNode } from './file-tree.ts';
 import type { SentFile } from './from-files.ts';
-import { keysIn, locate, pathOf, reporterFor, type Where, type Report } from './locate.ts';
-import { valuesIn } from './templates.ts';
+import { keysIn, locate, reporterFor, type Where, type Report } from './locate.ts';
+import { valuesIn, secretsInTexts } from './templates.ts';
+import type { Secret } from '../files/secrets.ts';
 
 /** The existing values and files to validate against. An `EnvView` can be used. */
 export interface FileCheckContext {
   readonly values?: ReadonlyMap<string, Pick<ConfigValue, 'own'>>;
   readonly configFiles?: ReadonlyMap<string, unknown>;
+  readonly secrets?: ReadonlyMap<string, Pick<Secret, 'name' | 'isConfig'>>;
   /** Values that are set along with the file. If omitted, missing values are not reported. */
   readonly set?: Readonly<Record<string, string>> | undefined;
   readonly sent?: readonly SentFile[] | undefined;
@@ -40,11 +48,21 @@ export function checkFiles(
 ): void {
   // `file` omits objects that have errors. Take the names from the YAML tree instead, so that references to those
   // objects are not reported as further errors.
-  const values = [...new Set([...(around.values?.keys() ?? []), ...keysIn(tree, 'config')])];
+  const declared = new Map(file.secrets?.map((one) => [one.name, one]));
+  const names = knownNames(
+    [...(around.values?.keys() ?? []), ...keysIn(tree, 'config')],
+    [
+      ...(around.secrets?.values() ?? []),
+      ...[...keysIn(tree, 'secrets'), ...declared.keys()].map((name) => ({
+        name,
+        ...(declared.get(name)?.isConfig === true && { isConfig: true as const }),
+      })),
+    ],
+  );
   const files = new Set([...(around.configFiles?.keys() ?? []), ...keysIn(tree, 'files')]);
   const services = new Map([...ports].map(([name, own]) => [name, [...own]]));
   const report = reporterFor(tree, errors);
-  const checking = { tree, errors, around, known: { values, services }, report };
+  const checking = { tree, errors, around, known: { ...names, services }, report };
   for (const service of file.services) checkService(service, files, checking);
   for (const one of file.configFiles ?? []) {
     const where = ['files', one.name];
@@ -58,7 +76,7 @@ export function checkFiles(
 }
 
 function checkService(
-  { name, env = {}, command = [], update, files: mounts = [] }: ServiceSpec,
+  { name, env = {}, command = [], update, health, files: mounts = [], secrets = [] }: ServiceSpec,
   files: ReadonlySet<string>,
   { known, errors, report }: Checking,
 ): void {
@@ -74,6 +92,18 @@ function checkService(
           ['services', name, ...where],
           undeclaredValueMessage(value, errors.count < 20 ? known.values : []),
         );
+  const secretUses = [
+    ...[...texts, [['health'], health?.command ?? []] as const].flatMap(([where, own]) =>
+      secretsInTexts(own).map((secret) => ({ where, secret })),
+    ),
+    ...secrets.map(({ secret }, index) => ({ where: ['secrets', index], secret })),
+  ];
+  for (const { where, secret } of secretUses)
+    if (!known.secrets.includes(secret))
+      report(
+        ['services', name, ...where],
+        undeclaredSecretMessage(secret, errors.count < 20 ? known.secrets : []),
+      );
   for (const [index, { file }] of mounts.entries()) {
     if (files.has(file)) continue;
     const near = errors.count < 20 ? nearest(file, files) : null;
@@ -93,9 +123,7 @@ function checkText(template: string | undefined, where: Where, checking: Checkin
     if (errors.count > errorsMax) return;
     if (parts[0] === 'services' && broken.includes(parts[1] ?? '')) continue;
     const meant = resolveName(parts, known);
-    if (parts[0] === 'secret')
-      errors.notSupported(locate(tree, where), pathOf(where), '{{secret…}}');
-    else if ('fault' in meant) report(where, `template line ${line}: ${meant.fault}`);
+    if ('fault' in meant) report(where, `template line ${line}: ${meant.fault}`);
   }
 }
 

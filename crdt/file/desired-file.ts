@@ -65,7 +65,6 @@ export interface ExistingServices extends PluginSettings, FileCheckContext {
 }
 
 const topFields = ['apiVersion', ...objectKinds.map(sectionInFile)];
-const topUnsupported = { secrets: 'secrets' };
 
 /**
  * Parses a desired-state file, or returns all of its errors sorted by line. `existing` lists the environment's current
@@ -87,7 +86,6 @@ export function parseDesiredFile(
   }
   const top = fieldsOf(tree, '', errors, {
     known: topFields,
-    unsupported: topUnsupported,
     otherNames: topNames,
   });
   if (top === null) return { errors: errors.sorted() };
@@ -97,7 +95,7 @@ export function parseDesiredFile(
     const read = (name: string, entry: MapEntry) => readObject(kind, name, entry, errors);
     return readAll(top.get(section), { path: section, max: countMax }, errors, read);
   });
-  const file = { fileName, ...(lists as SpecLists) };
+  const file = { fileName, ...withSecretValues(lists as SpecLists) };
   const checking = { file, tree, errors, existing, report: reporterFor(tree, errors) };
   const ports = portsByService(checking);
   checkReferences(checking, ports);
@@ -109,6 +107,25 @@ export function parseDesiredFile(
   for (const schema of pluginSchemas) schema.checkFile?.(file, tree, errors, existing);
   checkFiles(file, { tree, errors }, existing ?? {}, ports);
   return errors.count > 0 ? { errors: errors.sorted() } : { ok: file };
+}
+
+/** Turns the configuration values that have `secret: true` into secrets. */
+function withSecretValues(lists: SpecLists): SpecLists {
+  const { values: all = [], secrets: declared = [], ...others } = lists;
+  const moved = all.flatMap(({ name, description, isSecret }) =>
+    isSecret === true
+      ? { name, isConfig: true, ...(description !== undefined && { description }) }
+      : [],
+  );
+  if (moved.length === 0) return lists;
+  const values = all.filter(({ isSecret }) => isSecret !== true);
+  const names = new Set([...moved, ...declared].map(({ name }) => name));
+  const secrets = [...names].toSorted(compareText).map((name) => ({
+    ...declared.find((one) => one.name === name),
+    ...moved.find((one) => one.name === name),
+    name,
+  }));
+  return { ...others, ...(values.length > 0 && { values }), secrets };
 }
 
 /** Recognizes files written for other tools, so that they get one clear error instead of a list of unknown fields. */

@@ -214,10 +214,5 @@ export function checkTemplate(
   text: string,
   errors: FileErrors,
 ): void {
-  const { parts, errors: problems } = parseTemplate(text);
-  for (const problem of problems) errors.add(node, path, `${path}: ${problem}`);
-  for (const part of parts) {
-    if (typeof part !== 'string' && part.kind === 'unsupported')
-      errors.notSupported(node, path, part.feature);
-  }
+  for (const problem of parseTemplate(text).errors) errors.add(node, path, `${path}: ${problem}`);
 }

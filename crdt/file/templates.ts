@@ -3,6 +3,7 @@
  * templates, so other tools' syntax, such as `{{.Names}}`, passes through unchanged.
  */
 import { valueNameError } from '../files/names.ts';
+import { secretNameError } from '../files/secrets.ts';
 
 export type TemplateRef =
   | { readonly kind: 'service-host'; readonly service: string }
@@ -13,8 +14,7 @@ export type TemplateRef =
   | { readonly kind: 'value'; readonly name: string }
   /** Stands for a literal `{{` that must not start a template expression; see `literal`. */
   | { readonly kind: 'braces' }
-  /** A reference that is part of the format but not supported by this release. */
-  | { readonly kind: 'unsupported'; readonly feature: string };
+  | { readonly kind: 'secret'; readonly name: string };
 
 /** A piece of a template: literal text or a reference. */
 export type TemplatePart = string | TemplateRef;
@@ -91,6 +91,25 @@ export function valuesIn(texts: Iterable<string>): string[] {
   return referencesOf(texts).flatMap((ref) => (ref.kind === 'value' ? ref.name : []));
 }
 
+/** Returns the names of the secrets that the strings refer to. */
+export function secretsInTexts(texts: Iterable<string>): string[] {
+  return referencesOf(texts).flatMap((ref) => (ref.kind === 'secret' ? ref.name : []));
+}
+
+/** Replaces only the references to secrets. Health check commands are not templates, and keep all other braces. */
+export function renderSecrets(text: string, resolve: (name: string) => string): string {
+  return text.replaceAll(expression, (whole, inner: string) => {
+    const ref = parseReference(inner);
+    return typeof ref !== 'string' && ref.kind === 'secret' ? resolve(ref.name) : whole;
+  });
+}
+
+function secretReference(inner: string): TemplateRef | string {
+  const name = inner.slice('secret.'.length);
+  if (secretNameError(name) === null) return { kind: 'secret', name };
+  return `{{${inner}}} is not a valid secret name; filters and conditions are only available in file templates`;
+}
+
 function valueReference(inner: string): TemplateRef | string {
   const name = inner.slice('config.'.length);
   if (valueNameError(name) === null) return { kind: 'value', name };
@@ -100,11 +119,11 @@ function valueReference(inner: string): TemplateRef | string {
 function parseReference(inner: string): TemplateRef | string {
   const [group, name, field, port, ...rest] = inner.split('.');
   if (inner === 'braces') return { kind: 'braces' };
-  if (/^secret\b/.test(inner)) return { kind: 'unsupported', feature: '{{secret…}}' };
+  if (group === 'secret') return secretReference(inner);
   if (group === 'config') return valueReference(inner);
   if (group === 'host') return hostReference(inner);
   if (group !== 'services') {
-    return `{{${inner}}} is unknown; use config.NAME, services.NAME.host, services.NAME.ports.PORT, services.NAME.address, host.name or host.meta.KEY`;
+    return `{{${inner}}} is unknown; use config.NAME, secret.NAME, services.NAME.host, services.NAME.ports.PORT, services.NAME.address, host.name or host.meta.KEY`;
   }
   if (name === undefined || name === '' || rest.length > 0)
     return `{{${inner}}} is not a valid service reference`;

@@ -1,5 +1,6 @@
 /** Types for configuration values and files, and for the snapshot of them that a plan keeps with each service. */
 import type { Hash, ObjectId } from '../ids.ts';
+import type { SecretRef } from './secrets.ts';
 
 interface Declared {
   readonly id: ObjectId;
@@ -13,7 +14,7 @@ export interface ConfigValue extends Declared {
   /** Whether the value must be set. By default it is required unless it has a default. */
   readonly isRequired?: boolean;
   readonly description?: string;
-  /** Marks the value as secret. Setting it is rejected until encrypted secrets are supported. */
+  /** Set only while a file is parsed, which turns such a value into a secret. */
   readonly isSecret?: true;
   /** The value for this environment, set by a command. */
   readonly own?: string;
@@ -68,6 +69,8 @@ export interface ResolvedInputs {
   readonly values: readonly (readonly [name: string, text: string | null])[];
   readonly services: readonly ResolvedService[];
   readonly files: readonly ResolvedFile[];
+  /** Omitted if there are none. */
+  readonly secrets?: readonly SecretRef[];
 }
 
 export interface ResolvedService {

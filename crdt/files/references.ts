@@ -1,5 +1,6 @@
 /** Resolves the names that a template uses against the existing values and services. */
 import { nearest } from '../file/file-tree.ts';
+import type { Secret } from './secrets.ts';
 
 /** The static part of a name in a template: ['config', 'shop'] for `config.shop[key]`. */
 export interface TemplateName {
@@ -13,13 +14,29 @@ export type TemplateNames =
   | { readonly fault: string };
 
 export interface Known {
+  /** The configuration values, including the secrets that templates may use as such. */
   readonly values: readonly string[];
+  readonly secrets: readonly string[];
   /** The port names of each service. */
   readonly services: ReadonlyMap<string, readonly string[]>;
 }
 
+/** Lists the names that templates may use for an environment's values and secrets. */
+export function knownNames(
+  values: Iterable<string>,
+  secrets: Iterable<Pick<Secret, 'name' | 'isConfig'>>,
+): Pick<Known, 'values' | 'secrets'> {
+  const all = [...secrets];
+  const asValues = all.flatMap(({ name, isConfig }) => (isConfig === true ? name : []));
+  return { values: [...new Set([...values, ...asValues])], secrets: all.map(({ name }) => name) };
+}
+
 export type ResolvedName =
-  | { readonly values: readonly string[]; readonly services: readonly string[] }
+  | {
+      readonly values: readonly string[];
+      readonly services: readonly string[];
+      readonly secrets?: readonly string[];
+    }
   | { readonly fault: string };
 
 /** Returns the first occurrence of each name. */
@@ -31,6 +48,7 @@ export function firstUses(names: readonly TemplateName[]): readonly TemplateName
 export function resolveName(parts: readonly string[], known: Known): ResolvedName {
   const [root = '', ...rest] = parts;
   if (root === 'config') return resolveValues(rest, known.values);
+  if (root === 'secret') return resolveSecret(rest.join('.'), known.secrets);
   if (root === 'services') return resolveServices(rest, known.services);
   if (root === 'host' && [undefined, 'name', 'meta'].includes(rest[0]))
     return { values: [], services: [] };
@@ -57,6 +75,20 @@ export function undeclaredValueMessage(name: string, names: Iterable<string>): s
   const near = nearest(name, names);
   const todo = near === null ? 'declare it under config' : `did you mean ${near}?`;
   return `there is no value named ${name.slice(0, 128)}; ${todo}`;
+}
+
+function resolveSecret(name: string, names: readonly string[]): ResolvedName {
+  if (names.includes(name)) return { values: [], services: [], secrets: [name] };
+  return { fault: undeclaredSecretMessage(name, names) };
+}
+
+export function undeclaredSecretMessage(name: string, names: Iterable<string>): string {
+  const near = nearest(name, names);
+  const todo =
+    near === null
+      ? 'declare it under secrets, or create it with `trellis secret put`'
+      : `did you mean ${near}?`;
+  return `there is no secret named ${name.slice(0, 200)}; ${todo}`;
 }
 
 function resolveServices(

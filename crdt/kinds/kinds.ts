@@ -7,6 +7,7 @@ import { storageKind } from './storage.ts';
 import { valueKind } from './value.ts';
 import { pluginSchemas } from '../../plugins/generated/schema.ts';
 import type { KindsOf } from '../plugin-schema.ts';
+import { secretKind } from './secret.ts';
 
 /** The kinds of configuration objects, keyed by the value of each object's stored `/kind` field. */
 export const kinds = {
@@ -16,6 +17,7 @@ export const kinds = {
   ...(Object.assign({}, ...pluginSchemas.map((one) => one.kinds)) as KindsOf<typeof pluginSchemas>),
   value: valueKind,
   file: fileKind,
+  secret: secretKind,
 } as const;
 
 type Kinds = typeof kinds;

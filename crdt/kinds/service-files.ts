@@ -11,6 +11,7 @@ import { fileKind } from './file.ts';
 import { checkedText, isText, isTexts, isWhole, oneLeaf } from './forms.ts';
 import { fitsParts, group } from './group.ts';
 import { valueError } from './value.ts';
+import { secretNameError, versionPattern, type SecretRef } from '../files/secrets.ts';
 
 const mountsMax = 32;
 
@@ -110,10 +111,16 @@ const every = (list: unknown, isGood: (one: never) => boolean): boolean =>
 const arePairs = (list: unknown, isGood: (value: unknown) => boolean): boolean =>
   every(list, (one: unknown) => Array.isArray(one) && isText(one[0]) && isGood(one[1]));
 
+function isSecretRef({ name, version }: Partial<SecretRef>): boolean {
+  const isVersion = version === '' || (isText(version) && versionPattern.test(version));
+  return isVersion && isText(name) && secretNameError(name) === null;
+}
+
 function isGiven(value: unknown): boolean {
-  const { values, services, files } = (value ?? {}) as Partial<ResolvedInputs>;
+  const { values, services, files, secrets = [] } = (value ?? {}) as Partial<ResolvedInputs>;
   return (
     arePairs(values, (text) => text === null || (isText(text) && valueError(text) === null)) &&
+    every(secrets, isSecretRef) &&
     every(services, ({ name, ports }) => isText(name) && arePairs(ports, isWhole)) &&
     every(
       files,

@@ -44,6 +44,7 @@ import { runForm, timeZoneForm } from './run.ts';
 import { givenForm, mountsForm, reloadForm } from './service-files.ts';
 import { updateForm } from './update.ts';
 import { windowForm } from './window.ts';
+import { secretsField } from './secret.ts';
 
 /** A service as the user defined it. Omitted fields have their defaults. A complete `Service` is also a valid spec. */
 export interface ServiceSpec
@@ -272,7 +273,6 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
   later: {
     storage: 'storage (use follows)',
     config: 'config inside a service',
-    secrets: 'secrets',
   },
   storedLast: [...settingNames, 'isEnabled', 'restarts'],
   notes: { rolledBack: { level: 5 } },
@@ -497,6 +497,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       change: 'restart',
       privilege: 'parts',
     },
+    secrets: secretsField,
     reload: {
       title: 'reload method',
       about:

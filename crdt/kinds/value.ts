@@ -29,16 +29,6 @@ const text: Form<string> = oneLeaf({
   fault: valueError,
 });
 
-const secret: Form<true, boolean> = {
-  ...mark,
-  type: 'false',
-  read: (node, path, errors, beside) => {
-    if (flag.read(node, path, errors, beside) === true)
-      errors.notSupported(node, path, 'secret: true', 'values are readable by every host');
-    return undefined;
-  },
-};
-
 export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
   section: 'values',
   inFile: 'config',
@@ -81,9 +71,10 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
     isSecret: {
       title: 'secret flag',
       inFile: 'secret',
-      about: 'Secret values are not supported yet: every host and every viewer can read a value.',
+      about:
+        'Makes the value a secret, which `trellis secret put` sets. Every host and every viewer can read other values.',
       example: 'false',
-      form: secret,
+      form: mark,
       change: 'nothing',
       privilege: 'none',
     },
@@ -96,8 +87,17 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       privilege: 'none',
     },
   },
+  check: ({ isSecret }, { fields, path, errors }) => {
+    const at = isSecret === true ? fields.get('default')?.at : undefined;
+    if (at !== undefined)
+      errors.add(
+        at,
+        `${path}.default`,
+        `${path} is secret and cannot have a default: use \`trellis secret put\``,
+      );
+  },
   judge: ({ isSecret }, leaves) => {
     if (isSecret === true)
-      leaves.refuse('/isSecret is set, but this version does not support secrets');
+      leaves.refuse('/isSecret is set, but a secret cannot be stored as a value');
   },
 };

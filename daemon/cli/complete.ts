@@ -113,6 +113,7 @@ const objectNames = {
   site: 'site',
   value: 'value',
   file: 'config-file',
+  secret: 'secret',
   image: 'image',
   setting: ['voters', 'frozen', 'autoApply', 'needs', 'window'],
 } as const satisfies Readonly<Record<string, Completer>>;
@@ -178,6 +179,7 @@ const sources: Readonly<
   instance: { call: 'service/ps', field: 'instance' },
   edit: { call: 'history/ls', field: 'hash', meaning: 'message' },
   value: { call: 'config/ls', field: 'name', meaning: 'description' },
+  secret: { call: 'secret/ls', field: 'name' },
   'config-file': { call: 'file/ls', field: 'name' },
   invite: { field: 'id' },
   conflict: { call: 'conflicts/ls', field: 'id' },

@@ -81,6 +81,25 @@ export const maxFlag = {
 /** Flags shared by commands that change the cluster's configuration. */
 export const editFlags = [dryRunFlag, ...waitFlags, expectedPlanParam] as const;
 
+/** Flags shared by commands that change something that services use, and then update those services. */
+export const rolloutFlags = [
+  { name: 'dry-run', kind: 'boolean', summary: 'Show what would happen without changing anything' },
+  {
+    name: 'no-plan',
+    kind: 'boolean',
+    summary: 'Save the change without deploying it; deploy it later with `trellis plan`',
+  },
+  {
+    name: 'now',
+    kind: 'boolean',
+    summary: 'Update all instances at once instead of doing a rolling update',
+  },
+  { ...waitFlag, summary: 'Wait until all affected services have been updated or have failed' },
+  watchFlag,
+  timeoutFlag,
+  expectedPlanParam,
+] as const;
+
 /** The access rules of a command that only reads. */
 export const reads = { access: 'viewer', privilege: 'none', isMutation: false } as const;
 

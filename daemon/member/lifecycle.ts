@@ -287,6 +287,7 @@ function clusterAccess(
       };
     },
     enter: (request) => logins.enter(request),
+    unlocked: (seed) => logins.unlocked(seed),
     logout: (operator) => Promise.resolve(logins.logout(operator)),
   };
 }

@@ -363,6 +363,8 @@ export class PeerNetwork implements Network {
       ['stream', many, (node, stream) => this.#rpc.serveStream(node, stream, 'calls')],
       ['copy', many, (node, stream) => this.#rpc.serveStream(node, stream, 'copies')],
       ['keys', few, (node, stream) => this.#rpc.serveStream(node, stream, 'keys')],
+      ['secrets', many, (node, stream) => this.#rpc.serveStream(node, stream, 'secrets')],
+      ['boots', many, (node, stream) => this.#rpc.serveStream(node, stream, 'boots')],
       ['blob', many, (node, stream) => this.blobs.answer(node, stream)],
     ];
     for (const [name, streamsMax, serve] of protocols) {

@@ -19,13 +19,19 @@ const sendStallMs = 60_000;
 /** The request must arrive within this time after its stream is opened. */
 const requestTimeoutMs = 10_000;
 
-const streamProtocols = { calls: 'stream', copies: 'copy', keys: 'keys' } as const;
+const streamProtocols = {
+  calls: 'stream',
+  copies: 'copy',
+  keys: 'keys',
+  secrets: 'secrets',
+  boots: 'boots',
+} as const;
 
 /**
  * What a stream is used for: `calls` (the default) for remote logs and exec, `copies` for storage replication, which is
- * rate limited, and `keys` for the keys of site certificates.
+ * rate limited, `keys` for the keys of site certificates, and `secrets` and `boots` for those plugins' requests.
  */
-export type StreamPurpose = 'calls' | 'copies' | 'keys';
+export type StreamPurpose = keyof typeof streamProtocols;
 
 export type CallHandler = (
   from: NodeId,

@@ -10,6 +10,7 @@ import type { EditAnswer } from './edit-answers.ts';
 import type { LeaseWorld } from './leases/lease-view.ts';
 import type { OperationContext } from './operation.ts';
 import type { EditOptions } from './planning/planning.ts';
+import type { LeafPut } from '../../crdt/document/leaves.ts';
 
 export interface OperationHooks {
   /** The plugin's keys for `trellis env set` and `trellis env show`. */
@@ -24,6 +25,15 @@ export interface OperationHooks {
   storageOnMap?(world: LeaseWorld): readonly Omit<KnownStorage, 'lease'>[];
   /** Changes a parsed file before `apply` compares it with the cluster. `inputs` are those of the committed plan. */
   adjustFile?(file: DesiredFile, inputs: PlanInputs | undefined): DesiredFile;
+  /**
+   * Returns more fields for `apply` to write with the file, or null. `write` stores the data that they refer to, and is
+   * called after all validation, except in a dry run.
+   */
+  prepareApply?(
+    context: OperationContext,
+    file: DesiredFile,
+    given: ApplyValues,
+  ): Promise<{ readonly puts: readonly LeafPut[]; write(): Promise<unknown> } | null>;
   /** Rejects to stop `apply` before it writes anything. */
   validate?(context: OperationContext, after: PlanInputs, fileName: string): Promise<void>;
   /** Waits until the plugin's objects in an applied file are working. */
@@ -32,6 +42,14 @@ export interface OperationHooks {
   waitAfterUndo?(context: OperationContext, before: EnvView, timeoutMs: number): Promise<void>;
   /** Names the plugin's objects that depend on an object, such as 'site example.com', which prevents its removal. */
   dependents?(view: EnvView, kind: ObjectKind, name: string): readonly string[];
+}
+
+/** The values that are sent together with a file. */
+export interface ApplyValues {
+  readonly set?: Readonly<Record<string, string>> | undefined;
+  /** The values of secrets in base64, by name. */
+  readonly secrets?: Readonly<Record<string, string>> | undefined;
+  readonly dryRun: boolean;
 }
 
 export interface Check extends Pick<Problem, 'code' | 'severity'> {

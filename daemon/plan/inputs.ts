@@ -30,7 +30,13 @@ export function decidedInputs(view: EnvView, committed: DecidedInputs | null): D
   const held = leasesToPlan(view, declared('service'), committed);
   const numbers = numbersOf(held.services, view, committed?.numbers ?? []);
   const { services, ...lacking } = withGiven(
-    { services: held.services, values: declared('value'), configFiles: declared('file'), numbers },
+    {
+      services: held.services,
+      values: declared('value'),
+      configFiles: declared('file'),
+      secrets: declared('secret'),
+      numbers,
+    },
     committed?.services ?? [],
   );
   const objects = listsOf((kind) => {

@@ -27,6 +27,7 @@ export interface PluginHostOptions {
   publish(topic: string, value: unknown): void;
   /** Passed to each plugin as `PluginContext.once`, where it is documented. */
   readonly once?: PluginContext['once'];
+  readonly secrets?: PluginContext['secrets'];
   /** Called when a plugin finishes starting after `start` has already returned. */
   onLateStart(started: Started): void;
 }
@@ -141,7 +142,7 @@ export class PluginHost {
   }
 
   #context(plugin: string): PluginContext {
-    const { self, clock, log, blobs, once } = this.#options;
+    const { self, clock, log, blobs, once, secrets } = this.#options;
     const tagged =
       (level: 'debug' | 'info' | 'warn' | 'error') =>
       (event: string, values?: Record<string, unknown>) =>
@@ -160,6 +161,7 @@ export class PluginHost {
       publish: (value) => this.#options.publish(plugin, value),
       blobs,
       ...(once === undefined ? {} : { once }),
+      ...(secrets === undefined ? {} : { secrets }),
     };
   }
 }

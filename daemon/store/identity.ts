@@ -45,12 +45,28 @@ export function openIdentity(
   return { seed, keyPair, nodeId, hostId, incarnation, repaired };
 }
 
+/** Reads the host key without taking the state directory's lock. Throws IDENTITY_DAMAGED if there is no valid key. */
+export function readHostSeed(stateDir: string): Uint8Array {
+  const file = join(stateDir, 'host.key');
+  const seed = load(file, 32, []);
+  if (seed === null) throw new ClusterError('IDENTITY_DAMAGED', { file });
+  return seed;
+}
+
 function loadOrCreate(
   path: string,
   length: number,
   random: Random,
   repaired: string[],
 ): Uint8Array {
+  const found = load(path, length, repaired);
+  if (found !== null) return found;
+  const made = random.bytes(length);
+  writeMirrored(path, Buffer.from(`${hex(made)} ${checksumOf(made)}\n`));
+  return made;
+}
+
+function load(path: string, length: number, repaired: string[]): Uint8Array | null {
   const parse = (text: Buffer): Uint8Array | null => {
     const [value, check] = text.toString('utf8').trim().split(' ');
     const bytes = unhex(value ?? '');
@@ -58,10 +74,7 @@ function loadOrCreate(
   };
   const found = readMirrored(path, parse, repaired);
   if (found.kind === 'damaged') throw new ClusterError('IDENTITY_DAMAGED', { file: path });
-  if (found.kind !== 'absent') return found.value;
-  const made = random.bytes(length);
-  writeMirrored(path, Buffer.from(`${hex(made)} ${checksumOf(made)}\n`));
-  return made;
+  return found.kind === 'absent' ? null : found.value;
 }
 
 function checksumOf(bytes: Uint8Array): string {

@@ -215,6 +215,7 @@ export class Logins {
   readonly #options: LoginsOptions;
   #hasRetired = false;
   readonly #retired = new Set<SessionId>();
+  readonly #onUnlock = new Set<(seed: Uint8Array) => Promise<void>>();
 
   constructor(options: LoginsOptions) {
     this.#options = options;
@@ -302,8 +303,23 @@ export class Logins {
     /** Whether to store the login and use it for the local socket. False over HTTPS, where logins exist only in memory. */
     readonly isKept: boolean;
   }): Promise<EditSession> {
-    const { name, keys } = await unlockOperator(this.#options.roster, request);
+    const { name, keys } = await unlockOperator(this.#options.roster, request, (seed) =>
+      this.unlocked(seed),
+    );
     return this.begin(this.#createLogin(name, keys), request.isKept);
+  }
+
+  /**
+   * Lets a listener use the private key of an operator or the recovery key while it is decrypted. The listener must not
+   * keep the key or reject. Returns a function that unsubscribes it.
+   */
+  onUnlock(listener: (seed: Uint8Array) => Promise<void>): () => void {
+    this.#onUnlock.add(listener);
+    return () => void this.#onUnlock.delete(listener);
+  }
+
+  async unlocked(seed: Uint8Array): Promise<void> {
+    for (const listener of this.#onUnlock) await listener(seed);
   }
 
   /**

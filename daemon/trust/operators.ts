@@ -78,9 +78,11 @@ export async function createOperator(options: {
 export async function unlockOperator(
   roster: Pick<RosterAccess, 'operators'>,
   request: Unsealing,
+  useSeed?: (seed: Uint8Array) => Promise<void>,
 ): Promise<{ name: string; keys: KeyPair }> {
   const { record, seed } = await unsealOperator(roster, request);
   const keys = systemCrypto.keyPair(seed);
+  await useSeed?.(seed);
   seed.fill(0);
   return { name: record.name, keys };
 }

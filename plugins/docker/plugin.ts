@@ -144,6 +144,7 @@ async function start(
     exclusive: parts.containers.exclusive.control({
       view: () => view,
       seen: (instance) => observer.containerOf(instance),
+      missingSecrets: (instance) => parts.surroundings.given.missingSecrets(instance),
       faultOf: (instance) => parts.containers.situations.faultOf(instance),
       failingMs: (instance) => parts.containers.situations.failingMs(instance),
       onGates: () => observer.gatesChanged(),

@@ -2,13 +2,10 @@
 import { command, section, typed } from '../../daemon/cli/command.ts';
 import {
   editFlags,
-  expectedPlanParam,
   hostFlag,
   reads,
-  timeoutFlag,
-  waitFlag,
   waitTimeLimitMs,
-  watchFlag,
+  rolloutFlags,
 } from '../../daemon/cli/flags.ts';
 import { edited } from '../../daemon/cli/views/edits.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
@@ -24,24 +21,6 @@ const changes = {
   isMutation: true,
   timeLimitMs: waitTimeLimitMs,
 } as const;
-
-const changeFlags = [
-  { name: 'dry-run', kind: 'boolean', summary: 'Show what would happen without changing anything' },
-  {
-    name: 'no-plan',
-    kind: 'boolean',
-    summary: 'Save the change without deploying it; deploy it later with `trellis plan`',
-  },
-  {
-    name: 'now',
-    kind: 'boolean',
-    summary: 'Update all instances at once instead of doing a rolling update',
-  },
-  { ...waitFlag, summary: 'Wait until all affected services have been updated or have failed' },
-  watchFlag,
-  timeoutFlag,
-  expectedPlanParam,
-] as const;
 
 export default section('desired state', {
   'config ls': command({
@@ -62,11 +41,11 @@ export default section('desired state', {
   'config set': command({
     summary: 'Set a configuration value and update the services that use it',
     about:
-      'The value applies to this environment and must be declared under `config` in an applied file. Every host and every viewer can read it, so do not use it for secrets.',
+      'The value applies to this environment and must be declared under `config` in an applied file. Every host and every viewer can read it, so use `trellis secret put` for passwords.',
     ...changes,
     // The parameter for the value is named `text`, because the audit log redacts parameters with that name.
     positionals: [valueName, { name: 'VALUE', param: 'text' }],
-    flags: changeFlags,
+    flags: rolloutFlags,
     examples: ['trellis config set shop.currency USD --wait'],
     answer: typed<EditAnswer>(),
     view: changeText,
@@ -75,7 +54,7 @@ export default section('desired state', {
     summary: 'Reset a configuration value to its default',
     ...changes,
     positionals: [valueName],
-    flags: changeFlags,
+    flags: rolloutFlags,
     examples: ['trellis config unset shop.currency'],
     answer: typed<EditAnswer>(),
     view: changeText,
@@ -140,7 +119,7 @@ export default section('desired state', {
         pattern: [/^[0-9a-f]{64}$/],
         only: 'api',
       },
-      ...changeFlags,
+      ...rolloutFlags,
     ],
     examples: [
       'trellis file put nginx.conf ./nginx.conf --wait',

@@ -4,6 +4,7 @@ import sites from '../sites/commands.ts';
 import storage from '../storage/commands.ts';
 import files from '../files/commands.ts';
 import firewall from '../firewall/commands.ts';
+import secrets from '../secrets/commands.ts';
 
 export const pluginCommands = [
   names,
@@ -11,4 +12,5 @@ export const pluginCommands = [
   storage,
   files,
   firewall,
+  secrets,
 ] as const;

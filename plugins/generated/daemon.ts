@@ -4,6 +4,8 @@ import sites from '../sites/daemon.ts';
 import storage from '../storage/daemon.ts';
 import files from '../files/daemon.ts';
 import firewall from '../firewall/daemon.ts';
+import reboots from '../reboots/daemon.ts';
+import secrets from '../secrets/daemon.ts';
 
 export const daemonPlugins = [
   names,
@@ -11,4 +13,6 @@ export const daemonPlugins = [
   storage,
   files,
   firewall,
+  reboots,
+  secrets,
 ] as const;

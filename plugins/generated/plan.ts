@@ -2,9 +2,11 @@
 import sites from '../sites/plan.ts';
 import files from '../files/plan.ts';
 import firewall from '../firewall/plan.ts';
+import secrets from '../secrets/plan.ts';
 
 export const planHooks = [
   sites,
   files,
   firewall,
+  secrets,
 ] as const;

@@ -22,7 +22,11 @@ export async function writeIfChanged(path: string, text: string, mode: number): 
 }
 
 /** Replaces a file atomically and durably: writes a temporary file, syncs it, renames it and syncs the directory. */
-export async function writeFileAtomic(path: string, text: string, mode = 0o600): Promise<void> {
+export async function writeFileAtomic(
+  path: string,
+  text: string | Uint8Array,
+  mode = 0o600,
+): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   const temp = `${path}.${randomBytes(4).toString('hex')}.tmp`;
   try {

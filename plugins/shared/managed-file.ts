@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { constants, type Stats } from 'node:fs';
 import { lstat, open, readFile, rename, rm, type FileHandle } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { PluginError, type Blobs } from '../api.ts';
+import { PluginError, type PluginContext } from '../api.ts';
 import type { DesiredFile } from '../files-api.ts';
 
 /** Everything needed to write a file. It is gathered first, so that a failure leaves the existing file untouched. */
@@ -14,20 +14,19 @@ export interface Writable {
   readonly gid: number;
 }
 
+type Sources = Pick<PluginContext, 'blobs' | 'secrets'>;
+
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants;
 
 /**
  * Gathers a file's content and owner. Rejects with BLOB_UNAVAILABLE, or with CONFLICT if the owner does not exist on
- * this host.
+ * this host or a secret is missing.
  */
 export async function writableOf(
   { name, content, mode, owner }: DesiredFile,
-  blobs: Pick<Blobs, 'fetch'>,
+  sources: Sources,
 ): Promise<Writable> {
-  const bytes =
-    'text' in content
-      ? Buffer.from(content.text)
-      : await readFile(await blobs.fetch(content.blob, {}));
+  const bytes = await bytesOf(content, sources);
   // A daemon that is not root cannot give files to other users.
   const own = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   if (own.uid !== 0) return { bytes, mode, ...own };
@@ -40,6 +39,15 @@ export async function writableOf(
     { reason, todo: 'create the user, or use a numeric ID' },
     reason,
   );
+}
+
+async function bytesOf(
+  content: DesiredFile['content'],
+  { blobs, secrets }: Sources,
+): Promise<Uint8Array> {
+  if ('text' in content) return Buffer.from(content.text);
+  if ('blob' in content) return await readFile(await blobs.fetch(content.blob, {}));
+  return secrets!.contentOf(content);
 }
 
 async function idOf(name: string, list: 'passwd' | 'group'): Promise<number | null> {

@@ -311,6 +311,7 @@ function accessOf(
     dialAt: () => undefined,
     login: (request) => logins.login(request),
     begin: (login, isKept) => logins.begin(login, isKept),
+    unlocked: (seed) => logins.unlocked(seed),
     enter: (request) => logins.enter(request),
     openBrowserSession: (loginKey) => logins.openBrowserSession(loginKey),
     webPage: () => ({ addresses: [address()], fingerprint: '' }),

@@ -50,7 +50,7 @@ export function clusterOf(lifecycle: Lifecycle): ClusterAccess {
 /** Access to the cluster that this daemon belongs to. */
 export interface ClusterAccess extends Pick<
   Logins,
-  'login' | 'enter' | 'begin' | 'openBrowserSession'
+  'login' | 'enter' | 'unlocked' | 'begin' | 'openBrowserSession'
 > {
   readonly node: NodeApi;
   readonly roster: RosterAccess;

@@ -62,6 +62,10 @@ const planShape = {
   ...fileShape,
   /** Environment-specific values, by name. */
   set: z.record(z.string().max(128), valueParam).default({}),
+  secrets: z
+    .record(z.string().max(200), z.base64())
+    .optional()
+    .describe('The values of secrets in base64, by name. Unchanged values restart nothing.'),
   looks: pullPoliciesParam,
   firstRole: nameSchema.optional(),
 };

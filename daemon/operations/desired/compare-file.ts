@@ -49,6 +49,8 @@ export interface FileParams {
   readonly sent?: readonly SentFile[] | undefined;
   /** The configuration values to set in this environment, by name. If omitted, required values are not checked for. */
   readonly set?: Readonly<Record<string, string>> | undefined;
+  /** The values of secrets in base64, by name. */
+  readonly secrets?: Readonly<Record<string, string>> | undefined;
   /** Additional fields to write in the same configuration change, supplied by a command that generated the file's text. */
   readonly extraPuts?: readonly LeafPut[];
   readonly prune: boolean;

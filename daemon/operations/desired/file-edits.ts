@@ -15,6 +15,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { fileWarnings } from '../../plan/files/planned-files.ts';
 import { envDoc } from '../member-access.ts';
 import { viewAfter } from '../planning/plan-after.ts';
+import type { Secret } from '../../../crdt/files/secrets.ts';
 
 const faultsNamedMax = 5;
 
@@ -29,7 +30,10 @@ export const valueParam = z.string().check((context) => {
  */
 export function newFileErrors(node: NodeApi, after: EnvView): string {
   const now = node.envView();
-  if ([now, after].every((view) => view.values.size + view.configFiles.size === 0)) return '';
+  if (
+    [now, after].every((view) => view.values.size + view.configFiles.size + view.secrets.size === 0)
+  )
+    return '';
   const faults = fileWarnings(node.planInputs({ view: after, without: null }));
   const known = new Set(faults.length === 0 ? [] : fileWarnings(node.planInputs()));
   const fresh = faults.filter((fault) => !known.has(fault));
@@ -90,11 +94,11 @@ export function asPlanned(node: NodeApi, service: Service): Service {
 }
 
 /**
- * Builds the field writes that reset configuration values and files to what an earlier version of a service used. This
+ * Builds the field writes that reset configuration values, files and secrets to what an earlier version of a service used. This
  * also affects every other service that uses them.
  */
 export function restorePreviousPuts(node: NodeApi, { given }: Service): readonly LeafPut[] {
-  const { values, configFiles } = node.envView();
+  const { values, configFiles, secrets } = node.envView();
   const ofValues = (given?.values ?? []).flatMap(([name, text]): LeafPut[] => {
     const now = values.get(name);
     if (now === undefined || effectiveValue(now) === text) return [];
@@ -107,5 +111,22 @@ export function restorePreviousPuts(node: NodeApi, { given }: Service): readonly
     const place = path === undefined || role === undefined ? {} : { path, role };
     return isSameValue(own, previous) ? [] : filePuts(node, id, { ...previous, ...place });
   });
-  return [...ofValues, ...ofFiles];
+  const ofSecrets = (given?.secrets ?? []).flatMap(({ name, version }) => {
+    const now = secrets.get(name);
+    return now === undefined || [now.version, ''].includes(version)
+      ? []
+      : versionPuts(now, version);
+  });
+  return [...ofValues, ...ofFiles, ...ofSecrets];
+}
+
+/** Returns the writes that make a version the current one, and keep the current one for a rollback. */
+export function versionPuts(
+  { id, version }: Pick<Secret, 'id' | 'version'>,
+  next: string,
+): readonly LeafPut[] {
+  return [
+    { object: id, pointer: '/version', value: next },
+    ...(version === undefined ? [] : [{ object: id, pointer: '/previous', value: version }]),
+  ];
 }

@@ -17,7 +17,7 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { handle } from '../handle.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 
-type Removed = 'service' | 'file';
+type Removed = 'service' | 'file' | 'secret';
 
 export const removeOperations: readonly Operation[] = [
   handle(serviceCommands['service rm'], (context, given) =>
@@ -60,6 +60,8 @@ export async function removeObject(
 }
 
 function usersOf(view: EnvView, kind: Removed, name: string): readonly string[] {
+  // `newFileErrors` finds the users of a secret.
+  if (kind === 'secret') return [];
   const uses = (one: Service): boolean =>
     kind === 'file'
       ? (one.files ?? []).some(({ file }) => file === name)

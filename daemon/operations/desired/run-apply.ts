@@ -56,6 +56,7 @@ import {
   type StorageInitialization,
 } from '../data/initial-hosts.ts';
 import { replicationNotes, withSpaceWarnings } from '../data/replication-notes.ts';
+import type { ApplyValues } from '../operation-hooks.ts';
 
 interface ApplyParams extends FileParams {
   readonly dryRun: boolean;
@@ -77,7 +78,8 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   const file = await parse(context, node, given);
   const was = await parseOriginalText(context, node, given);
   const before = node.envView();
-  const compared = compare(context, given, file, was);
+  const { params, write } = await prepare(context, file, given);
+  const compared = compare(context, params, file, was);
   const { result } = compared;
   await yieldToEventLoop();
   const found = await imagesOf(context, node, file, given);
@@ -108,10 +110,11 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   const carried = await withImagePorts(context, brought.puts, file.services);
   // Fetching images can take a long time. If the desired state changed in the meantime, compare the file again.
   const isSame = brought.file === file && node.envView() === before;
-  const { result: fresh } = isSame ? compared : compare(context, given, brought.file, was);
+  const { result: fresh } = isSame ? compared : compare(context, params, brought.file, was);
   const puts = [...withInitialHosts(node, fresh.edit.puts, first), ...carried];
   if (!given.noPlan) reportWarnings(context, filterPlan(proposal.answer));
   const next = given.noPlan ? null : proposal.inputs;
+  await write();
   const { hash, changed } = await editAndRemoveImages(context, { ...fresh.edit, puts }, next);
   const done: ApplyAnswer = {
     ...answer,
@@ -136,6 +139,23 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   return await waitUntilRunning(context, given, file, planned);
 }
 
+/** Adds the fields that plugins write with a file to the parameters. `write` stores the data that they refer to. */
+async function prepare(
+  context: OperationContext,
+  file: DesiredFile,
+  given: FileParams & ApplyValues,
+): Promise<{ readonly params: FileParams; readonly write: () => Promise<unknown> }> {
+  const all = await Promise.all(
+    operationHooks.flatMap((hooks) => hooks.prepareApply?.(context, file, given) ?? []),
+  );
+  const parts = all.filter((part) => part !== null);
+  const extraPuts = [...(given.extraPuts ?? []), ...parts.flatMap(({ puts }) => puts)];
+  return {
+    params: { ...given, extraPuts },
+    write: () => Promise.all(parts.map((part) => part.write())),
+  };
+}
+
 /** Computes the plan that applying a file would produce. */
 export async function planFile(
   context: OperationContext,
@@ -143,7 +163,8 @@ export async function planFile(
 ): Promise<PlanAnswer> {
   const node = nodeOf(context, given);
   const file = await parse(context, node, given);
-  const { result } = compare(context, given, file);
+  const { params } = await prepare(context, file, { ...given, dryRun: true });
+  const { result } = compare(context, params, file);
   await yieldToEventLoop();
   const { puts } = result.edit;
   const images = await imagesOf(context, node, file, given);

@@ -241,6 +241,7 @@ function recover(lifecycle: Lifecycle): Operation {
       const cluster = clusterOf(lifecycle);
       const { roster, node } = cluster;
       const seed = recoverySeed(request.recovery, node.clusterId);
+      await cluster.unlocked(seed);
       if (request.check) return { cluster: node.clusterName, operator: null, removed: [] };
       const chosen = request.passphrase ?? generatePassphrase();
       assertStrongPassphrase(chosen, [request.name, node.clusterName]);

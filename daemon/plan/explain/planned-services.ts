@@ -157,7 +157,8 @@ function describeReload({ was, is, after }: Change): string | null {
   if (was === null || is === null) return null;
   if (describeGivenChanges(was.service.given, is.service.given).length === 0) return null;
   const { service } = is;
-  const ways = new Set(service.given?.files.map(({ onChange }) => onChange));
+  const mounted = [...(service.given?.files ?? []), ...(service.secrets ?? [])];
+  const ways = new Set(mounted.map(({ onChange }) => onChange));
   if (!ways.has('reload') && !ways.has('none')) return null;
   const placed = after.plan.placements.filter((one) => one.service === service.id).length;
   const most = maxUnavailableOf(service, placed);
@@ -170,12 +171,12 @@ function describeReload({ was, is, after }: Change): string | null {
     { ...was.service.given, files: [] },
     { ...service.given, files: [] },
   );
-  const isReported = service.given?.files.some(
+  const isReported = mounted.some(
     (file) =>
-      file.onChange === 'reload' && !(isSameButFiles && isSameValue(former.get(file.name), file)),
+      file.onChange === 'reload' &&
+      !(isSameButFiles && ('secret' in file || isSameValue(former.get(file.name), file))),
   );
-  const action =
-    isReported === true ? 'reloaded' : 'files are updated, but the process is not notified';
+  const action = isReported ? 'reloaded' : 'files are updated, but the process is not notified';
   return `without a restart: ${action}${placed > 1 ? `, ${turns}` : ''}`;
 }
 

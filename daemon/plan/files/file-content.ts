@@ -5,8 +5,11 @@
 import { bodyFor, type ResolvedInputs, type ResolvedFile } from '../../../crdt/files/model.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { serviceHost } from '../render/render-routes.ts';
-import { renderTemplate } from './liquid.ts';
+import { renderTemplate, namesIn } from './liquid.ts';
 import { itemCost } from './template-cost.ts';
+import type { SecretRef } from '../../../crdt/files/secrets.ts';
+import type { SecretContent } from '../../../plugins/secrets-api.ts';
+import { knownNames, resolveName } from '../../../crdt/files/references.ts';
 
 export interface TemplateHost {
   readonly env: string;
@@ -68,11 +71,39 @@ function renderFile(file: ResolvedFile, given: ResolvedInputs, host: TemplateHos
   const { template, content = '', blob } = body;
   if (blob !== undefined) return plain({ blob });
   if (template === undefined) return plain({ text: content });
-  const filled = renderTemplate(template, scopeOf(given, host));
+  const filled = renderTemplate(
+    template,
+    scopeOf(given, host, ({ name }) => `(secret ${name})`),
+  );
   const work = filled.work + (given.values.length + given.services.length) * 2 * itemCost;
   if ('text' in filled.content) return { content: filled.content, work };
   const fault = `file ${file.name} cannot be rendered for ${host.name}, ${filled.content.fault}`;
   return { content: { fault }, work };
+}
+
+/** Returns the secrets that a template uses. Only the secrets plugin can render such a template for a container or host. */
+export function secretsInTemplate(
+  template: string,
+  { secrets = [] }: ResolvedInputs,
+): readonly SecretRef[] {
+  const found = secrets.length === 0 ? null : namesIn(template);
+  if (found === null || 'fault' in found) return [];
+  const known = { ...knownNames([], secrets), services: new Map() };
+  const names = found.names.flatMap(({ parts }) => {
+    const meant = resolveName(parts, known);
+    return 'fault' in meant ? [] : [...meant.values, ...(meant.secrets ?? [])];
+  });
+  return secrets.filter(({ name }) => names.includes(name));
+}
+
+/** Renders a template with the values of its secrets, or returns null if that fails. The result is never cached. */
+export function renderWithSecrets(
+  { text, given, host }: NonNullable<SecretContent['template']>,
+  secrets: readonly SecretRef[],
+  valueOf: (secret: SecretRef) => string,
+): string | null {
+  const { content } = renderTemplate(text, scopeOf({ ...given, secrets }, host, valueOf));
+  return 'text' in content ? content.text : null;
 }
 
 type Tree = Record<string, unknown>;
@@ -84,13 +115,25 @@ function bare(pairs: Iterable<readonly [string, unknown]> = []): Tree {
   return tree;
 }
 
-function scopeOf({ values, services }: ResolvedInputs, { env, name, meta }: TemplateHost): object {
+function scopeOf(
+  { values, services, secrets = [] }: Omit<ResolvedInputs, 'files'>,
+  { env, name, meta }: TemplateHost,
+  valueOf: (secret: SecretRef) => string,
+): object {
   const known = services.map(({ name: service, ports }) => {
     const host = serviceHost(service, env);
     return [service, { host, address: host, ports: bare(ports) }] as const;
   });
   const sorted = Object.entries(meta).toSorted(([a], [b]) => (a < b ? -1 : 1));
-  return { config: treeOf(values), services: bare(known), host: { name, meta: bare(sorted) } };
+  const pairsOf = (all: readonly SecretRef[]) =>
+    all.map((one) => [one.name, valueOf(one)] as const);
+  return {
+    config: treeOf([...values, ...pairsOf(secrets.filter(({ isConfig }) => isConfig))]),
+    // A name with dots works both as `secret.a.b` and as `secret['a.b']`.
+    secret: bare([...pairsOf(secrets), ...Object.entries(treeOf(pairsOf(secrets)))]),
+    services: bare(known),
+    host: { name, meta: bare(sorted) },
+  };
 }
 
 /**

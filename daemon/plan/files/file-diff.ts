@@ -29,6 +29,7 @@ export function describeGivenChanges(
   };
   const all = [
     ...news('value', ({ values }) => values),
+    ...news('secret', ({ secrets = [] }) => secrets.map((one) => [one.name, one] as const)),
     ...news('file', ({ files }) => files.map((one) => [one.name, one] as const)),
     ...news('ports of', ({ services }) => services.map((one) => [one.name, one] as const)),
   ];

@@ -3,7 +3,7 @@
  * because of its roles. All functions in this module are pure.
  */
 import { encode } from '../../../crdt/codec.ts';
-import type { ResolvedInputs, ResolvedFile } from '../../../crdt/files/model.ts';
+import { bodyFor, type ResolvedInputs, type ResolvedFile } from '../../../crdt/files/model.ts';
 import { hex } from '../../../crdt/ids.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
@@ -16,9 +16,11 @@ import type {
   ViewFiles,
 } from '../../../plugins/files-api.ts';
 import type { RenderInput } from '../render/render-input.ts';
-import { contentOf, ownerError, type Content } from './file-content.ts';
+import { contentOf, ownerError, secretsInTemplate, type Content } from './file-content.ts';
 import { ValueResolver, type Resolution } from './resolve-values.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { mountPathOf } from '../../../crdt/files/secrets.ts';
+import type { SecretContent } from '../../../plugins/secrets-api.ts';
 
 const hashChars = 16;
 
@@ -43,14 +45,30 @@ function desiredFile(
   const { env, self } = input;
   const content = contentOf(file, given, { env, name: self.name, meta: self.meta });
   if ('fault' in content) return content.fault;
+  const text = bodyFor(file, self.meta)?.template ?? '';
+  const secrets = secretsInTemplate(text, given);
+  if (secrets.length > 0) {
+    const host = { env, name: self.name, meta: self.meta };
+    const template = { text, given: { values: given.values, services: given.services }, host };
+    return secretFile({ name, mode, owner }, { secrets, template }, input);
+  }
   const hash = hashes.get(content) ?? hashOf([content, mode, owner], input);
   hashes.set(content, hash);
   return { name, content, hash, mode: Number.parseInt(mode, 8), owner, isKept: drift === 'keep' };
 }
 
+function secretFile(
+  { name, mode, owner }: Pick<ResolvedFile, 'name' | 'mode' | 'owner'>,
+  content: SecretContent,
+  input: Rendering,
+): DesiredFile {
+  const hash = hashOf([content, mode, owner], input);
+  return { name, content, hash, mode: Number.parseInt(mode, 8), owner, isKept: false };
+}
+
 export function containerFiles(service: Service, input: Rendering): InstanceFiles {
-  const { files: mounts = [], given, reload = 'HUP' } = service;
-  if (mounts.length === 0) return {};
+  const { files: mounts = [], secrets = [], given, reload = 'HUP' } = service;
+  if (mounts.length + secrets.length === 0) return {};
   const files: MountedFile[] = [];
   const failed = (fault: string): InstanceFiles => ({
     files: { files: [], hash: '', reload, fault },
@@ -62,6 +80,13 @@ export function containerFiles(service: Service, input: Rendering): InstanceFile
     const made = ownerError(file) ?? desiredFile(file, given, input);
     if (typeof made === 'string') return failed(made);
     files.push({ ...made, mount, onChange: file.onChange });
+  }
+  for (const mount of secrets) {
+    const { secret: name, mode = '0444', owner = 'root', onChange = 'restart' } = mount;
+    const secret = given?.secrets?.find((one) => one.name === name);
+    if (secret === undefined) return failed(`the plan does not contain the secret ${name}`);
+    const file = secretFile({ name, mode, owner }, { secrets: [secret] }, input);
+    files.push({ ...file, mount: mountPathOf(mount), onChange });
   }
   const hash = hashOf(
     files.map((one) => one.hash),
@@ -77,11 +102,13 @@ export function containerFiles(service: Service, input: Rendering): InstanceFile
  */
 export function immutableFileSettings(of: ContainerFiles | undefined): object {
   if (of === undefined) return {};
-  const lasting = of.files.map(({ name, mount, isKept, onChange, hash }) => [
+  const lasting = of.files.map(({ name, mount, isKept, onChange, hash, content }) => [
     name,
     mount,
     isKept,
     onChange === 'restart' ? hash : '',
+    // A file with secrets is mounted from another directory.
+    ...('secrets' in content ? ['secret'] : []),
   ]);
   return { files: lasting };
 }
@@ -90,8 +117,14 @@ export function immutableFileSettings(of: ContainerFiles | undefined): object {
 export const givenToHosts = memoized((inputs: PlanInputs): ReadonlyMap<string, Resolution> => {
   const supply = new ValueResolver(inputs);
   const placed = (inputs.configFiles ?? []).filter(({ path }) => path !== undefined);
-  return new Map(placed.map(({ name }) => [name, supply.forFile(name)]));
+  return new Map(placed.map(({ name }) => [name, withoutVolatile(supply.forFile(name))]));
 });
+
+function withoutVolatile(given: Resolution): Resolution {
+  const secret = 'lack' in given ? undefined : given.secrets?.find(({ isVolatile }) => isVolatile);
+  if (secret === undefined) return given;
+  return { lack: `secret ${secret.name} is volatile and cannot be written to a host's disk` };
+}
 
 export function hostFiles(input: Rendering & Pick<RenderInput, 'inputs'>): ViewFiles {
   const { inputs, self } = input;

@@ -3,7 +3,7 @@
  * `ResolvedInputs`. All functions in this module are pure.
  */
 import { compareText } from '../../../crdt/codec.ts';
-import { valuesIn } from '../../../crdt/file/templates.ts';
+import { valuesIn, secretsInTexts } from '../../../crdt/file/templates.ts';
 import {
   bodiesOf,
   filesLevel,
@@ -18,6 +18,8 @@ import {
   firstUses,
   resolveName,
   undeclaredValueMessage,
+  knownNames,
+  undeclaredSecretMessage,
   type Known,
   type ResolvedName,
 } from '../../../crdt/files/references.ts';
@@ -25,10 +27,18 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { withContainerSettingsOf } from '../rollout/revisions.ts';
 import { namesIn } from './liquid.ts';
+import {
+  mountPathOf,
+  refTo,
+  secretsLevel,
+  type Secret,
+  type SecretRef,
+} from '../../../crdt/files/secrets.ts';
+import { isAtOrBelow } from '../../../crdt/files/names.ts';
 
 const lackingMax = 100;
 
-type Sources = Pick<PlanInputs, 'values' | 'configFiles' | 'services' | 'numbers'>;
+type Sources = Pick<PlanInputs, 'values' | 'configFiles' | 'secrets' | 'services' | 'numbers'>;
 
 /**
  * The configuration values and files that a service uses, or a message (`lack`) that explains which one is missing.
@@ -40,6 +50,7 @@ export class ValueResolver {
   readonly #sources: Sources;
   readonly #values: ReadonlyMap<string, ConfigValue>;
   readonly #files: ReadonlyMap<string, ConfigFile>;
+  readonly #secrets: ReadonlyMap<string, Secret>;
   /** Caches what each file's templates refer to, since many services may share a file. */
   readonly #uses = new Map<string, ResolvedName>();
   #known: (Known & { readonly numbers: ReadonlyMap<string, number> }) | null = null;
@@ -47,24 +58,54 @@ export class ValueResolver {
   constructor(sources: Sources) {
     this.#sources = sources;
     this.#values = new Map(sources.values?.map((one) => [one.name, one]));
+    this.#secrets = new Map(sources.secrets?.map((one) => [one.name, one]));
     this.#files = new Map(sources.configFiles?.map((one) => [one.name, one]));
   }
 
-  /** Resolves the values and files that a service uses. Returns null if it uses none. */
-  forService({ env, command, update, files = [] }: Service): Resolution | null {
-    const values = valuesIn([...Object.values(env), ...command, ...(update?.before ?? [])]);
-    if (values.length === 0 && files.length === 0) return null;
+  /** Resolves the values, secrets and files that a service uses. Returns null if it uses none. */
+  forService({
+    env,
+    command,
+    update,
+    health,
+    files = [],
+    secrets = [],
+  }: Service): Resolution | null {
+    const texts = [...Object.values(env), ...command, ...(update?.before ?? [])];
+    const values = valuesIn(texts);
+    const inTexts = [
+      ...secretsInTexts([...texts, ...(health?.command ?? [])]),
+      ...values.filter((name) => this.#isSecretValue(name)),
+    ];
+    if (values.length + inTexts.length + files.length + secrets.length === 0) return null;
+    const volatile = inTexts.find((name) => this.#secrets.get(name)?.isVolatile === true);
+    if (volatile !== undefined)
+      return {
+        lack: `secret ${volatile} is volatile, but the container engine writes variables and commands to disk: mount it with \`secrets\` instead`,
+      };
+    const overlap = secrets
+      .map(mountPathOf)
+      .find((path) => files.some(({ mount }) => isAtOrBelow(path, mount.replace(/\/$/, ''))));
+    if (overlap !== undefined) return { lack: `the secret at ${overlap} overlaps a mounted file` };
     const names = files.map(({ file }) => file);
-    return this.#resolve(names, values);
+    return this.#resolve(names, values, [...inTexts, ...secrets.map(({ secret }) => secret)]);
   }
 
   forFile(name: string): Resolution {
-    return this.#resolve([name], []);
+    return this.#resolve([name], [], []);
   }
 
-  #resolve(fileNames: readonly string[], valueNames: readonly string[]): Resolution {
+  #isSecretValue(name: string): boolean {
+    return this.#secrets.get(name)?.isConfig === true;
+  }
+
+  #resolve(
+    fileNames: readonly string[],
+    valueNames: readonly string[],
+    secretNames: readonly string[],
+  ): Resolution {
     const files: ResolvedFile[] = [];
-    const used = { values: [...valueNames], services: [] as string[] };
+    const used = { values: [...valueNames], services: [] as string[], secrets: [...secretNames] };
     for (const name of sorted(fileNames)) {
       const file = this.#files.get(name);
       if (file === undefined) return { lack: `there is no file named ${name}` };
@@ -73,11 +114,15 @@ export class ValueResolver {
       if ('fault' in meant) return { lack: `file ${name}, ${meant.fault}` };
       used.values.push(...meant.values);
       used.services.push(...meant.services);
+      used.secrets.push(
+        ...(meant.secrets ?? []),
+        ...meant.values.filter((one) => this.#isSecretValue(one)),
+      );
       const { id: _id, source: _source, needs: _needs, path: _path, role: _role, ...own } = file;
       files.push(own);
     }
     const values: ResolvedInputs['values'][number][] = [];
-    for (const name of sorted(used.values)) {
+    for (const name of sorted(used.values.filter((one) => !this.#isSecretValue(one)))) {
       const value = this.#values.get(name);
       const lack =
         value === undefined ? undeclaredValueMessage(name, []) : missingValueMessage(value);
@@ -85,12 +130,18 @@ export class ValueResolver {
       values.push([name, effectiveValue(value) ?? null]);
     }
     const services = sorted(used.services).map((name) => ({ name, ports: this.#portsOf(name) }));
-    return { values, services, files };
+    const secrets: SecretRef[] = [];
+    for (const name of sorted(used.secrets)) {
+      const secret = this.#secrets.get(name);
+      if (secret === undefined) return { lack: undeclaredSecretMessage(name, []) };
+      secrets.push(refTo(secret));
+    }
+    return { values, services, files, ...(secrets.length > 0 && { secrets }) };
   }
 
   /** Returns the values and services that a file's templates refer to, or an error if a reference is invalid. */
   #usesOf(file: ConfigFile): ResolvedName {
-    const [values, services] = [new Set<string>(), new Set<string>()];
+    const [values, services, secrets] = [new Set<string>(), new Set<string>(), new Set<string>()];
     for (const { template } of bodiesOf(file)) {
       const found = template === undefined ? { names: [] } : namesIn(template);
       if ('fault' in found) return found;
@@ -99,9 +150,10 @@ export class ValueResolver {
         if ('fault' in meant) return { fault: `in its line ${line}: ${meant.fault}` };
         for (const name of meant.values) values.add(name);
         for (const name of meant.services) services.add(name);
+        for (const name of meant.secrets ?? []) secrets.add(name);
       }
     }
-    return { values: [...values], services: [...services] };
+    return { values: [...values], services: [...services], secrets: [...secrets] };
   }
 
   #portsOf(service: string): ResolvedInputs['services'][number]['ports'] {
@@ -116,7 +168,7 @@ export class ValueResolver {
   #everything(): Known & { readonly numbers: ReadonlyMap<string, number> } {
     const { services, numbers } = this.#sources;
     this.#known ??= {
-      values: [...this.#values.keys()],
+      ...knownNames(this.#values.keys(), this.#secrets.values()),
       services: new Map(services.map(({ name, ports }) => [name, ports.map((one) => one.name)])),
       numbers: new Map(numbers),
     };
@@ -126,6 +178,16 @@ export class ValueResolver {
 
 function sorted(names: readonly string[]): readonly string[] {
   return [...new Set(names)].toSorted(compareText);
+}
+
+/** A new service may wait for a secret that has no value yet, but a service that can already run must not be stopped for one. */
+function unsetSecretError(given: Resolution, was: Service | undefined): Resolution | null {
+  const unsetIn = (of: ResolvedInputs | undefined): SecretRef | undefined =>
+    of?.secrets?.find(({ version }) => version === '');
+  if ('lack' in given || was === undefined || unsetIn(was.given) !== undefined) return null;
+  const name = unsetIn(given)?.name;
+  if (name === undefined) return null;
+  return { lack: `secret ${name} has no value: run \`trellis secret put ${name}\` first` };
 }
 
 /**
@@ -138,12 +200,15 @@ export function withGiven(
 ): Pick<PlanInputs, 'services' | 'lacking'> {
   const supply = new ValueResolver(sources);
   const lacking: string[] = [];
+  const previous = new Map(committed.map((one) => [one.id, one]));
   const services = sources.services.flatMap((service): Service[] => {
-    const given = supply.forService(service);
-    if (given === null) return [service];
-    const needs = Math.max(filesLevel, service.needs ?? 0);
+    const resolved = supply.forService(service);
+    if (resolved === null) return [service];
+    const was = previous.get(service.id);
+    const given = unsetSecretError(resolved, was) ?? resolved;
+    const level = 'secrets' in given ? secretsLevel : filesLevel;
+    const needs = Math.max(level, service.needs ?? 0);
     if (!('lack' in given)) return [{ ...service, given, needs }];
-    const was = committed.find(({ id }) => id === service.id);
     const outcome = was === undefined ? 'does not start' : 'stays as it is';
     lacking.push(`${service.name} ${outcome}: ${given.lack}`);
     return was === undefined ? [] : [{ ...withContainerSettingsOf(was, service), needs }];

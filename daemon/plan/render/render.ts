@@ -8,9 +8,9 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import { firstLevel, knownLevel, snapshotsLevel } from '../../../crdt/levels.ts';
-import type { Service, Storage, ImageEntry } from '../../../crdt/objects.ts';
+import type { Service, Storage, ImageEntry, HealthCheck } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
-import { renderTemplate, type TemplateRef } from '../../../crdt/file/templates.ts';
+import { renderTemplate, renderSecrets, type TemplateRef } from '../../../crdt/file/templates.ts';
 import { virtualAddressOf } from '../../../crdt/addresses/virtual-address.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import { imageOf } from '../rollout/rollout-records.ts';
@@ -44,6 +44,7 @@ import type {
   DesiredView,
   ExclusiveInstance,
 } from '../../../plugins/api.ts';
+import { placeholderOf } from '../../../crdt/files/secrets.ts';
 
 export function renderView(given: RenderInput): DesiredView {
   // Exclude standby instances, which never receive traffic or supply a service's address.
@@ -246,6 +247,7 @@ function renderInstance(
   const instance = `${service.name}-${placement.slot}`;
   const resolve = (ref: TemplateRef): string => resolveRef(ref, service, numbers, input);
   const lease = renderLease(service, input);
+  const secrets = service.given?.secrets;
   const shape = {
     service: service.name,
     serviceId: service.id,
@@ -262,7 +264,10 @@ function renderInstance(
     ),
     ports: service.ports.toSorted((a, b) => compareText(a.name, b.name)),
     resources: service.resources,
-    ...(service.health === undefined ? {} : { health: service.health }),
+    ...(service.health === undefined ? {} : { health: healthOf(service.health, service) }),
+    ...(secrets?.some(({ isVolatile }) => isVolatile) === true && {
+      hasVolatileSecrets: true as const,
+    }),
     dependsOn: [...service.dependsOn, ...sharedOrder(service)],
     stopGraceMs: service.stopGraceMs,
     restart: engineRestart(service, lease !== null),
@@ -287,6 +292,7 @@ function renderInstance(
     isEnabled: service.isEnabled,
     ...(service.publish === undefined ? {} : { publish: service.publish }),
     ...given,
+    ...(secrets !== undefined && { secrets }),
     ...startPolicyOf(service),
     ...turn,
     ...(isJob(service) && turn.run === undefined
@@ -336,12 +342,26 @@ function resolveRef(
     case 'host-meta':
       return input.self.meta[ref.key] ?? '';
     case 'value':
-      return service.given?.values.find(([name]) => name === ref.name)?.[1] ?? '';
+      return (
+        service.given?.values.find(([name]) => name === ref.name)?.[1] ??
+        placeholderIn(service, ref.name, { asValue: true })
+      );
     case 'braces':
       return '{{';
-    case 'unsupported':
-      return '';
+    case 'secret':
+      return placeholderIn(service, ref.name);
   }
+}
+
+function placeholderIn({ given }: Service, name: string, { asValue = false } = {}): string {
+  const secret = given?.secrets?.find((one) => one.name === name && (!asValue || one.isConfig));
+  return secret === undefined ? '' : placeholderOf(secret);
+}
+
+function healthOf(check: HealthCheck, service: Service): HealthCheck {
+  if (check.command === undefined || service.given?.secrets === undefined) return check;
+  const resolve = (name: string): string => placeholderIn(service, name);
+  return { ...check, command: check.command.map((word) => renderSecrets(word, resolve)) };
 }
 
 /**

@@ -16,6 +16,7 @@ import { isDiskFull } from '../images/pull-errors.ts';
 import type { Replacement } from '../rollout/replacement.ts';
 import { cgroupParentOf, createOptions } from './spec.ts';
 import type { ReconcilerParts } from './reconciler-parts.ts';
+import { assertSecretValues } from './secret-values.ts';
 
 interface Parts extends ReconcilerParts {
   readonly replacement: Replacement;
@@ -129,6 +130,7 @@ export class ContainerActions {
     if (!isRetry) situations.settle(name, { state: 'pulling' });
     // Fetch the files and the image first, so that the old container keeps running until its replacement can be
     // created.
+    assertSecretValues(instance, this.#parts.context.secrets);
     await this.#parts.surroundings.given.fetch(instance);
     const imageId = await this.#parts.images.pulls.resolve(instance, () => {
       if (isRetry && !isDiskFull(fault)) situations.settle(name, { state: 'pulling' });

@@ -302,10 +302,13 @@ export class Containers {
     for (const container of leaving) this.#drains.begin(container, drainMsOf(container, view));
     for (const container of unnamed)
       if (!isBusy(servingNameOf(nameOf(container)))) this.#finishRename(container, batch);
-    const due = this.exclusive.dueNow(actions, ({ instance, containerName }, reason) => {
-      this.situations.wait(instance, reason);
-      this.#postponed = [...this.#postponed, containerName];
-    });
+    const due = this.exclusive.dueNow(
+      actions.filter((one) => !this.#mustWaitForSecrets(one)),
+      ({ instance, containerName }, reason) => {
+        this.situations.wait(instance, reason);
+        this.#postponed = [...this.#postponed, containerName];
+      },
+    );
     const concerned = [
       ...actions.flatMap((action) => (action.kind === 'remove' ? [] : action.wanted)),
       ...waiting,
@@ -445,6 +448,17 @@ export class Containers {
     if (joined !== null) return false;
     this.#waitFor(instance, `${awaits}`);
     return true;
+  }
+
+  /** Whether an action would create or start a container without its secrets. A running container is left as it is. */
+  #mustWaitForSecrets(action: Action): boolean {
+    if (action.kind === 'remove' || ['stop', 'unpause', 'repair'].includes(action.kind))
+      return false;
+    const { instance } = action.wanted;
+    const missing = this.#parts.surroundings.given.missingSecrets(instance);
+    if (missing.length > 0)
+      this.situations.wait(instance.instance, `is waiting for secrets: ${missing.join(', ')}`);
+    return missing.length > 0;
   }
 
   #waitFor({ instance }: DesiredInstance, what: string): void {

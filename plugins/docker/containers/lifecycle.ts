@@ -20,6 +20,7 @@ import {
   type CallOptions,
 } from '../engine/calls.ts';
 import type { BaseParts } from '../parts.ts';
+import { withSecretValues } from './secret-values.ts';
 
 /**
  * The maximum number of containers created or started at once. A start mostly waits for the shim, namespaces and the
@@ -99,7 +100,10 @@ export class Lifecycle {
   ): Promise<string> {
     const name = instance.containerName;
     try {
-      return await this.#createContainer(instance, options);
+      return await this.#createContainer(
+        instance,
+        withSecretValues(options, instance, this.#parts.context.secrets),
+      );
     } catch (error) {
       if (statusIn(error) !== 409) throw explainMissing(error, this.hostName);
       const found = await this.#find(instance);

@@ -1,5 +1,10 @@
 /** Converts a desired instance to Docker's container create options. No side effects. */
-import type { ContainerCreateOptions, MountPropagation, MountSettings } from 'dockerode';
+import type {
+  ContainerCreateOptions,
+  MountPropagation,
+  MountSettings,
+  HostConfig,
+} from 'dockerode';
 import { cpuMin, memoryBytesMin } from '../../../crdt/resource-minimums.ts';
 import type { DesiredInstance, DesiredView, PortForwarding } from '../../api.ts';
 import { isHere } from '../../shared/addresses.ts';
@@ -80,8 +85,16 @@ export function createOptions(instance: DesiredInstance, place: Place): Containe
       ...bindsOf(instance),
       ...(place.cgroupParent === null ? {} : { CgroupParent: place.cgroupParent }),
       ...resourceLimits(instance),
+      ...withoutCoreDumps(instance),
     },
   };
+}
+
+function withoutCoreDumps(instance: DesiredInstance): Pick<HostConfig, 'Ulimits'> {
+  if (instance.hasVolatileSecrets !== true) return {};
+  const others = (hostSettings(instance).Ulimits ?? []).filter(({ Name }) => Name !== 'core');
+  // The kernel ignores a limit of 0 when it pipes core dumps to a program. A limit of 1 disables both kinds.
+  return { Ulimits: [...others, { Name: 'core', Soft: 1, Hard: 1 }] };
 }
 
 /**
@@ -141,14 +154,16 @@ export function cgroupParentOf(gate: string, driver: string): string {
   return driver === 'systemd' ? `${gate.replaceAll('-', String.raw`\x2d`)}.slice` : `/${gate}`;
 }
 
-export function resourceLimits({ resources }: DesiredInstance): {
+export function resourceLimits({ resources, hasVolatileSecrets }: DesiredInstance): {
   Memory?: number;
   MemorySwap?: number;
   NanoCpus?: number;
 } {
+  // Docker can only disable swap together with a memory limit, so use one that no host reaches.
+  const unlimited = hasVolatileSecrets === true ? 2 ** 50 : undefined;
   const memoryBytes =
     resources.memoryBytes === undefined
-      ? undefined
+      ? unlimited
       : Math.max(memoryBytesMin, resources.memoryBytes);
   return {
     // Setting `MemorySwap` equal to `Memory` disables swap, so the memory limit is a hard limit.

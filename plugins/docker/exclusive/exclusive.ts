@@ -288,6 +288,7 @@ export class Exclusive {
   control(parts: {
     view: () => DesiredView | null;
     seen: (instance: string) => SeenContainer | null;
+    missingSecrets: (instance: DesiredInstance) => readonly string[];
     /** Returns why the instance's container cannot be created, or null if no problem is known. */
     faultOf: (instance: string) => string | null;
     /** Returns how long creating the container has been failing across all attempts, or 0 if it is not failing. */

@@ -19,6 +19,8 @@ export interface SeenContainer {
 export interface Known {
   view(): DesiredView | null;
   seen(instance: string): SeenContainer | null;
+  /** Returns the names of the secrets that this host lacks for an instance. */
+  missingSecrets?(instance: DesiredInstance): readonly string[];
   /** Returns the address and ports that the instance's container should have on this host. */
   bindOf(instance: DesiredInstance, view: DesiredView): string;
 }
@@ -73,6 +75,9 @@ export function unpreparedReason(
     if (!instance.isEnabled) continue;
     const seen = parts.seen(instance.instance);
     const isThere = seen !== null && isUpToDate(instance, seen, view, parts);
+    const missing = seen?.isRunning === true ? [] : (parts.missingSecrets?.(instance) ?? []);
+    if (missing.length > 0)
+      return `${instance.instance} is waiting for secrets: ${missing.join(', ')}`;
     const fault = isThere ? null : parts.faultOf(instance.instance);
     if (fault !== null) return `cannot create ${instance.instance}: ${fault}`;
     const later = isThere ? undefined : parts.later;

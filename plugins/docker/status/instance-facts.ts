@@ -20,6 +20,7 @@ export const instancesMax = 300;
  */
 const allTextsCharsMax = 60_000;
 const textCharsMax = 4_000;
+const secretsNamedMax = 5;
 
 export interface InstanceFactSources {
   readonly view: DesiredView;
@@ -41,6 +42,7 @@ export interface InstanceFactSources {
    * container runs, because the files can be reloaded.
    */
   revisionOfFiles?(labels: ContainerState['labels']): string | undefined;
+  missingSecrets?(desired: DesiredInstance): readonly string[];
   /** Returns the instance's last revision that failed to become ready, or null if there is none. */
   refusalOf(instance: string): FailedRevision | null;
   /** Whether the instance is draining, so that its traffic should go to other instances. */
@@ -96,8 +98,27 @@ export function instanceFacts(known: InstanceFactSources): InstanceFact[] {
   return truncateMessages(
     [...facts.values()]
       .toSorted((a, b) => (a.instance < b.instance ? -1 : 1))
-      .slice(0, instancesMax),
+      .slice(0, instancesMax)
+      .map((fact) => withMissingSecrets(fact, desired.get(fact.instance), known)),
   );
+}
+
+/** Reports an instance that cannot start or be updated because this host lacks its secrets. */
+function withMissingSecrets(
+  fact: InstanceFact,
+  desired: DesiredInstance | undefined,
+  known: InstanceFactSources,
+): InstanceFact {
+  const isRunning = fact.state === 'running';
+  const isFine =
+    fact.state === 'unknown' || fact.isDone === true || (isRunning && fact.isDue !== true);
+  const missing =
+    desired?.isEnabled !== true || isFine ? [] : (known.missingSecrets?.(desired) ?? []);
+  if (missing.length === 0) return fact;
+  const { lastEnd: _lastEnd, ...rest } = fact;
+  const missingSecrets = missing.slice(0, secretsNamedMax);
+  const reason = `is waiting for secrets: ${missingSecrets.join(', ')}`;
+  return { ...(isRunning ? fact : { ...rest, state: 'waiting' }), reason, missingSecrets };
 }
 
 /**

@@ -324,6 +324,7 @@ export class Observer {
         containers.inPlace.isLeaving(instance) || containers.departures.isLeaving(instance),
       probeOf: (containerId) => this.#health.prober.of(containerId),
       descriptionOf: (labels) => this.#descriptions.of(labels),
+      missingSecrets: (desired) => surroundings.given.missingSecrets(desired),
       hasOtherFiles: (desired) => surroundings.given.isDue(desired),
       revisionOfFiles: (labels) => surroundings.given.takenBy(specKeyOf({ labels }))?.revision,
       refusalOf: (instance) => tries.refusalOf(instance),

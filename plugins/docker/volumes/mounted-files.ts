@@ -1,10 +1,10 @@
 /**
  * Manages the configuration files (the `files` section) that are mounted into containers. Each version of an instance
  * has its own directory, so an old container keeps its content while its replacement is being verified. A record next
- * to the files tracks which content the process has loaded.
+ * to the files tracks which content the process has loaded. Mounts that contain secrets are in memory instead.
  */
 import { chmod, link, mkdir, readdir, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname, join, basename } from 'node:path';
 import type { DesiredInstance, DesiredMount, PluginContext } from '../../api.ts';
 import type { MountedFile } from '../../files-api.ts';
 import {
@@ -20,6 +20,7 @@ import { writeFileAtomic, readJson } from '../../shared/atomic-file.ts';
 import { conflict } from '../engine/errors.ts';
 import { KeyedQueue } from '../queues.ts';
 import type { MountSource } from './mount-source.ts';
+import type { SecretRef } from '../../../crdt/files/secrets.ts';
 
 export type InstanceSpecKey = Pick<DesiredInstance, 'instance' | 'spec'>;
 
@@ -35,21 +36,40 @@ export interface LoadedFiles {
   readonly isTrying?: true;
 }
 
+type Context = Pick<PluginContext, 'stateDir' | 'blobs' | 'secrets'>;
+
 export class MountedFiles implements MountSource {
-  readonly #blobs: PluginContext['blobs'];
+  readonly #context: Context;
   readonly #dir: string;
   readonly #taken = new Map<string, LoadedFiles | null>();
   readonly #verified = new Verified();
   /** Keyed by directory. */
   readonly #work = new KeyedQueue();
 
-  constructor({ stateDir, blobs }: Pick<PluginContext, 'stateDir' | 'blobs'>) {
-    this.#blobs = blobs;
-    this.#dir = join(stateDir, 'given');
+  constructor(context: Context) {
+    this.#context = context;
+    this.#dir = join(context.stateDir, 'given');
   }
 
   #dirOf({ instance, spec }: InstanceSpecKey): string {
     return join(this.#dir, `${instance}.${spec}`);
+  }
+
+  /** Returns the host path of a mount. Mounts are numbered, so that no user input becomes part of the path. */
+  #sourceOf(dir: string, { mount }: MountedFile, all: readonly MountedFile[]): string {
+    const isSecret = secretsIn(all.filter((one) => one.mount === mount)).length > 0;
+    const parent = isSecret ? this.#context.secrets!.directoryOf(basename(dir)) : dir;
+    return join(parent, `mount-${all.findIndex((one) => one.mount === mount)}`);
+  }
+
+  #pathOf(dir: string, file: MountedFile, all: readonly MountedFile[]): string {
+    const source = this.#sourceOf(dir, file, all);
+    return isInDirectory(file) ? join(source, file.name) : source;
+  }
+
+  /** Returns the names of the secrets that this host lacks for an instance. */
+  missingSecrets({ secrets = [] }: Pick<DesiredInstance, 'secrets'>): readonly string[] {
+    return this.#context.secrets?.missing(secrets) ?? [];
   }
 
   /** Returns the record of which configuration files a container has loaded, or null if no files were written for it. */
@@ -92,7 +112,7 @@ export class MountedFiles implements MountSource {
     return files
       .filter((file, index) => files.findIndex(({ mount }) => mount === file.mount) === index)
       .map((file) => ({
-        source: sourceOf(this.#dirOf(instance), file, files),
+        source: this.#sourceOf(this.#dirOf(instance), file, files),
         target: file.mount.replace(/\/$/, ''),
         isReadOnly: isInDirectory(file) || !file.isKept,
       }));
@@ -102,8 +122,10 @@ export class MountedFiles implements MountSource {
   async fetch({ files }: DesiredInstance): Promise<void> {
     if (files?.fault !== undefined)
       throw conflict(files.fault, "fix the file or the host's metadata");
-    for (const { content } of files?.files ?? [])
-      if ('blob' in content) await this.#blobs.fetch(content.blob, {});
+    for (const { content } of files?.files ?? []) {
+      if ('blob' in content) await this.#context.blobs.fetch(content.blob, {});
+      if ('secrets' in content) this.#context.secrets!.contentOf(content);
+    }
   }
 
   /** Writes the files for a stopped container, which reads them when it starts. */
@@ -138,11 +160,14 @@ export class MountedFiles implements MountSource {
     const dir = this.#dirOf(of);
     return this.#work.run(dir, async () => {
       for (const [index, file] of files.entries()) {
-        const path = pathOf(dir, file, files);
+        const path = this.#pathOf(dir, file, files);
         const isSame = before[index]?.hash === file.hash;
         if (file.isKept && isSame && (await statOf(path))?.isFile() === true) continue;
         await this.#repair(path, file);
       }
+      const secrets = secretsIn(files);
+      if (secrets.length > 0 && !secrets.some(({ isVolatile }) => isVolatile))
+        await this.#context.secrets!.saveForBoot(basename(dir));
     });
   }
 
@@ -152,8 +177,10 @@ export class MountedFiles implements MountSource {
     return this.#work.run(dir, async () => {
       const { files = [], isTrying } = this.takenBy(of) ?? {};
       const messages: string[] = [];
-      for (const file of isTrying === true ? [] : files) {
-        const drift = file.isKept ? null : await this.#repair(pathOf(dir, file, files), file);
+      const isComplete = this.missingSecrets({ secrets: secretsIn(files) }).length === 0;
+      // After a reboot, files with volatile secrets are written when the container starts.
+      for (const file of isTrying === true || !isComplete ? [] : files) {
+        const drift = file.isKept ? null : await this.#repair(this.#pathOf(dir, file, files), file);
         if (drift !== null)
           messages.push(`restored file ${file.name} of ${of.instance}: it ${drift}`);
       }
@@ -164,7 +191,7 @@ export class MountedFiles implements MountSource {
   /** Repairs a file and returns how it differed, or null if it was intact. */
   #repair(path: string, file: MountedFile): Promise<string | null> {
     return this.#verified.drift(path, file.hash, async () => {
-      const wanted = await writableOf(file, this.#blobs);
+      const wanted = await writableOf(file, this.#context);
       if (!isInDirectory(file)) return await repairSingleFile(path, wanted);
       const drift = await driftOf(path, wanted);
       if (drift === null) return null;
@@ -187,7 +214,11 @@ export class MountedFiles implements MountSource {
       const dir = join(this.#dir, name);
       if (kept.has(dir) || this.#work.isBusy(dir)) continue;
       this.#verified.forget(dir);
-      await this.#work.run(dir, () => rm(dir, { recursive: true, force: true }));
+      this.#verified.forget(this.#context.secrets?.directoryOf(name) ?? dir);
+      await this.#work.run(dir, async () => {
+        await this.#context.secrets?.remove(name);
+        await rm(dir, { recursive: true, force: true });
+      });
     }
   }
 
@@ -202,14 +233,8 @@ function isInDirectory({ mount }: MountedFile): boolean {
   return mount.endsWith('/');
 }
 
-/** Returns the host path of a mount. Mounts are numbered, so that no user input becomes part of the path. */
-function sourceOf(dir: string, { mount }: MountedFile, all: readonly MountedFile[]): string {
-  return join(dir, `mount-${all.findIndex((one) => one.mount === mount)}`);
-}
-
-function pathOf(dir: string, file: MountedFile, all: readonly MountedFile[]): string {
-  const source = sourceOf(dir, file, all);
-  return isInDirectory(file) ? join(source, file.name) : source;
+function secretsIn(files: readonly MountedFile[]): readonly SecretRef[] {
+  return files.flatMap(({ content }) => ('secrets' in content ? content.secrets : []));
 }
 
 /**

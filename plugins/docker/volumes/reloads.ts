@@ -114,6 +114,7 @@ export class Reloads {
       container.state !== 'exited'
     )
       return;
+    if (this.#given.missingSecrets(instance).length > 0) return;
     const failed = this.#failed.get(name);
     const nowMs = this.#parts.context.clock.monotonicMs();
     if (failed !== undefined && nowMs - failed.atMs < retryMs) throw failed.error;

@@ -111,7 +111,7 @@ class HostFiles {
     const isSame = known?.hash === file.hash;
     if (isSame && file.isKept && found !== null) return null;
     const drift = await this.#verified.drift(path, file.hash, async () => {
-      const wanted = await writableOf(file, this.#context.blobs);
+      const wanted = await writableOf(file, this.#context);
       const differs = await driftOf(path, wanted);
       if (differs === null) return null;
       if (await escapesThroughLink(dirname(path), resolveLinks))

@@ -9,13 +9,12 @@ import type { NodeApi } from '../../../daemon/node-api.ts';
 import { usersOf } from '../../../daemon/plan/files/planned-files.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
-import { rowOf } from '../../../daemon/operations/history/past-edits.ts';
-import { envDoc, nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
-import { createYielder } from '../../../daemon/operations/yielding.ts';
 import { editValueOrFile } from './file-edits.ts';
 import type { ValueRow } from './files-answers.ts';
 import { valueParam } from '../../../daemon/operations/desired/file-edits.ts';
+import { authorsOf } from '../../../daemon/operations/history/authors.ts';
 
 export const configOperations: readonly Operation[] = [
   handle(commands['config ls'], (context, given) => {
@@ -52,12 +51,25 @@ export const configOperations: readonly Operation[] = [
 
 function findValue(node: NodeApi, name: string): ConfigValue {
   const value = node.envView().values.get(name);
+  if (node.envView().secrets.get(name)?.isConfig === true)
+    throw new ClusterError('CONFLICT', {
+      reason: `${name} is a secret, so its value is never shown`,
+      todo: `set it with \`trellis secret put ${name}\``,
+    });
   if (value !== undefined) return value;
   throw new ClusterError('NOT_FOUND', { kind: 'declared value', name, list: 'trellis config ls' });
 }
 
 async function rowsOf(node: NodeApi, values: readonly ConfigValue[]): Promise<ValueRow[]> {
-  const setters = await settersOf(node, values);
+  const setters = await authorsOf(
+    node,
+    values.flatMap(({ id, own, default: text }) => {
+      const value = own ?? text;
+      return value === undefined
+        ? []
+        : { object: id, pointer: own === undefined ? '/default' : ownPointer, value };
+    }),
+  );
   const inputs = node.planInputs();
   return values.map((value) => ({
     name: value.name,
@@ -75,36 +87,4 @@ function originOf(value: ConfigValue): ValueRow['from'] {
   if (value.own !== undefined) return 'environment';
   if (value.default !== undefined) return 'default';
   return effectiveValue(value) === null ? 'unset' : 'missing';
-}
-
-/**
- * For each configuration value, finds who set it and when, from the newest change that wrote its current content. If
- * changes were concurrent, that is the one that won.
- */
-async function settersOf(
-  node: NodeApi,
-  values: readonly ConfigValue[],
-): Promise<ReadonlyMap<string, ValueRow['setBy']>> {
-  const open = new Map(
-    values.flatMap(({ id, own, default: text }) => {
-      const leaf =
-        own === undefined ? { pointer: '/default', text } : { pointer: ownPointer, text: own };
-      return leaf.text === undefined ? [] : [[id as string, leaf] as const];
-    }),
-  );
-  const found = new Map<string, ValueRow['setBy']>();
-  const turn = createYielder();
-  for (const edit of node.past.edits()) {
-    if (open.size === 0) break;
-    if (edit.doc !== envDoc(node)) continue;
-    for (const { object, pointer, value } of node.past.writes(edit)) {
-      const leaf = open.get(object);
-      if (leaf?.pointer !== pointer || leaf.text !== value) continue;
-      const { operator, at, hash } = rowOf(node, edit);
-      found.set(object, { operator, at, edit: hash });
-      open.delete(object);
-    }
-    await turn(edit.opCount);
-  }
-  return found;
 }

@@ -4,7 +4,7 @@ import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { hasBody, type ConfigFile, type FileBody } from '../../../crdt/files/model.ts';
 import { fileNameError } from '../../../crdt/files/names.ts';
-import { resolveName } from '../../../crdt/files/references.ts';
+import { resolveName, knownNames } from '../../../crdt/files/references.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { inlineError } from '../../../crdt/kinds/file-body.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
@@ -133,9 +133,9 @@ function bodyOf(node: NodeApi, { name, text, blob, as }: NewBody): FileBody {
 function templateError(node: NodeApi, template: string): string | null {
   const found = namesIn(template);
   if ('fault' in found) return found.fault;
-  const { values, services } = node.envView();
+  const { values, secrets, services } = node.envView();
   const known = {
-    values: [...values.keys()],
+    ...knownNames(values.keys(), secrets.values()),
     services: new Map(
       [...services].map(([name, { ports }]) => [name, ports.map((one) => one.name)]),
     ),

@@ -113,6 +113,7 @@ export async function startWorld(
     dialAt: () => undefined,
     login: (request) => logins.login(request),
     begin: (login, isKept) => logins.begin(login, isKept),
+    unlocked: (seed) => logins.unlocked(seed),
     enter: (request) => logins.enter(request),
     openBrowserSession: (loginKey) => logins.openBrowserSession(loginKey),
     webPage: () => ({ addresses: ['127.0.0.1:8443'], fingerprint: 'AB:CD' }),

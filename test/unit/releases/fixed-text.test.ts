@@ -25,7 +25,7 @@ test('displays the text of a progress line whose code is unknown', () => {
 });
 
 test('keeps the messages about missing values that are part of plan inputs', () => {
-  const known = { values: [], services: new Map([['db', ['sql']]]) };
+  const known = { values: [], secrets: [], services: new Map([['db', ['sql']]]) };
   const paths = ['config.color', 'services.web', 'services.db.ports.http'];
   expect(paths.map((path) => resolveName(path.split('.'), known))).toEqual([
     { fault: 'there is no value named color; declare it under config' },

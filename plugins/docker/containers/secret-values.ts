@@ -1,0 +1,37 @@
+/** Puts the values of secrets into the request that creates a container. Everywhere else they are placeholders. */
+import type { ContainerCreateOptions } from 'dockerode';
+import { replacePlaceholders } from '../../../crdt/files/secrets.ts';
+import type { DesiredInstance, PluginContext } from '../../api.ts';
+
+/** Throws CONFLICT if a value is missing or is not text. */
+export function withSecretValues(
+  options: ContainerCreateOptions,
+  { secrets }: DesiredInstance,
+  source: PluginContext['secrets'],
+): ContainerCreateOptions {
+  if (secrets === undefined) return options;
+  const fill = (texts: readonly string[]): string[] =>
+    texts.map((text) => replacePlaceholders(text, secrets, (secret) => source!.textOf(secret)));
+  const { Env, Cmd, Healthcheck } = options;
+  return {
+    ...options,
+    ...(Env !== undefined && { Env: fill(Env) }),
+    ...(Cmd !== undefined && { Cmd: fill(Cmd) }),
+    ...(Healthcheck?.Test !== undefined && {
+      Healthcheck: { ...Healthcheck, Test: fill(Healthcheck.Test) },
+    }),
+  };
+}
+
+/** Throws like `withSecretValues` would, so that the old container can keep running. */
+export function assertSecretValues(
+  instance: DesiredInstance,
+  source: PluginContext['secrets'],
+): void {
+  const Cmd = [
+    ...Object.values(instance.env),
+    ...instance.command,
+    ...(instance.health?.command ?? []),
+  ];
+  withSecretValues({ Cmd }, instance, source);
+}

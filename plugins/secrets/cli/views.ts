@@ -1,0 +1,62 @@
+/** Formats the output of the `secret` commands. */
+import { count } from '../../../crdt/listed.ts';
+import { listView, recordTable, when } from '../../../daemon/cli/layout.ts';
+import type { ViewContext } from '../../../daemon/cli/view.ts';
+import { editedText, planLines } from '../../../daemon/cli/views/parts.ts';
+import type { SecretChange, SecretRow, VaultAnswer } from '../operations/answers.ts';
+
+export const secretTable = listView<SecretRow>(
+  'no secrets; create one with `trellis secret put NAME`',
+  (row, style) => ({
+    NAME: row.name,
+    VERSION: row.version?.slice(0, 8) ?? style.bad('no value'),
+    TYPE: [
+      row.isVolatile ? 'volatile' : 'persistent',
+      ...(row.generate === null ? [] : [row.isPerHost ? 'generated per host' : 'generated']),
+    ].join(', '),
+    SET: row.setBy === null ? '' : `${when(row.setBy.at)} by ${row.setBy.operator}`,
+    'USED BY': row.usedBy.join(', '),
+    '':
+      row.waitingHosts.length > 0
+        ? style.warn(`not yet on ${row.waitingHosts.join(', ')}`)
+        : row.description.replaceAll(/\s+/g, ' '),
+  }),
+);
+
+export function changeText(data: SecretChange, { style }: ViewContext): string {
+  const { planned = null, dryRun, secrets, storedOn, notStoredOn } = data;
+  const changed = secrets.filter(({ isChanged }) => isChanged);
+  if (changed.length === 0)
+    return secrets.length === 1
+      ? `secret ${secrets[0]?.name} already has this value`
+      : 'no value has changed';
+  const lines = planned === null ? [] : planLines(planned, style);
+  if (dryRun === true) return [...lines, 'dry run: nothing was changed'].join('\n');
+  const later = `; ${notStoredOn.join(', ')} will fetch ${changed.length === 1 ? 'it' : 'them'} later`;
+  const stored = `stored ${count(changed.length, 'value')} in the vault on ${storedOn.join(', ')}`;
+  return [
+    ...lines,
+    ...(storedOn.length === 0
+      ? []
+      : [notStoredOn.length === 0 ? stored : style.warn(stored + later)]),
+    editedText(data, style, lines.length === 0 ? [] : (planned?.warnings ?? [])),
+  ].join('\n');
+}
+
+const vaultStates: Readonly<Record<VaultAnswer['state'], string>> = {
+  open: 'The vault is open.',
+  closed:
+    'The vault is closed because its hosts have rebooted. Run `trellis login` on any host to open it.',
+  offline: 'All hosts that have the vault are offline.',
+  empty: 'The vault is empty.',
+};
+
+export function vaultText({ state, hosts }: VaultAnswer, { style }: ViewContext): string {
+  const rows = hosts.map((host) => ({
+    HOST: host.name,
+    STATE: host.state === 'open' ? style.good('open') : style.warn(host.state),
+    VERSIONS: String(host.stored),
+    '': host.isFormer ? 'no longer a vault host; it is handing over its values' : host.reason,
+  }));
+  return `${vaultStates[state]}\n\n${recordTable(rows, style)}`.trimEnd();
+}

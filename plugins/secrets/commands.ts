@@ -1,0 +1,138 @@
+/** Commands for managing secrets. None of them shows a value. */
+import { command, section, typed } from '../../daemon/cli/command.ts';
+import {
+  editFlags,
+  reads,
+  rolloutFlags,
+  changes,
+  confirmDryRun,
+  mutation,
+} from '../../daemon/cli/flags.ts';
+import { edited } from '../../daemon/cli/views/edits.ts';
+import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import { changeText, secretTable, vaultText } from './cli/views.ts';
+import type { SecretChange, SecretRow, VaultAnswer } from './operations/answers.ts';
+
+const secretName = { name: 'NAME', param: 'name', complete: 'secret', min: 1, max: 200 } as const;
+
+const volatileFlag = {
+  name: 'volatile',
+  kind: 'boolean',
+  summary: 'Create a secret that hosts keep only in memory',
+} as const;
+
+export default section('desired state', {
+  'secret ls': command({
+    summary: 'List secrets, their versions and what uses them',
+    ...reads,
+    examples: ['trellis secret ls'],
+    answer: typed<readonly SecretRow[]>(),
+    view: secretTable,
+  }),
+  'secret put': command({
+    summary: 'Set the value of a secret and update the services that use it',
+    about:
+      'The value is read from FILE, from standard input, or from a prompt, and may have up to 64 kB. A single line loses its final line feed unless you use --exact. Creates the secret if it does not exist.',
+    ...changes,
+    positionals: [
+      secretName,
+      { name: 'FILE', param: 'file', complete: 'file', isOptional: true, only: 'cli' },
+    ],
+    flags: [
+      volatileFlag,
+      {
+        name: 'exact',
+        kind: 'boolean',
+        summary: 'Store the input unchanged, including a final line feed',
+        only: 'cli',
+      },
+      // The audit log redacts parameters that have `secret` in their name.
+      { name: 'secret-value', kind: 'string', summary: 'The value', isRequired: true, only: 'api' },
+      {
+        name: 'encoding',
+        kind: 'string',
+        summary: 'The encoding of `secretValue`',
+        choices: ['utf8', 'base64'],
+        default: 'utf8',
+        only: 'api',
+      },
+      ...rolloutFlags,
+    ],
+    examples: [
+      'trellis secret put db-password',
+      'trellis secret put tls-key key.pem --volatile --wait',
+    ],
+    answer: typed<SecretChange>(),
+    view: changeText,
+    handler: () => import('./cli/put.ts'),
+  }),
+  'secret import': command({
+    summary: 'Set several secrets from a file of NAME=value lines',
+    about:
+      "FILE has the format of a Compose `.env` file, or is '-' for standard input. All values are rolled out together.",
+    ...changes,
+    positionals: [{ name: 'FILE', param: 'file', complete: 'file', only: 'cli' }],
+    flags: [
+      {
+        name: 'prefix',
+        kind: 'string',
+        value: 'TEXT',
+        summary: 'Text to put before each name',
+        only: 'cli',
+      },
+      volatileFlag,
+      ...rolloutFlags,
+    ],
+    examples: ['trellis secret import production.env --prefix shop.'],
+    answer: typed<SecretChange>(),
+    view: changeText,
+    handler: () => import('./cli/import.ts'),
+  }),
+  'secret renew': command({
+    summary: 'Generate new values for secrets that are declared with `generate`',
+    ...changes,
+    positionals: [{ ...secretName, param: 'names', isMany: true, countMin: 1, countMax: 1_000 }],
+    flags: rolloutFlags,
+    examples: ['trellis secret renew session-key --wait'],
+    answer: typed<SecretChange>(),
+    view: changeText,
+  }),
+  'secret rollback': command({
+    summary: 'Restore the previous value of a secret',
+    ...changes,
+    positionals: [secretName],
+    flags: rolloutFlags,
+    examples: ['trellis secret rollback db-password --wait'],
+    answer: typed<SecretChange>(),
+    view: changeText,
+  }),
+  'secret rm': command({
+    summary: 'Remove a secret that was created with `trellis secret put`',
+    about: 'The vault keeps the value for a day, during which the removal can be undone.',
+    ...changes,
+    positionals: [secretName],
+    flags: editFlags,
+    examples: ['trellis secret rm old-token'],
+    answer: typed<EditAnswer>(),
+    view: edited,
+    confirm: confirmDryRun,
+  }),
+  'secret vault': command({
+    summary: 'Show which hosts keep the vault and whether it is open',
+    ...reads,
+    examples: ['trellis secret vault'],
+    answer: typed<VaultAnswer>(),
+    view: vaultText,
+  }),
+  'secret store': command({
+    summary: "Add values to this host's vault files; other hosts call this",
+    ...mutation('operator'),
+    answer: typed<readonly string[]>(),
+  }),
+  'secret compare': command({
+    summary: 'Check whether stored versions have the given values; other hosts call this',
+    ...reads,
+    access: 'operator',
+    answer: typed<readonly (boolean | null)[]>(),
+  }),
+});

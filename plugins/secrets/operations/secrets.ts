@@ -1,0 +1,182 @@
+/** `trellis secret …`: lists secrets, changes their values, and updates the services that use them. */
+import { z } from 'zod';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { secretNameError, type Secret } from '../../../crdt/files/secrets.ts';
+import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
+import { firstOf } from '../../../crdt/listed.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { newFileErrors, versionPuts } from '../../../daemon/operations/desired/file-edits.ts';
+import { removeObject } from '../../../daemon/operations/desired/remove-objects.ts';
+import { tryDocument } from '../../../daemon/operations/edit-document.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { authorsOf } from '../../../daemon/operations/history/authors.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
+import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
+import { changeServices, type Change } from '../../../daemon/operations/services/service-change.ts';
+import commands from '../commands.ts';
+import { usersBySecret } from '../users.ts';
+import { hostStatuses, isOnline } from '../vault/status.ts';
+import type { SecretChange, SecretRow } from './answers.ts';
+import { decodeValue, prepareValues, type PreparedValues } from './new-values.ts';
+
+const importedMax = 1_000;
+
+export const secretOperations: readonly Operation[] = [
+  handle(commands['secret ls'], (context, given) => rowsOf(nodeOf(context, given))),
+  handle(commands['secret put'], (context, given) => {
+    const value = decodeValue(given.name, given.secretValue, given.encoding);
+    return putValues(context, given, new Map([[given.name, value]]));
+  }),
+  handle(commands['secret import'], {
+    params: {
+      secrets: z
+        .record(z.string(), z.string())
+        .refine(
+          (all) => Object.keys(all).length <= importedMax,
+          `has more than ${importedMax} entries`,
+        ),
+    },
+    run: (context, given) => {
+      const values = Object.entries(given.secrets).map(
+        ([name, text]) => [name, decodeValue(name, text, 'utf8')] as const,
+      );
+      return putValues(context, given, new Map(values));
+    },
+  }),
+  handle(commands['secret renew'], async (context, given) => {
+    const secrets = [...new Set(given.names)].map((name) =>
+      findSecret(nodeOf(context, given), name),
+    );
+    const manual = secrets.find(({ generate }) => generate === undefined);
+    if (manual !== undefined)
+      throw new ClusterError('CONFLICT', {
+        reason: `secret ${manual.name} is not generated`,
+        todo: `set a new value with \`trellis secret put ${manual.name}\``,
+      });
+    const values = secrets.map((secret) => ({ secret, value: null }));
+    return await change(context, given, 'renew', await prepareValues(context, values, 'store'));
+  }),
+  handle(commands['secret rollback'], (context, given) => {
+    const secret = findSecret(nodeOf(context, given), given.name);
+    const { name, previous } = secret;
+    if (previous === undefined)
+      throw new ClusterError('CONFLICT', {
+        reason: `secret ${name} has no previous value`,
+        todo: `set a new value with \`trellis secret put ${name}\``,
+      });
+    return change(context, given, 'roll back', {
+      secrets: [{ name, version: previous, isChanged: true }],
+      puts: versionPuts(secret, previous),
+      write: () => Promise.resolve({ storedOn: [], notStoredOn: [] }),
+    });
+  }),
+  handle(commands['secret rm'], (context, given) =>
+    removeObject(context, given, { kind: 'secret', name: given.name }),
+  ),
+];
+
+function findSecret(node: NodeApi, name: string): Secret {
+  const secret = node.envView().secrets.get(name);
+  if (secret !== undefined) return secret;
+  throw new ClusterError('NOT_FOUND', { kind: 'secret', name, list: 'trellis secret ls' });
+}
+
+/** Sets the values of secrets, and creates those that no file has declared. */
+async function putValues(
+  context: OperationContext,
+  given: Change & { readonly volatile: boolean },
+  values: ReadonlyMap<string, Uint8Array>,
+): Promise<SecretChange> {
+  const node = nodeOf(context, given);
+  const newId = objectIds(context, node);
+  const created: LeafPut[] = [];
+  const all = [...values].map(([name, value]) => {
+    const known = node.envView().secrets.get(name);
+    refuseUnsuitable(name, known, given.volatile);
+    if (known !== undefined) return { secret: known, value };
+    const spec = { name, ...(given.volatile && { isVolatile: true as const }) };
+    const id = newId('secret', name);
+    for (const [pointer, leaf] of objectToLeaves('secret', { ...spec, source: commandSource }))
+      created.push({ object: id, pointer, value: leaf });
+    created.push({ object: 'names', pointer: pointerOf('secret', name), value: id });
+    return { secret: { id, ...spec }, value };
+  });
+  const prepared = await prepareValues(context, all, 'store');
+  return await change(context, given, 'set', { ...prepared, puts: [...created, ...prepared.puts] });
+}
+
+function refuseUnsuitable(name: string, known: Secret | undefined, isVolatile: boolean): void {
+  // The name is not repeated, because it may be a value that was typed in the wrong place.
+  const fault = secretNameError(name);
+  if (fault !== null) throw new ClusterError('INVALID', { reason: `a secret's name ${fault}` });
+  if (known?.isPerHost === true)
+    throw new ClusterError('CONFLICT', {
+      reason: `secret ${name} is generated for each host`,
+      todo: `generate new values with \`trellis secret renew ${name}\``,
+    });
+  if (known !== undefined && isVolatile && known.isVolatile !== true)
+    throw new ClusterError('CONFLICT', {
+      reason: `secret ${name} already exists and is persistent`,
+      todo: 'declare it with `volatile: true` in a file, and apply that file first',
+    });
+}
+
+/** Stores prepared values, records their versions, and rolls them out. */
+async function change(
+  context: OperationContext,
+  given: Change,
+  verb: string,
+  { secrets, puts, write }: PreparedValues,
+): Promise<SecretChange> {
+  const node = nodeOf(context, given);
+  const names = secrets.map(({ name }) => name);
+  const message = `${verb} secret ${firstOf(names)}`.slice(0, 400);
+  const after = viewAfter(node, puts);
+  const reason = newFileErrors(node, after);
+  if (reason !== '') throw new ClusterError('INVALID', { reason });
+  // Check the feature level and the permissions before a value leaves this host.
+  tryDocument(context, { message, puts });
+  const stored = given.dryRun ? { storedOn: [], notStoredOn: [] } : await write();
+  const users = usersBySecret(node.planInputs({ view: after, without: null }));
+  const services = [...new Set(names.flatMap((name) => users.get(name) ?? []))].flatMap(
+    (name) => after.services.get(name) ?? [],
+  );
+  const answer = await changeServices(context, given, { services, message, also: puts }, () => []);
+  return { ...answer, secrets, ...stored };
+}
+
+async function rowsOf(node: NodeApi): Promise<readonly SecretRow[]> {
+  const secrets = [...node.envView().secrets.values()].toSorted((a, b) =>
+    a.name < b.name ? -1 : 1,
+  );
+  const authors = await authorsOf(
+    node,
+    secrets.flatMap(({ id, version }) =>
+      version === undefined ? [] : { object: id, pointer: '/version', value: version },
+    ),
+  );
+  const users = usersBySecret(node.planInputs());
+  const statuses = hostStatuses(node).toSorted((a, b) => (a.host.name < b.host.name ? -1 : 1));
+  const waiting = statuses.filter(({ host, missing }) => isOnline(host) && missing.length > 0);
+  const vault = statuses.filter(({ isVault, stored }) => isVault && stored > 0);
+  return secrets.map(({ id, name, version, source, ...secret }) => ({
+    name,
+    version: version ?? null,
+    previous: secret.previous ?? null,
+    isVolatile: secret.isVolatile === true,
+    isPerHost: secret.isPerHost === true,
+    generate: secret.generate ?? null,
+    description: secret.description ?? '',
+    setBy: authors.get(id) ?? null,
+    usedBy: users.get(name) ?? [],
+    waitingHosts: waiting.flatMap(({ host, missing }) => (missing.includes(name) ? host.name : [])),
+    storedOn: vault.flatMap(({ host, lacking }) =>
+      version === undefined || lacking.includes(name) ? [] : host.name,
+    ),
+    source,
+  }));
+}

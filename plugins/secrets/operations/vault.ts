@@ -1,0 +1,72 @@
+/** Shows the state of the vault, and implements the calls with which other hosts use this host's vault files. */
+import { z } from 'zod';
+import { secretBytesMax } from '../../../crdt/files/secrets.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { memberOf } from '../../../daemon/operations/member-access.ts';
+import type { Operation } from '../../../daemon/operations/operation.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import commands from '../commands.ts';
+import { createEntry } from '../vault/entry.ts';
+import { vaultHosts } from '../vault/needs.ts';
+import { secretStoreKey } from '../vault/secret-store.ts';
+import { hostStatuses, isOnline, vaultState, type HostStatus } from '../vault/status.ts';
+import type { VaultAnswer } from './answers.ts';
+
+const name = z.string().max(200);
+const value = z.base64().max(Math.ceil(secretBytesMax / 3) * 4);
+const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'base64');
+
+export function vaultOperations(tools: HostTools): readonly Operation[] {
+  return [
+    handle(commands['secret vault'], (context, given) => {
+      const node = memberOf(context, given);
+      const statuses = hostStatuses(node);
+      const current = vaultHosts(node, context.leases) ?? [];
+      const holders = statuses.flatMap(({ host, stored }) => (stored > 0 ? host : []));
+      const all = new Map([...current, ...holders].map((host) => [host.id, host]));
+      const hosts = [...all.values()].map((host): VaultAnswer['hosts'][number] => {
+        const status = statuses.find((one) => one.host.id === host.id);
+        return {
+          name: host.name,
+          state: isOnline(host) ? stateOf(status) : 'offline',
+          stored: status?.stored ?? 0,
+          isFormer: current.length > 0 && !current.some(({ id }) => id === host.id),
+          reason: status?.reason ?? '',
+        };
+      });
+      return {
+        state: vaultState(statuses),
+        hosts: hosts.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
+      };
+    }),
+    handle(commands['secret store'], {
+      params: {
+        secrets: z.array(
+          z.object({ name, salt: z.base64().length(44), value, isVolatile: z.boolean() }),
+        ),
+      },
+      run: async (_context, { secrets }) => {
+        const entries = secrets.map((one) =>
+          createEntry(one.name, bytesOf(one.value), bytesOf(one.salt)),
+        );
+        const volatile = new Set(
+          entries.flatMap(({ id }, i) => (secrets[i]?.isVolatile ? id : [])),
+        );
+        await tools.plugin(secretStoreKey).add(entries, volatile);
+        return entries.map(({ id }) => id);
+      },
+    }),
+    handle(commands['secret compare'], {
+      params: { secrets: z.array(z.object({ name, version: z.string().max(32), value })) },
+      run: (_context, { secrets }) =>
+        secrets.map((one) =>
+          tools.plugin(secretStoreKey).hasValue(one.version, bytesOf(one.value)),
+        ),
+    }),
+  ];
+}
+
+function stateOf(status: HostStatus | undefined): 'open' | 'closed' | 'incomplete' {
+  if (status === undefined) return 'open';
+  return status.locked > 0 ? 'closed' : status.lacking.length > 0 ? 'incomplete' : 'open';
+}

@@ -1,0 +1,45 @@
+/**
+ * Encrypts with age for Ed25519 keys, which are converted to X25519 as age does for SSH keys. Operators, hosts and the
+ * recovery key therefore need no additional keys. Import this file only when it is needed, because it uses memory.
+ */
+import { ed25519 } from '@noble/curves/ed25519.js';
+import { bech32 } from '@scure/base';
+import { Decrypter, Encrypter } from 'age-encryption';
+
+export function encrypt(data: Uint8Array, publicKeys: readonly Uint8Array[]): Promise<Uint8Array> {
+  const encrypter = new Encrypter();
+  for (const key of publicKeys)
+    encrypter.addRecipient(bech32.encodeFromBytes('age', ed25519.utils.toMontgomery(key)));
+  return encrypter.encrypt(data);
+}
+
+export function identityOf(seed: Uint8Array): string {
+  const key = ed25519.utils.toMontgomerySecret(seed);
+  return bech32.encodeFromBytes('AGE-SECRET-KEY-', key).toUpperCase();
+}
+
+/** Rejects if the file is damaged or was not encrypted for this key. */
+export function decrypt(file: Uint8Array, seed: Uint8Array): Promise<Uint8Array> {
+  const decrypter = new Decrypter();
+  decrypter.addIdentity(identityOf(seed));
+  return decrypter.decrypt(file);
+}
+
+/** Returns the part of a file that lists its recipients. It is useless without the rest of the file. */
+export function headerOf(file: Uint8Array): Uint8Array {
+  const bytes = Buffer.from(file);
+  return bytes.subarray(0, bytes.indexOf('\n', bytes.indexOf('\n--- ') + 1) + 1);
+}
+
+/** Returns the key that decrypts one file. Rejects if the file was not encrypted for this seed. */
+export function fileKeyOf(header: Uint8Array, seed: Uint8Array): Promise<Uint8Array> {
+  const decrypter = new Decrypter();
+  decrypter.addIdentity(identityOf(seed));
+  return decrypter.decryptHeader(header);
+}
+
+export function decryptWithFileKey(file: Uint8Array, fileKey: Uint8Array): Promise<Uint8Array> {
+  const decrypter = new Decrypter();
+  decrypter.addIdentity({ unwrapFileKey: () => fileKey });
+  return decrypter.decrypt(file);
+}

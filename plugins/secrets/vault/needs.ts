@@ -1,0 +1,77 @@
+/** Decides which hosts keep the vault, and which values each host needs and may receive. */
+import { compareText } from '../../../crdt/codec.ts';
+import { refTo, versionPattern, type SecretRef } from '../../../crdt/files/secrets.ts';
+import type { HostId } from '../../../crdt/ids.ts';
+import type { EnvView, HostView } from '../../../crdt/model.ts';
+import type { LeaseApi } from '../../../daemon/exclusive/api.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { CommittedPlan, NodeApi } from '../../../daemon/node-api.ts';
+import { secretsByRole, secretsOfHost } from '../../../daemon/plan/files/host-secrets.ts';
+import { entryIdOf } from './entry.ts';
+
+const vaultHostsMin = 3;
+
+/**
+ * Returns the hosts that keep every value: the voters, topped up to three hosts. Returns null if the environment has
+ * voters but this host's guard has not said which.
+ */
+export function vaultHosts(
+  node: NodeApi,
+  leases: Pick<LeaseApi, 'status' | 'facts'> | null,
+): readonly HostView[] | null {
+  const voters = leases?.status()?.chosen?.config.voters;
+  if (voters === undefined && leases?.facts().some(({ fact }) => fact.chosen !== null)) return null;
+  const members = envMembers(node);
+  const willing = members.filter(({ meta }) => meta['voter'] !== 'never');
+  const isVoter = ({ id }: HostView): boolean => voters?.includes(id) === true;
+  const ranked = (willing.length > 0 ? willing : members).toSorted(
+    (a, b) => Number(isVoter(b)) - Number(isVoter(a)) || compareText(a.id, b.id),
+  );
+  return ranked.slice(0, Math.max(vaultHostsMin, ranked.filter(isVoter).length));
+}
+
+/** Lists the secrets that the committed plan gives to a host, including those that have no value yet. */
+export function secretsFor(node: NodeApi, host: HostId): readonly SecretRef[] {
+  const committed = node.committedPlan();
+  return committed?.isAccepted === true ? secretsOfHost(committed.inputs, host) : [];
+}
+
+/** Returns the values that a host may receive, by entry ID. */
+export function entriesFor(node: NodeApi, host: HostId): ReadonlyMap<string, SecretRef> {
+  const withValue = secretsFor(node, host).filter(({ version }) => version !== '');
+  return new Map(withValue.map((secret) => [entryIdOf(secret), secret]));
+}
+
+/** The versions that the vault must keep, with the name of each secret and whether any use of it is volatile. */
+export type Versions = ReadonlyMap<string, Pick<SecretRef, 'name' | 'isVolatile'>>;
+
+const known = new WeakMap<EnvView, { plan: CommittedPlan | null; versions: Versions }>();
+
+export function versionsInUse(node: NodeApi): Versions {
+  const [view, plan] = [node.envView(), node.committedPlan()];
+  const cached = known.get(view);
+  if (cached?.plan === plan) return cached.versions;
+  const declared = [...view.secrets.values(), ...(plan?.inputs.secrets ?? [])];
+  const losers = view.secrets.size === 0 ? [] : node.conflicts();
+  const all = [
+    ...declared.flatMap((one) => [refTo(one), { ...refTo(one), version: one.previous ?? '' }]),
+    ...(plan === null ? [] : [...secretsByRole(plan.inputs).values()].flat()),
+    // Keep both sides of a conflict, because an operator may choose either.
+    ...losers.flatMap(({ object, values }) =>
+      declared
+        .filter(({ id }) => id === object)
+        .flatMap((one) => values.map(({ value }) => ({ ...refTo(one), version: String(value) }))),
+    ),
+  ].filter(({ version }) => versionPattern.test(version));
+  const volatile = new Set(all.flatMap(({ name, isVolatile }) => (isVolatile ? name : [])));
+  // The declaration decides, so that a secret can become persistent again.
+  for (const { name, isVolatile } of view.secrets.values()) if (!isVolatile) volatile.delete(name);
+  const versions: Versions = new Map(
+    all.map(({ name, version }) => [
+      version,
+      { name, ...(volatile.has(name) && { isVolatile: true }) },
+    ]),
+  );
+  known.set(view, { plan, versions });
+  return versions;
+}

@@ -1,0 +1,325 @@
+/**
+ * Keeps this host's secrets in step with the configuration. Every host fetches the values that its roles use. A vault
+ * host fetches all values, and also stores them in its vault files.
+ */
+import { hash } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { equalBytes } from '../../../crdt/codec.ts';
+import { hex } from '../../../crdt/ids.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import { reasonOf } from '../../../daemon/errors.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
+import type { Timer } from '../../../daemon/ports.ts';
+import type { RosterAccess } from '../../../daemon/trust/roster-access.ts';
+import type { PluginKey } from '../../api.ts';
+import { bootsKey } from '../../reboots/service.ts';
+import { BootCopies } from './boot-copies.ts';
+import { entryForHost, isAuthentic, versionOf, type Entry } from './entry.ts';
+import { Exchange, idsMax } from './exchange.ts';
+import { Memory } from './memory.ts';
+import { entriesFor, vaultHosts, versionsInUse } from './needs.ts';
+import { HostSecretSource } from './source.ts';
+import { hostStatuses, isOnline, namesMax, secretsTopic, type SecretsFact } from './status.ts';
+import { VaultFiles } from './vault-files.ts';
+
+export const secretStoreKey: PluginKey<SecretStore> = 'secret-store';
+
+const retryMsMin = 50;
+const recheckMs = 5_000;
+/** How long an unused value is kept. The vault keeps it longer, so that a change can be undone. */
+const unusedMs = { vault: 86_400_000, host: 60_000 };
+
+export class SecretStore {
+  readonly source: HostSecretSource;
+  readonly #context: HostContext;
+  readonly #node: NodeApi;
+  readonly #memory: Memory;
+  readonly #copies: BootCopies;
+  readonly #files: VaultFiles;
+  readonly #exchange: Exchange;
+  readonly #unusedSinceMs = new Map<string, number>();
+  #stops: (() => void)[] = [];
+  #timer: Timer | null = null;
+  #running: Promise<void> | null = null;
+  #isDue = false;
+  #retryMs = retryMsMin;
+  #seen: readonly unknown[] = [];
+  /** The IDs of the values that were last saved for the next boot. */
+  #saved: string | null = null;
+  #hasPublished = false;
+  /** Why values are missing, if that is known. */
+  #reason: string | null = null;
+
+  constructor(context: HostContext) {
+    const { member, store, runDir } = context;
+    const dir = store.pluginDir(secretsTopic);
+    this.#context = context;
+    this.#node = member.node;
+    this.#memory = new Memory(runDir, store.identity.nodeId);
+    this.#copies = new BootCopies(dir, store.identity.seed, this.#memory);
+    this.#files = new VaultFiles(join(dir, 'vault'), () =>
+      readersOf(member.roster, member.node.env),
+    );
+    this.source = new HostSecretSource(this.#memory, this.#copies);
+    this.#exchange = new Exchange({
+      ...context,
+      node: member.node,
+      streams: member.network,
+      memory: this.#memory,
+      files: this.#files,
+      boots: () => context.find(bootsKey)!,
+      vaultHosts: () => this.#vaultHosts(),
+      onOpened: (entries) => this.#receive(entries),
+    });
+  }
+
+  /** Restores this host's persistent secrets, and starts fetching. */
+  async start(): Promise<void> {
+    const { member, log } = this.#context;
+    for (const reason of await this.#copies.restore()) log.warn('secrets.not-restored', { reason });
+    this.#stops = [
+      this.#node.onChange(() => this.#onChange()),
+      this.#context.find(bootsKey)!.onAccepted(() => this.#request()),
+      member.logins.onUnlock((seed) => this.#open(seed)),
+    ];
+    this.#request();
+  }
+
+  async stop(): Promise<void> {
+    for (const stop of this.#stops.splice(0)) stop();
+    this.#timer?.cancel();
+    await this.#running;
+  }
+
+  async purge(): Promise<void> {
+    await this.stop();
+    await this.#memory.purge();
+    rmSync(this.#context.store.pluginDir(secretsTopic), { recursive: true, force: true });
+  }
+
+  /** Adds new values to the vault, even while it is closed. They are on disk when the promise resolves. */
+  async add(entries: readonly Entry[], volatile: ReadonlySet<string>): Promise<void> {
+    const isSafe = (await this.#memory.prepare()) === null;
+    // Memory comes first, because values that are only on disk and not in use yet may be discarded.
+    for (const entry of entries) if (isSafe || !volatile.has(entry.id)) this.#memory.put(entry);
+    await this.#files.add(entries);
+    this.#request();
+  }
+
+  /** Whether a version has this value, or null if this host cannot read the version. */
+  hasValue(version: string, value: Uint8Array): boolean | null {
+    const entry = this.#memory.get(version);
+    return entry === null ? null : equalBytes(entry.value, value);
+  }
+
+  #vaultHosts(): readonly HostView[] | null {
+    const { leases } = this.#context;
+    const isKnown = leases.link.status()?.chosen != null || this.#context.isSynced();
+    return isKnown ? vaultHosts(this.#node, leases.link) : null;
+  }
+
+  /** Opens the vault on this host and on every vault host that needs it. Never rejects, so that the login succeeds. */
+  async #open(seed: Uint8Array): Promise<void> {
+    const locked = hostStatuses(this.#node).filter(({ locked }) => locked > 0);
+    const others = (this.#vaultHosts() ?? []).filter(
+      (host) => isOnline(host) && locked.some((one) => one.host.id === host.id),
+    );
+    const hosts = new Set([this.#node.self.node, ...others.map(({ node }) => node)]);
+    for (const result of await Promise.allSettled(
+      [...hosts].map((one) => this.#exchange.open(one, seed)),
+    ))
+      if (result.status === 'rejected')
+        this.#context.log.warn('vault.open-failed', { error: reasonOf(result.reason) });
+  }
+
+  async #receive(entries: readonly Entry[]): Promise<void> {
+    if (entries.length === 0) return;
+    const isSafe = (await this.#memory.prepare()) === null;
+    const inUse = versionsInUse(this.#node);
+    for (const entry of entries)
+      if (isSafe || inUse.get(versionOf(entry.id))?.isVolatile !== true) this.#memory.put(entry);
+    this.#deriveOwn();
+    this.#context.requestReconcile();
+    this.#publish();
+    this.#request();
+  }
+
+  /** Derives this host's values of `perHost` secrets, if it has their original values. */
+  #deriveOwn(): void {
+    const { host } = this.#node.self;
+    for (const [id, { version }] of entriesFor(this.#node, host)) {
+      const entry = this.#memory.has(id) ? null : this.#memory.get(version);
+      if (entry === null) continue;
+      this.#memory.put(entryForHost(entry, host));
+      this.#context.requestReconcile();
+    }
+  }
+
+  #onChange(): void {
+    const node = this.#node;
+    const holders = hostStatuses(node).filter(({ stored }) => stored > 0);
+    const others = holders
+      .map(({ host, digest, locked }) => [host.liveness, digest, locked])
+      .join();
+    const now = [node.envView(), node.committedPlan(), others];
+    if (now.some((one, index) => one !== this.#seen[index])) this.#request();
+    this.#seen = now;
+  }
+
+  #request(): void {
+    this.#retryMs = retryMsMin;
+    this.#isDue = true;
+    if (this.#running === null) this.#schedule(0);
+  }
+
+  #schedule(delayMs: number): void {
+    this.#timer?.cancel();
+    if (this.#stops.length > 0)
+      this.#timer = this.#context.clock.setTimer(delayMs, () => void (this.#running = this.#run()));
+  }
+
+  async #run(): Promise<void> {
+    this.#isDue = false;
+    const isComplete = await this.#sync().catch((error: unknown) => {
+      this.#reason = reasonOf(error);
+      this.#context.log.warn('secrets.sync-failed', { reason: this.#reason });
+      return false;
+    });
+    this.#running = null;
+    this.#publish();
+    const delayMs = isComplete ? recheckMs : this.#retryMs;
+    this.#retryMs = Math.min(recheckMs, this.#retryMs * 2);
+    this.#schedule(this.#isDue ? 0 : delayMs);
+  }
+
+  /** Fetches, saves and prunes values. Returns false if some could not be fetched. */
+  async #sync(): Promise<boolean> {
+    const [node, memory] = [this.#node, this.#memory];
+    const inUse = versionsInUse(node);
+    const own = entriesFor(node, node.self.host);
+    const vault = this.#vaultHosts();
+    const isVault = vault?.some(({ id }) => id === node.self.host) === true;
+    const isVolatile = (id: string): boolean => inUse.get(versionOf(id))?.isVolatile === true;
+    this.#deriveOwn();
+    const absent = [...new Set([...own.keys(), ...(isVault ? inUse.keys() : [])])].filter(
+      (id) => !memory.has(id),
+    );
+    const risk = absent.length === 0 ? null : await memory.prepare();
+    const wanted = risk === null ? absent : absent.filter((id) => !isVolatile(id));
+    const refusal = await this.#fetch(wanted, vault ?? []);
+    this.#reason =
+      wanted.length < absent.length ? `volatile secrets are refused: ${risk}` : refusal;
+    const persistent = [...own.keys()].filter((id) => memory.has(id) && !isVolatile(id)).toSorted();
+    // Until the plan is known, the values from before the reboot must stay.
+    if (node.committedPlan()?.isAccepted === true && this.#saved !== persistent.join()) {
+      await this.#copies.saveValues(persistent.flatMap((id) => memory.get(id) ?? []));
+      this.#saved = persistent.join();
+    }
+    const stored = this.#files.versions();
+    const unstored = isVault ? [...inUse.keys()].filter((id) => !stored.has(id)) : [];
+    await this.#files.add(unstored.flatMap((id) => memory.get(id) ?? []));
+    if (vault !== null && this.#context.isSynced()) await this.#prune(vault, isVault);
+    return wanted.every((id) => memory.has(id));
+  }
+
+  /** Asks all hosts that have vault files at once. Returns why one of them refused, or null. */
+  async #fetch(ids: readonly string[], vault: readonly HostView[]): Promise<string | null> {
+    if (ids.length === 0) return null;
+    const holders = hostStatuses(this.#node).flatMap(({ host, stored }) =>
+      stored > 0 ? host : [],
+    );
+    const hosts = [...new Map([...vault, ...holders].map((one) => [one.id, one])).values()];
+    const done = new AbortController();
+    let refusal: string | null = null;
+    const askHost = async (host: HostView): Promise<void> => {
+      const isTrusted = vault.some(({ id }) => id === host.id);
+      for (let start = 0; start < ids.length; start += idsMax) {
+        const batch = ids.slice(start, start + idsMax).filter((id) => !this.#memory.has(id));
+        if (batch.length === 0) continue;
+        const reply = await this.#exchange.fetch(host, batch, done.signal);
+        if (reply.refusal !== undefined) return void (refusal = reply.refusal);
+        // A derived value cannot be verified, so only a current vault host may supply it.
+        const isValid = (entry: Entry): boolean =>
+          entry.id === versionOf(entry.id) ? isAuthentic(entry) : isTrusted;
+        await this.#receive(reply.entries.filter((one) => batch.includes(one.id) && isValid(one)));
+      }
+      if (ids.every((id) => this.#memory.has(id))) done.abort();
+    };
+    // A host that does not respond is asked again in the next round.
+    await Promise.allSettled(
+      hosts.filter((host) => isOnline(host) && host.id !== this.#node.self.host).map(askHost),
+    );
+    return done.signal.aborted ? null : refusal;
+  }
+
+  async #prune(vault: readonly HostView[], isVault: boolean): Promise<void> {
+    const [node, memory, files] = [this.#node, this.#memory, this.#files];
+    const inUse = versionsInUse(node);
+    const { digest, stored } = this.#fact();
+    const statuses = hostStatuses(node);
+    const hasAll = ({ id }: HostView): boolean =>
+      statuses.some(
+        (one) =>
+          one.host.id === id && isOnline(one.host) && one.digest === digest && one.locked === 0,
+      );
+    // A former vault host keeps its files until all current ones have the same values.
+    if (!isVault && stored > 0 && vault.every(hasAll)) files.clear();
+    const onDisk = files.versions();
+    const own = entriesFor(node, node.self.host);
+    const nowMs = this.#context.clock.monotonicMs();
+    for (const id of memory.ids()) {
+      if (own.has(id) || (onDisk.has(id) && inUse.has(id))) this.#unusedSinceMs.delete(id);
+      else if (!this.#unusedSinceMs.has(id)) this.#unusedSinceMs.set(id, nowMs);
+      const forMs = nowMs - (this.#unusedSinceMs.get(id) ?? nowMs);
+      if (forMs < (onDisk.has(id) ? unusedMs.vault : unusedMs.host)) continue;
+      memory.delete(id);
+      this.#unusedSinceMs.delete(id);
+    }
+    await files.compact((version) => inUse.has(version), memory);
+  }
+
+  #fact(): SecretsFact {
+    const [node, memory] = [this.#node, this.#memory];
+    const onDisk = this.#files.versions();
+    const stored = [...versionsInUse(node).keys()].filter((one) => onDisk.has(one)).toSorted();
+    const isVault = this.#vaultHosts()?.some(({ id }) => id === node.self.host) === true;
+    const lacking = (isVault ? [...node.envView().secrets.values()] : []).flatMap(
+      ({ name, version }) => (version === undefined || onDisk.has(version) ? [] : name),
+    );
+    const current = [...entriesFor(node, node.self.host).values()].filter(
+      ({ name, version }) => node.envView().secrets.get(name)?.version === version,
+    );
+    const missing = [...new Set(this.source.missing(current))];
+    const locked = stored.filter((version) => !memory.has(version)).length;
+    const reason = missing.length + lacking.length + locked > 0 ? this.#reason : null;
+    return {
+      v: 1,
+      isVault,
+      stored: stored.length,
+      digest: hash('sha256', stored.join()).slice(0, 16),
+      locked,
+      lacking: lacking.slice(0, namesMax),
+      missing: missing.slice(0, namesMax),
+      ...(reason !== null && { reason: reason.slice(0, 500) }),
+    };
+  }
+
+  /** Publishes this host's status, unless the environment has never had a secret. */
+  #publish(): void {
+    this.#hasPublished ||=
+      this.#node.envView().secrets.size > 0 ||
+      this.#node.fact(secretsTopic, this.#node.self.node) !== null;
+    if (this.#hasPublished) this.#node.publishFact(secretsTopic, this.#fact());
+  }
+}
+
+/** Returns the recovery key and the keys of the operators who may change the environment. */
+function readersOf(roster: RosterAccess, env: string): readonly Uint8Array[] {
+  const mayChange = ({ publicKey }: { readonly publicKey: Uint8Array }): boolean =>
+    roster
+      .rightsOf(hex(publicKey))
+      .some((one) => ['operator', 'admin'].includes(one.right) && (one.env ?? env) === env);
+  return [roster.authority()!, ...roster.operators().filter(mayChange)].map((one) => one.publicKey);
+}

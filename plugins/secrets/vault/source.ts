@@ -1,0 +1,67 @@
+/** Gives this host's values to the plugins that create containers and write files. */
+import { isUtf8 } from 'node:buffer';
+import { join } from 'node:path';
+import type { SecretRef } from '../../../crdt/files/secrets.ts';
+import { renderWithSecrets } from '../../../daemon/plan/files/file-content.ts';
+import { PluginError } from '../../api.ts';
+import type { SecretContent, SecretSource } from '../../secrets-api.ts';
+import type { BootCopies } from './boot-copies.ts';
+import { entryIdOf } from './entry.ts';
+import type { Memory } from './memory.ts';
+
+export class HostSecretSource implements SecretSource {
+  readonly #memory: Memory;
+  readonly #copies: BootCopies;
+
+  constructor(memory: Memory, copies: BootCopies) {
+    this.#memory = memory;
+    this.#copies = copies;
+  }
+
+  missing(secrets: readonly SecretRef[]): readonly string[] {
+    return secrets.flatMap((secret) => (this.#memory.has(entryIdOf(secret)) ? [] : secret.name));
+  }
+
+  textOf(secret: SecretRef): string {
+    const value = this.#valueOf(secret);
+    if (isUtf8(value) && !value.includes(0)) return Buffer.from(value).toString();
+    throw conflict(
+      `secret ${secret.name} is not text, so it cannot be used in a variable, command or template`,
+      'mount it with `secrets` instead',
+    );
+  }
+
+  contentOf({ secrets, template }: SecretContent): Uint8Array {
+    if (template === undefined) return this.#valueOf(secrets[0]!);
+    const text = renderWithSecrets(template, secrets, (secret) => this.textOf(secret));
+    if (text !== null) return Buffer.from(text);
+    // The template engine's message could contain a value.
+    throw conflict(
+      `a template cannot be rendered with the values of ${secrets.map(({ name }) => name).join(', ')}`,
+      'check the filters that it applies to them',
+    );
+  }
+
+  directoryOf(name: string): string {
+    return join(this.#memory.mountsDir, name);
+  }
+
+  saveForBoot(name: string): Promise<void> {
+    return this.#copies.saveMounts(name);
+  }
+
+  remove(name: string): Promise<void> {
+    this.#copies.removeMounts(name);
+    return Promise.resolve();
+  }
+
+  #valueOf(secret: SecretRef): Uint8Array {
+    const entry = this.#memory.get(entryIdOf(secret));
+    if (entry !== null) return entry.value;
+    throw conflict(`this host is waiting for secret ${secret.name}`, 'run `trellis secret ls`');
+  }
+}
+
+function conflict(reason: string, todo: string): PluginError {
+  return new PluginError('CONFLICT', { reason, todo }, reason);
+}

@@ -1,0 +1,62 @@
+/** The status that each host publishes about its secrets. It contains only names and counts. */
+import { z } from 'zod';
+import type { HostView } from '../../../crdt/model.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+
+export const secretsTopic = 'secrets';
+export const namesMax = 100;
+
+const names = z.array(z.string().max(200)).max(namesMax);
+
+const factSchema = z.object({
+  v: z.literal(1),
+  isVault: z.boolean(),
+  /** The number of versions in use that are in this host's vault files, and a hash of them. */
+  stored: z.number(),
+  digest: z.string().max(64),
+  /** How many of those the host cannot read, because it has rebooted. */
+  locked: z.number(),
+  /** The secrets whose current value is not in this vault host's files. */
+  lacking: names,
+  /** The secrets that the host needs for itself and has not received. */
+  missing: names,
+  /** Why the host cannot get them, if it knows. */
+  reason: z.string().max(500).optional(),
+});
+
+export type SecretsFact = z.infer<typeof factSchema>;
+
+export interface HostStatus extends SecretsFact {
+  readonly host: HostView;
+}
+
+const parsed = new WeakMap<object, SecretsFact | undefined>();
+
+/** Returns the status of each host in the environment that has published one. */
+export function hostStatuses(node: NodeApi): readonly HostStatus[] {
+  const facts = node.facts(secretsTopic);
+  const hosts = new Map(facts.length === 0 ? [] : envMembers(node).map((one) => [one.node, one]));
+  return facts.flatMap(({ owner, value }) => {
+    const host = hosts.get(owner);
+    if (host === undefined || typeof value !== 'object' || value === null) return [];
+    if (!parsed.has(value)) parsed.set(value, factSchema.safeParse(value).data);
+    const fact = parsed.get(value);
+    return fact === undefined ? [] : { ...fact, host };
+  });
+}
+
+export function isOnline({ liveness }: HostView): boolean {
+  return liveness === 'alive' || liveness === 'suspect';
+}
+
+/** `closed` means that the vault hosts that are online have rebooted, so that only a login can decrypt their files. */
+export function vaultState(
+  statuses: readonly HostStatus[],
+): 'open' | 'closed' | 'offline' | 'empty' {
+  const holders = statuses.filter(({ stored }) => stored > 0);
+  const online = holders.filter(({ host }) => isOnline(host));
+  if (online.length === 0) return holders.length === 0 ? 'empty' : 'offline';
+  const most = Math.max(...online.map(({ stored }) => stored));
+  return online.some(({ stored, locked }) => stored === most && locked === 0) ? 'open' : 'closed';
+}

@@ -1,0 +1,149 @@
+/**
+ * The vault on a vault host's disk. Each batch of values is a file `NAME.age`, which is encrypted for the operators and
+ * the recovery key, so this host cannot decrypt it. `NAME.json` lists the versions in it.
+ */
+import { hash, randomBytes } from 'node:crypto';
+import { readFileSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { z } from 'zod';
+import { decode, encode } from '../../../crdt/codec.ts';
+import { hex } from '../../../crdt/ids.ts';
+import { readJson, writeFileAtomic } from '../../shared/atomic-file.ts';
+import { entrySchema, inBatches, type Entry } from './entry.ts';
+import { filesIn } from './memory.ts';
+
+const fileBytesMax = 2 << 20;
+/** Small files are merged when there are more than this, so that a login has few files to decrypt. */
+const smallFilesMax = 16;
+
+const indexSchema = z.object({
+  v: z.literal(1),
+  versions: z.array(z.string()),
+  /** A hash of the keys for which the file is encrypted. */
+  recipients: z.string(),
+  bytes: z.number(),
+});
+
+type Index = z.infer<typeof indexSchema>;
+
+export class VaultFiles {
+  readonly #dir: string;
+  readonly #recipients: () => readonly Uint8Array[];
+  readonly #files = new Map<string, Index>();
+
+  /** `recipients` returns the public keys of everyone who may currently open the vault. */
+  constructor(dir: string, recipients: () => readonly Uint8Array[]) {
+    this.#dir = dir;
+    this.#recipients = recipients;
+    const names = filesIn(dir).flatMap((file) =>
+      file.endsWith('.age') ? basename(file, '.age') : [],
+    );
+    // A file whose index was lost in a crash is still offered at login, when its index is rebuilt.
+    const unknown: Index = { v: 1, versions: [], recipients: '', bytes: 0 };
+    for (const name of names)
+      this.#files.set(
+        name,
+        indexSchema.safeParse(readJson(this.#path(name, 'json'))).data ?? unknown,
+      );
+  }
+
+  versions(): ReadonlySet<string> {
+    return new Set([...this.#files.values()].flatMap(({ versions }) => versions));
+  }
+
+  /** Stores values. They are on disk when the promise resolves. */
+  async add(entries: readonly Entry[]): Promise<void> {
+    for (const batch of inBatches(entries, fileBytesMax)) {
+      const { encrypt } = await import('./age.ts');
+      const name = randomBytes(8).toString('hex');
+      const [keys, recipients] = [this.#recipients(), this.#recipientsHash()];
+      const data = await encrypt(encode(batch), keys);
+      await writeFileAtomic(this.#path(name, 'age'), data);
+      await this.#index(name, {
+        v: 1,
+        versions: batch.map(({ id }) => id),
+        recipients,
+        bytes: data.length,
+      });
+    }
+  }
+
+  /** Returns the headers of the files that may contain a version for which `isLocked` is true. */
+  async headers(
+    isLocked: (version: string) => boolean,
+  ): Promise<readonly { readonly name: string; readonly header: Uint8Array }[]> {
+    const locked = [...this.#files].filter(
+      ([, { versions }]) => versions.length === 0 || versions.some(isLocked),
+    );
+    if (locked.length === 0) return [];
+    const { headerOf } = await import('./age.ts');
+    return locked.map(([name]) => ({
+      name,
+      header: headerOf(readFileSync(this.#path(name, 'age'))),
+    }));
+  }
+
+  /** Decrypts a file with the key that a login derived from its header. Rejects if the key is wrong or the file is damaged. */
+  async open(name: string, fileKey: Uint8Array): Promise<readonly Entry[]> {
+    const index = this.#files.get(name);
+    if (index === undefined) return [];
+    const { decryptWithFileKey } = await import('./age.ts');
+    const data = await decryptWithFileKey(readFileSync(this.#path(name, 'age')), fileKey);
+    const entries = entrySchema.array().parse(decode(data));
+    if (index.versions.length === 0)
+      await this.#index(name, { ...index, versions: entries.map(({ id }) => id) });
+    return entries;
+  }
+
+  /**
+   * Rewrites the files that have outdated recipients or versions, and merges small files. A file stays as it is while a
+   * version that `isNeeded` is not in memory.
+   */
+  async compact(
+    isNeeded: (version: string) => boolean,
+    memory: { has(version: string): boolean; get(version: string): Entry | null },
+  ): Promise<void> {
+    const recipients = this.#recipientsHash();
+    const open = [...this.#files].filter(
+      ([, { versions }]) =>
+        versions.length > 0 && versions.every((one) => memory.has(one) || !isNeeded(one)),
+    );
+    const isSmall = ({ bytes }: Index): boolean => bytes < fileBytesMax / 2;
+    const isCrowded = open.filter(([, index]) => isSmall(index)).length > smallFilesMax;
+    const outdated = open.filter(
+      ([, index]) =>
+        index.recipients !== recipients ||
+        !index.versions.every((one) => memory.has(one)) ||
+        (isCrowded && isSmall(index)),
+    );
+    const versions = [...new Set(outdated.flatMap(([, index]) => index.versions))];
+    const entries = versions.flatMap((version) => memory.get(version) ?? []);
+    // Reading may have revealed that a value was deleted from memory.
+    if (versions.some((one) => isNeeded(one) && !memory.has(one))) return;
+    await this.add(entries);
+    for (const [name] of outdated) this.#delete(name);
+  }
+
+  clear(): void {
+    for (const name of this.#files.keys()) this.#delete(name);
+  }
+
+  async #index(name: string, index: Index): Promise<void> {
+    await writeFileAtomic(this.#path(name, 'json'), JSON.stringify(index));
+    this.#files.set(name, index);
+  }
+
+  #delete(name: string): void {
+    rmSync(this.#path(name, 'age'), { force: true });
+    rmSync(this.#path(name, 'json'), { force: true });
+    this.#files.delete(name);
+  }
+
+  #recipientsHash(): string {
+    return hash('sha256', this.#recipients().map(hex).toSorted().join());
+  }
+
+  #path(name: string, extension: 'age' | 'json'): string {
+    return join(this.#dir, `${name}.${extension}`);
+  }
+}
