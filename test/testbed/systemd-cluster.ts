@@ -34,6 +34,8 @@ export interface SystemdOptions {
   readonly hosts: number;
   /** The path of a bundle archive. By default, one is built from this checkout. */
   readonly bundle?: string;
+  /** More Debian packages to install on the hosts. */
+  readonly packages?: readonly string[];
 }
 
 const slow = { timeoutMs: 5 * 60_000 };
@@ -42,15 +44,15 @@ export class SystemdCluster extends TestCluster {
   #bundle: Promise<string> | undefined;
 
   /** Boots hosts that have a running Docker engine but no Trellis. */
-  static async boot(hosts: number): Promise<SystemdCluster> {
-    const lower = await systemdRoot();
+  static async boot(hosts: number, packages?: readonly string[]): Promise<SystemdCluster> {
+    const lower = await systemdRoot(packages);
     const options = { hosts, lower, hostClass: SystemdHost, engines: false, hasTrellis: false };
     return new SystemdCluster(await Testbed.create(options));
   }
 
   /** Boots hosts and installs Trellis on them. Resolves when all are ready and logged in. */
   static async install(options: SystemdOptions): Promise<SystemdCluster> {
-    const cluster = await SystemdCluster.boot(options.hosts);
+    const cluster = await SystemdCluster.boot(options.hosts, options.packages);
     try {
       await cluster.runInstaller(0, ['--name', 'testbed'], options.bundle);
       await cluster.#joinOthers();

@@ -24,11 +24,11 @@ const maskedUnits = [
   ['console-getty.service', 'fstrim.timer', 'apt-daily.timer', 'apt-daily-upgrade.timer'],
 ].flat();
 
-const build = `
+const buildScript = (extraPackages: readonly string[]): string => `
 root=$1
 [ ! -d "$root" ] || exit 0
 rm -rf --one-file-system "$root.draft"
-mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io --include=${packages.join(',')} bookworm "$root.draft"
+mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io --include=${[...packages, ...extraPackages].join(',')} bookworm "$root.draft"
 chroot "$root.draft" systemctl --quiet enable systemd-networkd.service
 chroot "$root.draft" systemctl --quiet disable haproxy.service
 chroot "$root.draft" systemctl --quiet mask ${maskedUnits.join(' ')}
@@ -37,9 +37,10 @@ mv "$root.draft" "$root"`;
 
 /**
  * Returns the path of the root file system. The first call needs mmdebstrap and a Debian mirror, and takes about a
- * minute.
+ * minute. mmdebstrap starts none of the services that it installs.
  */
-export async function systemdRoot(): Promise<string> {
+export async function systemdRoot(extraPackages: readonly string[] = []): Promise<string> {
+  const build = buildScript(extraPackages);
   const recipe = createHash('sha256').update(build).digest('hex').slice(0, 8);
   const root = path.join(rootsDir, `systemd-${recipe}`);
   mkdirSync(rootsDir, { recursive: true });
