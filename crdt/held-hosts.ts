@@ -1,0 +1,6 @@
+/** A host that joined with `invite --hold` has no roles and no vote until an operator removes this metadata key. */
+export const heldKey = 'trellis/held';
+
+export function isHeld(meta: Readonly<Record<string, string>>): boolean {
+  return (meta[heldKey] ?? '') !== '';
+}

@@ -1,0 +1,56 @@
+/** What the clones plugin offers to other plugins. */
+import { pointerOf } from '../../crdt/document/pointer.ts';
+import { heldKey, isHeld } from '../../crdt/held-hosts.ts';
+import type { HostId } from '../../crdt/ids.ts';
+import type { HostView } from '../../crdt/model.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { editDocument } from '../../daemon/operations/edit-document.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { confirmationPointer } from './schema.ts';
+import { isRunning, sightingsOf } from './sightings.ts';
+
+/**
+ * Returns why a member must get no secrets, or null. A quarantined machine never connects as a member, so a host that
+ * is running is the original and is not affected.
+ */
+export function quarantineReason(node: NodeApi, id: HostId): string | null {
+  const host = node.hosts().find((one) => one.id === id);
+  if (host === undefined) return null;
+  if (isHeld(host.meta)) return `${host.name} is held until an operator accepts it`;
+  if (isRunning(host) || sightingsOf(node, host).length === 0) return null;
+  return `${host.name} is quarantined because it started on another machine`;
+}
+
+/** Releases a held host, and confirms a quarantined machine as the same host. Returns the actions taken. */
+export async function acknowledgeMachine(
+  context: OperationContext,
+  host: HostView,
+  options: { dryRun: boolean },
+): Promise<readonly string[]> {
+  const steps = [];
+  if (isHeld(host.meta)) {
+    const pointer = pointerOf('hosts', host.id, 'meta', heldKey);
+    steps.push({ action: `accept the held host ${host.name}`, pointer, value: '' });
+  }
+  const [first, second] = sightingsOf(nodeOf(context), host);
+  if (first !== undefined && isRunning(host)) {
+    context.progress(
+      `warning: the machine at ${first.address} stays quarantined because ${host.name} is running; run \`trellis host reid\` on that machine`,
+    );
+  } else if (first !== undefined && second !== undefined) {
+    throw new ClusterError('CONFLICT', {
+      reason: `the machines at ${first.address} and ${second.address} both claim to be ${host.name}`,
+      todo: 'run `trellis host reid` on each copy, then run this command again',
+    });
+  } else if (first !== undefined) {
+    const action = `confirm the machine at ${first.address} as ${host.name}`;
+    steps.push({ action, pointer: confirmationPointer(host.id), value: first.machine });
+  }
+  const actions = steps.map(({ action }) => action);
+  if (options.dryRun || steps.length === 0) return actions;
+  const puts = steps.map(({ pointer, value }) => ({ object: 'settings' as const, pointer, value }));
+  await editDocument(context, { message: actions.join('; '), puts });
+  return actions;
+}
