@@ -5,11 +5,13 @@
 import { fieldsOf, isAddress, numberOr, textOr, enumOr } from './fact-fields.ts';
 import type { ObjectId } from '../ids.ts';
 import type { Slot } from '../plan.ts';
+import { secretNameError } from '../files/secrets.ts';
 
 /** The maximum number of instances read per host, which is more than a host can run. */
 const instancesMax = 4_096;
 const portsMax = 1_024;
 const volumesMax = 1_024;
+const secretsMax = 16;
 
 const states = ['waiting', 'pulling', 'created', 'running', 'exited', 'failed', 'unknown'] as const;
 const healths = ['none', 'starting', 'healthy', 'unhealthy'] as const;
@@ -43,7 +45,8 @@ function readInstance(value: unknown): readonly InstanceFact[] {
   const names = [service, serviceId, slot, instance, state, health];
   if (!names.every((name) => typeof name === 'string')) return [];
   const { lease: _lease, reason: _reason, healthAnswer: _answer, lastEnd, ...others } = reported;
-  const { revision, isLeaving, refused, run, ...rest } = others;
+  const { revision, isLeaving, refused, run, missingSecrets, ...rest } = others;
+  const secrets = readSecretNames(missingSecrets);
   const refusal = readFailedRevision(refused);
   const end = readExit(lastEnd);
   return [
@@ -72,8 +75,14 @@ function readInstance(value: unknown): readonly InstanceFact[] {
       ...(isLeaving === true ? { isLeaving } : {}),
       ...(Number.isSafeInteger(run) ? { run: run as number } : {}),
       ...(refusal === null ? {} : { refused: refusal }),
+      ...(secrets.length === 0 ? {} : { missingSecrets: secrets }),
     },
   ];
+}
+
+function readSecretNames(value: unknown): readonly string[] {
+  const all: readonly unknown[] = Array.isArray(value) ? value.slice(0, secretsMax) : [];
+  return all.filter((one) => typeof one === 'string').filter((one) => !secretNameError(one));
 }
 
 function readFailedRevision(value: unknown): FailedRevision | null {

@@ -170,6 +170,7 @@ const colors: Readonly<Record<string, 'good' | 'warn' | 'bad' | 'dim'>> = {
   refused: 'bad',
   unhealthy: 'bad',
   degraded: 'warn',
+  'waiting-secrets': 'warn',
   fail: 'bad',
   alarm: 'bad',
   unknown: 'dim',

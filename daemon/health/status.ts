@@ -161,6 +161,7 @@ function serviceDifference(row: ServiceRow): string {
         : row.condition === 'failing'
           ? 'running, but has exited repeatedly'
           : row.condition;
+  if (row.condition === 'waiting-secrets') return `service ${row.name}: ${cause}; ${row.todo}`;
   return `service ${row.name}: ${counts}${cause === null ? '' : ` (${cause})`}`;
 }
 

@@ -32,6 +32,7 @@ const workTones: Readonly<Record<WorkState, MapTone>> = {
   stopping: 'busy',
   starting: 'busy',
   unknown: 'unknown',
+  'waiting-secrets': 'warn',
   outdated: 'warn',
   unhealthy: 'warn',
   degraded: 'warn',

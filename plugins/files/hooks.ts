@@ -1,5 +1,5 @@
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
-import { waitForHostFiles } from './operations/wait-for-files.ts';
+import { waitForHostFiles } from './service.ts';
 
 export default defineHooks({
   waitUntilReady: (context, file, timeoutMs) =>

@@ -6,10 +6,30 @@ import { prepareApply } from './operations/apply.ts';
 import { hostStatuses, isOnline, vaultState } from './vault/status.ts';
 
 const holdMs = 10_000;
+const objectsMax = 5;
 
 export default defineHooks({
   prepareApply,
   checks: [
+    {
+      code: 'secret-unset',
+      severity: 'warn',
+      find: (node) => {
+        const { secrets } = node.envView();
+        const services = secrets.size === 0 ? [] : (node.committedPlan()?.inputs.services ?? []);
+        const unset = services.flatMap(({ isEnabled, given }) =>
+          (given?.secrets ?? []).flatMap(({ name, version }) =>
+            isEnabled && version === '' && secrets.get(name)?.version === undefined ? name : [],
+          ),
+        );
+        return [...new Set(unset)].map((name) => ({
+          subject: name,
+          objects: objectRefs('secret', [name]),
+          text: `secret ${name} has no value`,
+          todo: `run \`trellis secret put ${name}\``,
+        }));
+      },
+    },
     {
       code: 'vault-closed',
       severity: 'warn',
@@ -28,6 +48,7 @@ export default defineHooks({
         return [
           {
             subject: 'vault',
+            objects: objectRefs('secret', names.slice(0, objectsMax)),
             severity: names.length === 0 ? 'warn' : 'alarm',
             text: `the vault is closed because its hosts have rebooted: ${effect}`,
             todo: 'run `trellis login` on any host',
@@ -43,23 +64,35 @@ export default defineHooks({
         const statuses = hostStatuses(node);
         const state = vaultState(statuses);
         const vault = statuses.filter(({ isVault }) => isVault);
-        return statuses
+        const waiting = statuses
           .filter(({ host, missing }) => state !== 'closed' && isOnline(host) && missing.length > 0)
           .map(({ host, missing, reason }) => {
             const lost = missing.find((name) =>
               vault.every(({ lacking }) => lacking.includes(name)),
             );
-            const isLost = lost !== undefined && reason === undefined && state !== 'offline';
-            const cause = isLost
-              ? `no vault host has the value of ${lost}`
-              : 'no vault host has sent them';
-            return {
-              subject: `secrets on ${host.name}`,
-              objects: objectRefs('host', [host]),
-              text: `${host.name} is waiting for secrets (${firstOf(missing)}): ${reason ?? cause}`,
-              todo: isLost ? `run \`trellis secret put ${lost}\`` : 'run `trellis secret vault`',
-            };
+            const todo = 'run `trellis secret vault`';
+            if (reason !== undefined)
+              return { host, missing, subject: `secrets on ${host.name}`, cause: reason, todo };
+            if (lost === undefined || state === 'offline')
+              return {
+                host,
+                missing,
+                subject: 'vault',
+                cause: 'no vault host has sent them',
+                todo,
+              };
+            const cause = `no vault host has the value of ${lost}`;
+            const put = `run \`trellis secret put ${lost}\``;
+            return { host, missing, subject: `secret ${lost}`, cause, todo: put };
           });
+        // Hosts that wait for the same reason share one alert.
+        return [...Map.groupBy(waiting, ({ subject }) => subject)].map(([subject, all]) => {
+          const hosts = all.map(({ host }) => host.name).toSorted();
+          const names = [...new Set(all.flatMap(({ missing }) => missing))].toSorted();
+          const { cause, todo } = all[0]!;
+          const text = `${firstOf(hosts)} ${hosts.length === 1 ? 'is' : 'are'} waiting for secrets (${firstOf(names)}): ${cause}`;
+          return { subject, objects: objectRefs('host', hosts), text, todo };
+        });
       },
     },
   ],

@@ -9,14 +9,14 @@ import { ago, pairs, state, table, when, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import { shellQuote } from './parts.ts';
 import type { ViewContext } from '../view.ts';
-import { serviceLs } from './services.ts';
+import { serviceTable } from './services.ts';
 import { count } from '../../../crdt/listed.ts';
 import { isOpen } from '../../health/findings/kinds.ts';
 
 export function statusReport(data: StatusAnswer, { style, params }: ViewContext): string {
   const shown = data.services.filter((row) => params['all'] === true || !isServiceHealthy(row));
   const lines = [headline(data, style)];
-  if (shown.length > 0) lines.push('', serviceLs(shown, { style, params }).trimEnd());
+  if (shown.length > 0) lines.push('', serviceTable(shown, { style, params }).trimEnd());
   if (params['all'] === true && data.hosts.length > 0) {
     const rows = data.hosts.map((host) => [host.name, state(host.state, style)]);
     lines.push('', table(['HOST', 'STATE'], rows, style).trimEnd());

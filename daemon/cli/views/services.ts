@@ -16,7 +16,15 @@ import { jobPairs } from './jobs.ts';
 import { editedText, instanceTable, planLines } from './parts.ts';
 
 export function instanceList(rows: readonly InstanceRow[], { style }: ViewContext): string {
-  return rows.length === 0 ? 'no instances' : instanceTable(rows, style);
+  const steps = rows.flatMap(({ condition, awaitedSecrets }) =>
+    condition === 'waiting-secrets' ? `to provide the secrets, ${awaitedSecrets?.todo}` : [],
+  );
+  return rows.length === 0 ? 'no instances' : withHints(instanceTable(rows, style), steps, style);
+}
+
+function withHints(text: string, hints: readonly string[], style: Style): string {
+  const lines = [...new Set(hints)].map((hint) => style.warn(hint));
+  return lines.length === 0 ? text : [text.trimEnd(), '', ...lines].join('\n');
 }
 
 export const projectLs = listView<ProjectRow>('no projects', (row, style) => ({
@@ -36,9 +44,11 @@ export function serviceShow(data: ServiceDetails, { style }: ViewContext): strin
       ['source', data.source],
       ['state', state(data.condition, style)],
       ['reason', data.cause ?? ''],
+      ['next step', data.condition === 'waiting-secrets' ? (data.todo ?? '') : ''],
       ...(data.job === undefined ? [] : jobPairs(data.job, style)),
       ['instances', counts(data, style)],
       ['ports', data.ports.map(portText).join(', ')],
+      ['secrets', (data.secrets ?? []).map(secretText).join(', ')],
       ['changed', data.change === undefined ? '' : changedText(data.change)],
     ],
     style,
@@ -90,7 +100,14 @@ export const volumeLs = listView<VolumeRow>('no volumes', (row, style) => ({
   'IN USE': row.isUsed ? 'yes' : style.warn('no'),
 }));
 
-export const serviceLs = listView<ServiceRow>('no services', (row, style) => ({
+export function serviceLs(rows: readonly ServiceRow[], context: ViewContext): string {
+  const hints = rows.flatMap(({ condition, cause, todo }) =>
+    condition === 'waiting-secrets' ? `${cause}; ${todo}` : [],
+  );
+  return withHints(serviceTable(rows, context), hints, context.style);
+}
+
+export const serviceTable = listView<ServiceRow>('no services', (row, style) => ({
   SERVICE: row.name,
   ROLE: row.role,
   STATE: state(row.condition, style),
@@ -140,6 +157,10 @@ function conditionsText(services: ProjectRow['services'], style: Style): string 
 function counts(row: ServiceRow, style: Style): string {
   const text = `${row.running}/${row.desired}`;
   return isServiceHealthy(row) ? style.good(text) : style.bad(text);
+}
+
+function secretText({ name, version }: NonNullable<ServiceDetails['secrets']>[number]): string {
+  return `${name} (${version?.slice(0, 8) ?? 'no value'})`;
 }
 
 function portText(port: ServiceDetails['ports'][number]): string {

@@ -133,6 +133,11 @@ function failedAlerts(seen: AlertSnapshot, lease: LeaseStatus): Problem[] {
     return why === undefined ? [] : [`${host.name}: ${why}`];
   });
   if (live.length === 0 || whys.length < live.length) return [];
+  // The alerts about secrets name the cause and the next step.
+  const waiting = seen.work.flatMap((one) =>
+    one.lease === lease.name ? (one.waitsForSecretsOn ?? []) : [],
+  );
+  if (live.every(({ host }) => waiting.includes(host))) return [];
   return [
     alert('all-failed', lease.title, {
       text: `no host can acquire ${lease.title} (${whys.join('; ')})`,

@@ -38,12 +38,14 @@ export function isSettled({ condition }: ServiceStatus['row']): boolean {
 
 export function problemsIn(statuses: readonly ServiceStatus[]): ServiceProblem[] {
   return statuses.flatMap(({ row, judged, change }) => {
-    if (isSettled(row)) return [];
+    if (isSettled(row) || judged.reportedBy !== undefined) return [];
     const problem = {
       service: row.name,
       text: row.cause ?? `${row.name} is not running`,
       todo: row.todo ?? 'it should recover automatically; check `trellis status`',
     };
+    // Leave time for the alert about the secrets, which covers all services that wait for them.
+    if (row.condition === 'waiting-secrets') return [{ ...problem, isLasting: false }];
     return row.condition === 'starting' || isPausedOnPurpose({ row, change })
       ? [{ ...problem, isLasting: false, isTrying: true, ...awaitedBy(change) }]
       : [{ ...problem, isLasting: judged.isLasting !== false }];

@@ -10,6 +10,7 @@ import { leaseSubjects } from '../../plan/leases/leases.ts';
 import type { Symptom, Problem } from '../problem.ts';
 import { isGone } from './alert.ts';
 import { alertChecks, problemsOf } from '../checks.ts';
+import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 
 export interface AlertHost {
   readonly host: HostId;
@@ -40,6 +41,8 @@ export interface AlertWork {
   readonly service: string;
   /** The live hosts whose container engine reports the service as running. */
   readonly runsOn: readonly HostId[];
+  /** The live hosts that cannot start the service because they lack its secrets. */
+  readonly waitsForSecretsOn?: readonly HostId[];
   /** False if an operator stopped the service. Defaults to true. */
   readonly isEnabled?: boolean;
   /** Whether the service moves to another host when the daemon of its lease holder stays down. */
@@ -134,20 +137,24 @@ function exclusiveWork(node: NodeApi): AlertWork[] {
       lease,
       service: name,
       isEnabled,
-      runsOn: whereItRuns(node, name),
+      runsOn: hostsWhere(node, name, ({ state }) => state === 'running'),
+      waitsForSecretsOn:
+        view.secrets.size === 0 ? [] : hostsWhere(node, name, (fact) => 'missingSecrets' in fact),
       movesWithoutDaemon: settings.onDaemonDown === 'move',
     })),
   );
 }
 
-function whereItRuns(node: NodeApi, service: string): HostId[] {
+function hostsWhere(
+  node: NodeApi,
+  service: string,
+  test: (fact: InstanceFact) => boolean,
+): HostId[] {
   return node
     .hosts()
     .filter((host) => host.liveness === 'alive')
     .filter((host) =>
-      instancesOf(node, host).instances.some(
-        (fact) => fact.service === service && fact.state === 'running',
-      ),
+      instancesOf(node, host).instances.some((fact) => fact.service === service && test(fact)),
     )
     .map(({ id }) => id);
 }

@@ -23,6 +23,7 @@ export interface UnhealthyService extends ServiceStatus {
  * The root cause of a service's problem.
  * - `storage`: its primary data is missing.
  * - `host`, `engine`: a host or its container engine is unreachable.
+ * - `alert`: an alert, such as that of a closed vault, reports the cause.
  * - `lease`: no host holds its lease.
  * - `voters`: there is no quorum.
  * - `plan`: the service has not been planned yet.
@@ -35,6 +36,7 @@ export interface Cause {
     | 'storage'
     | 'host'
     | 'engine'
+    | 'alert'
     | 'lease'
     | 'voters'
     | 'plan'
@@ -67,11 +69,19 @@ export class Causes {
     const waitsFor = (name: string): readonly string[] =>
       Object.keys(services.get(name)?.waitFor ?? {});
     const isBroken = (name: string): boolean => found.get(name)?.cause.kind === 'itself';
+    const byLease = Map.groupBy(found.keys(), (name) => exclusive.get(name)?.lease);
     for (const { service: unhealthy, cause: own } of found.values()) {
       const { name, row } = unhealthy;
       const mayWait = own.kind === 'time' && row.condition === 'starting' && row.running === 0;
-      const waited = mayWait ? awaited(name, waitsFor).find(isBroken) : undefined;
-      const cause: Cause = waited === undefined ? own : { kind: 'service', name: waited };
+      const needed = mayWait ? awaited(name, waitsFor) : [];
+      const waited = needed.find(isBroken);
+      // Services that share a lease start together.
+      const blockers = own.kind === 'lease' ? (byLease.get(own.name) ?? []) : needed;
+      const reported = blockers
+        .map((one) => found.get(one)?.cause)
+        .find((one) => one?.kind === 'alert');
+      const cause: Cause =
+        waited === undefined ? (reported ?? own) : { kind: 'service', name: waited };
       const key = `${cause.kind} ${cause.name}`;
       const group = this.#groups.get(key);
       if (group === undefined) this.#groups.set(key, { ...cause, services: [unhealthy] });
@@ -123,6 +133,8 @@ function causeOf(
     return { kind: 'storage', name: storage ?? '' };
   const host = judged.awaits ?? (isUnheld ? seen.lost.get(name) : undefined);
   if (host !== undefined && dead.has(host)) return { kind: 'host', name: host };
+  if (seen.alerts.some(({ id }) => id === judged.reportedBy))
+    return { kind: 'alert', name: judged.reportedBy ?? '' };
   if (isUnheld) return { kind: 'lease', name: exclusive.lease };
   // A host reports all of its instances as unknown when its container engine is not responding.
   if (row.condition === 'unknown' && judged.host !== null)

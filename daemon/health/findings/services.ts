@@ -12,6 +12,7 @@ import {
   requiredHostPaths,
 } from '../../operations/desired/host-path-warnings.ts';
 import { formatReplicaAge, type LostPrimary } from '../../operations/data/storage-copies.ts';
+import type { AlertRow } from '../../operations/overview/overview-answers.ts';
 
 export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
   const leases = new Map(causes.all('lease'));
@@ -26,6 +27,34 @@ export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
       return serviceFinding(seen, service, waiting);
     }),
     ...[...leases].map(([title, services]) => leaseFinding(seen, title, services)),
+    ...seen.alerts.flatMap((alert) => blockedFinding(seen, alert, causes.of('alert', alert.id))),
+  ];
+}
+
+/** Creates one finding for all services that cannot start or be updated because of the problem in an alert. */
+function blockedFinding(
+  seen: Situation,
+  alert: AlertRow,
+  services: readonly UnhealthyService[],
+): Draft[] {
+  if (services.length === 0) return [];
+  const { id, subject, text, todo } = alert;
+  const isDown = services.some(({ row }) => row.healthy === 0);
+  return [
+    {
+      id,
+      kind: 'alert',
+      ...(isDown && { severity: 'alarm', rank: ranks.down }),
+      subject,
+      objects: [
+        ...(seen.alertObjects.get(id) ?? []),
+        ...objectRefs('service', services),
+        ...alertRefs([alert]),
+      ],
+      text: line(text, statement(services, 'is waiting', 'are waiting')),
+      todo,
+      alerts: [alert],
+    },
   ];
 }
 

@@ -13,11 +13,12 @@ import type { NodeApi } from '../../node-api.ts';
 import { leaseSubjects, type Holder } from '../../plan/leases/leases.ts';
 import { isJob } from '../../plan/render/render-settings.ts';
 import type { HostRow, HostState } from './host-answers.ts';
-import type { InstanceRow } from '../services/service-answers.ts';
+import type { InstanceRow, AwaitedSecrets } from '../services/service-answers.ts';
 import { isoOf } from '../format-time.ts';
 import { activeRollouts, unrecoverableFailure } from '../services/rollout-progress.ts';
 import type { RowCache } from '../row-cache.ts';
 import { evaluateInstance, evaluateWaiting, type AwaitedFiles } from '../services/conditions.ts';
+import { awaitedSecrets } from '../services/awaited-secrets.ts';
 
 export function hostFactOf(node: NodeApi, host: HostView): HostFact | null {
   return (node.fact('host', host.node)?.value as HostFact | undefined) ?? null;
@@ -224,10 +225,10 @@ export function hasKnownState(
 
 /**
  * Whether the rows can be cached. Rows of instances that have exited cannot, because their status depends on the time
- * since the exit.
+ * since the exit. Nor can those that wait for secrets, because the cause depends on alerts.
  */
 function areCacheable(rows: readonly InstanceRow[]): boolean {
-  return rows.every(({ lastEnd }) => lastEnd === null);
+  return rows.every((row) => row.lastEnd === null && row.awaitedSecrets === undefined);
 }
 
 interface RowInputs {
@@ -265,6 +266,10 @@ function rowsOfHost(
       files: isAwaited ? (files ?? null) : null,
       turn: turns.get(`${fact.instance} ${host.name}`) ?? null,
       deadEnd: unrecoverableFailure(node, fact),
+      secrets:
+        isGone || fact.missingSecrets === undefined
+          ? null
+          : awaitedSecrets(node, { service: fact.service, host: host.name }, fact.missingSecrets),
     });
   });
 }
@@ -298,6 +303,7 @@ interface InstanceContext {
   readonly turn: 'waiting' | 'replacing' | null;
   /** Why the new version failed, if there is no previous version to roll back to. */
   readonly deadEnd: string | null;
+  readonly secrets: AwaitedSecrets | null;
 }
 
 function rowWithCondition(fact: InstanceFact, host: HostView, seen: InstanceContext): InstanceRow {
@@ -309,6 +315,7 @@ function rowWithCondition(fact: InstanceFact, host: HostView, seen: InstanceCont
     closedPort,
     isDue: fact.isDue === true || awaitsReplacement(fact, turn),
     ...(idlePort === null ? {} : { idlePort }),
+    ...(seen.secrets === null ? {} : { awaitedSecrets: seen.secrets }),
     ...(seen.deadEnd === null
       ? {}
       : { reason: `NOT_SERVING: the new version did not become ready (${seen.deadEnd})` }),
@@ -384,6 +391,8 @@ function closedPorts(node: NodeApi, host: HostView): ReadonlyMap<string, string>
 
 function underLease(row: InstanceRow, host: HostView, holder: Holder | null): InstanceRow {
   if (holder?.host === host.id) return { ...row, epoch: holder.epoch };
+  // No host can acquire the lease without the secrets, so showing a standby would hide the cause.
+  if (holder === null && row.awaitedSecrets !== undefined) return row;
   return waitingStates.has(row.state) ? { ...row, state: 'standby' } : row;
 }
 

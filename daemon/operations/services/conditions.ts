@@ -3,7 +3,7 @@
  * `status`, `ps`, `apply --wait`, alerts and `doctor` use it, so they report the same thing in the same words.
  */
 import { logLocation } from '../../health/alerts/log-location.ts';
-import type { InstanceRow, ServiceRow, WorkState } from './service-answers.ts';
+import type { InstanceRow, ServiceRow, WorkState, AwaitedSecrets } from './service-answers.ts';
 
 export interface Evaluation {
   readonly state: WorkState;
@@ -30,6 +30,8 @@ export interface Evaluation {
   readonly isOfPast?: true;
   /** The name of an unreachable host, if that is the only problem. */
   readonly awaits?: string;
+  /** The ID of an alert that already reports the cause, so that the service needs no alert of its own. */
+  readonly reportedBy?: string;
 }
 
 /** An instance as reported by its host, with the service settings needed to evaluate it. */
@@ -48,6 +50,7 @@ export interface SeenInstance extends Pick<
   | 'isDue'
   | 'closedPort'
   | 'idlePort'
+  | 'awaitedSecrets'
 > {
   /** The desired image, which may differ from the one that is running. */
   readonly image: string;
@@ -122,6 +125,7 @@ function evaluate(seen: SeenInstance): Verdict {
     const cause = `the status of ${name} is unknown${seen.reason === null ? '' : `: ${plain(seen.reason)}`}`;
     return { state: 'unknown', cause, todo: runDoctor(seen), isLasting: 'perhaps' };
   }
+  if (seen.awaitedSecrets !== undefined) return evaluateSecrets(seen, name, seen.awaitedSecrets);
   if (seen.state === 'running') return evaluateRunning(seen, name);
   const refusal = startFailureOf(seen.reason);
   if (refusal !== null) {
@@ -141,6 +145,27 @@ function evaluate(seen: SeenInstance): Verdict {
   const waits = seen.reason === null ? null : `${name} ${plain(seen.reason)}`;
   const cause = seen.state === 'pulling' ? `${seen.host} is pulling image ${seen.image}` : waits;
   return { state: 'starting', cause, todo: null, isLasting: false };
+}
+
+const secretReasons: Readonly<Record<AwaitedSecrets['reason'], string>> = {
+  'no-value': ' (no value is set)',
+  'vault-closed': ' (the vault is closed)',
+  'not-received': '',
+};
+
+function evaluateSecrets(
+  { state }: SeenInstance,
+  name: string,
+  { names, reason, todo, alert }: AwaitedSecrets,
+): Verdict {
+  const still = state === 'running' ? 'running the old version and ' : '';
+  return {
+    state: 'waiting-secrets',
+    cause: `${name} is ${still}waiting for secrets: ${names.join(', ')}${secretReasons[reason]}`,
+    todo,
+    isLasting: reason === 'no-value',
+    ...(alert !== null && { reportedBy: alert }),
+  };
 }
 
 function evaluateRunning(seen: SeenInstance, name: string): Verdict {
@@ -467,6 +492,7 @@ const order: readonly WorkState[] = [
   'stopping',
   'starting',
   'outdated',
+  'waiting-secrets',
   'unknown',
   'unhealthy',
   'down',

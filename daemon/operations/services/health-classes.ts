@@ -13,6 +13,7 @@ const classes: Readonly<Record<WorkState, WorkClass>> = {
   stopped: 'stopped',
   stopping: 'updating',
   starting: 'updating',
+  'waiting-secrets': 'failing',
   unknown: 'failing',
   outdated: 'failing',
   unhealthy: 'failing',

@@ -341,12 +341,13 @@ function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number
   const before = found.get(service);
   if (before !== undefined) return before;
   const { given } = inputs.services.find(({ id }) => id === service) ?? {};
-  const { values, configFiles } = node.envView();
-  // Changing a configuration value or file that the service uses also counts as a change to the service.
+  const { values, configFiles, secrets } = node.envView();
+  // Changing a configuration value, file or secret that the service uses also counts as a change to the service.
   const objects = new Set<string | undefined>([
     service,
     ...(given?.values ?? []).map(([name]) => values.get(name)?.id),
     ...(given?.files ?? []).map(({ name }) => configFiles.get(name)?.id),
+    ...(given?.secrets ?? []).map(({ name }) => secrets.get(name)?.id),
   ]);
   const edit = node.past
     .edits()

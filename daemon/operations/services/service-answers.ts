@@ -60,9 +60,20 @@ export interface InstanceRow {
   readonly closedPort: string | null;
   /** Set when the process is running but not listening on any of its ports, for example 'nothing listens on port 8081'. */
   readonly idlePort?: string;
+  /** Set while the instance cannot start or be updated because its host lacks secrets. */
+  readonly awaitedSecrets?: AwaitedSecrets;
   /** The overall condition of the instance, as shown by `status`, `apply --wait` and alerts. */
   readonly condition: WorkState;
   readonly cause: string | null;
+}
+
+export interface AwaitedSecrets {
+  /** The names of the first few missing secrets. */
+  readonly names: readonly string[];
+  readonly reason: 'no-value' | 'vault-closed' | 'not-received';
+  readonly todo: string;
+  /** The ID of the alert that reports the cause, or null if none has been raised yet. */
+  readonly alert: string | null;
 }
 
 export interface ServiceRow {
@@ -95,6 +106,8 @@ export interface ServiceDetails extends ServiceRow {
   }[];
   /** The desired configuration of the service. */
   readonly spec: unknown;
+  /** The secrets that the service uses in the active plan, in mounts, variables or templates. Omitted if there are none. */
+  readonly secrets?: readonly { readonly name: string; readonly version: string | null }[];
   /** The schedule and last result, if the service is a job. Older releases omit it. */
   readonly job?: JobRow;
   readonly placements: readonly { readonly slot: string; readonly host: string }[];
@@ -129,6 +142,7 @@ export interface NameRow {
  * - `running`: it is in the desired state.
  * - `done`: a job completed successfully.
  * - `starting`: it is being created, or has not passed its health check yet.
+ * - `waiting-secrets`: it cannot start or be updated until its host receives secrets.
  * - `outdated`: it is running with an old configuration.
  * - `unhealthy`: its health check fails.
  * - `failing`: its process exits or cannot start.
@@ -145,6 +159,7 @@ export type WorkState =
   | 'stopped'
   | 'stopping'
   | 'starting'
+  | 'waiting-secrets'
   | 'unknown'
   | 'outdated'
   | 'unhealthy'

@@ -145,7 +145,8 @@ function withBlockers(
   const missing = new Set<string>();
   for (const { row } of statuses) {
     const held = exclusive.get(row.name);
-    if (held?.holder === null && row.condition === 'failing') failing.set(held.lease, row.name);
+    const isBlocked = row.condition === 'failing' || row.condition === 'waiting-secrets';
+    if (held?.holder === null && isBlocked) failing.set(held.lease, row.name);
     if (row.enabled && !isServiceHealthy(row)) missing.add(row.name);
   }
   const causeOf = ({ name, running }: ServiceRow): string | null => {

@@ -57,13 +57,14 @@ export function slotsOf(
 
 /**
  * Selects the instances that explain why no host holds an exclusive service's lease: those that exited, or all of them
- * if no host can create the container. Returns none while some host may still succeed.
+ * if no host can create or start the container. Returns none while some host may still succeed.
  */
 export function tried(rows: readonly InstanceRow[]): readonly InstanceRow[] {
   const ended = rows
     .filter(({ lastEnd }) => lastEnd !== null)
     .map((row) => (row.state === 'standby' ? { ...row, state: 'exited' } : row));
-  return ended.length === 0 && rows.every(isRefused) ? rows : ended;
+  const isBlocked = (row: InstanceRow): boolean => isRefused(row) || 'awaitedSecrets' in row;
+  return ended.length === 0 && rows.every(isBlocked) ? rows : ended;
 }
 
 function placeless(service: Service, unplaceable: Unplaceable): SeenSlot {

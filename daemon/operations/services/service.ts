@@ -30,6 +30,7 @@ import { findHost } from '../find-host.ts';
 import { allAwaitedFiles } from './awaited-files.ts';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
 import { apply } from '../desired/run-apply.ts';
+import { asPlanned } from '../desired/file-edits.ts';
 
 /** The environment variables to set. A null value removes the variable. */
 const variablesParam = z
@@ -196,6 +197,10 @@ function details(world: LeaseWorld, service: Service): ServiceDetails {
   const names = hostNames(node);
   const { numbers } = node.envView();
   const change = latestRollouts(node, new Set([service.id])).get(service.name);
+  const secrets = asPlanned(node, service).given?.secrets?.map(({ name, version }) => ({
+    name,
+    version: version === '' ? null : version,
+  }));
   return {
     ...row,
     id: service.id,
@@ -210,6 +215,7 @@ function details(world: LeaseWorld, service: Service): ServiceDetails {
       expose: port.expose,
     })),
     spec: service,
+    ...(secrets !== undefined && { secrets }),
     placements: (node.committedPlan()?.plan.placements ?? [])
       .filter((placement) => placement.serviceName === service.name)
       .map(({ slot, host }) => ({ slot, host: names.get(host) ?? host }))

@@ -119,7 +119,7 @@ class Waiting {
     // A failed rollout is a failure even if all instances are healthy on the previous version.
     const backOnes = seen.own.filter(({ change }) => change !== undefined && hasGoneWrong(change));
     if (backOnes.length > 0) return backOnes;
-    this.#tried = seen.own.flatMap(({ change }) => triedIn(change));
+    this.#tried = seen.own.flatMap((one) => [...triedIn(one.change), ...secretWaits(one)]);
     this.#missing = seen.missing;
     // Hosts often switch between busy and idle, so mention them only when no service is pending.
     const work = seen.missing.filter((one) => !one.startsWith('host '));
@@ -260,7 +260,7 @@ interface WaitState {
   readonly own: readonly ServiceStatus[];
   /** The hosts that have received the committed plan, so that their reports are current. */
   readonly onPlan: readonly HostView[];
-  /** Messages that explain why rollouts of the services are paused. */
+  /** Messages that explain why rollouts of the services are paused, or which secrets they are waiting for. */
   readonly waits: readonly string[];
 }
 
@@ -302,7 +302,10 @@ function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
     isSteady: own.every((one) => !one.row.enabled || one.steadyMs >= watchMs || isHeld(one)),
     own,
     onPlan,
-    waits: own.flatMap(({ change }) => (change?.state === 'waiting' ? (change.cause ?? []) : [])),
+    waits: [
+      ...own.flatMap(({ change }) => (change?.state === 'waiting' ? (change.cause ?? []) : [])),
+      ...own.flatMap(secretWaits),
+    ],
   };
 }
 
@@ -365,6 +368,10 @@ function triedIn(change: ChangeAnswer | undefined): readonly string[] {
   );
 }
 
+function secretWaits({ row }: ServiceStatus): readonly string[] {
+  return row.condition === 'waiting-secrets' ? [`${row.cause}; ${row.todo}`] : [];
+}
+
 /** Whether the rollout is paused on purpose, which may take longer than a command should wait. */
 function isHeld({ change }: ServiceStatus): boolean {
   return change?.isHeld === true;
@@ -383,6 +390,7 @@ function describePending(status: ServiceStatus): string {
     const there = change.slots.filter(({ state }) => state === 'there');
     return `${name} (${there.length}/${change.slots.length} replaced)`;
   }
+  if (row.condition === 'waiting-secrets') return `${name} (needs secrets)`;
   const counts = `${name} (${Math.min(healthy, desired)}/${desired} healthy)`;
   return running >= desired && row.condition === 'failing' ? `${name} to stay up` : counts;
 }

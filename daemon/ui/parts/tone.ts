@@ -20,6 +20,7 @@ const work: Readonly<Record<WorkState, Tone>> = {
   stopping: 'busy',
   starting: 'busy',
   unknown: 'unknown',
+  'waiting-secrets': 'warn',
   outdated: 'warn',
   unhealthy: 'warn',
   degraded: 'warn',
@@ -59,6 +60,7 @@ const labels = new Map([
   ['suspect', 'Not responding'],
   ['dead', 'Offline'],
   ['done', 'Completed'],
+  ['waiting-secrets', 'Waiting for secrets'],
   ['coming', 'Starting'],
   ['partly', 'Degraded'],
 ]);

@@ -92,6 +92,8 @@ function linkFor(finding: Finding): { readonly word: string; readonly address: s
   if (kind === 'conflict') return { word: 'Resolve', address: at(['changes']) };
   if (kind === 'plan') return { word: 'Review plan', address: at(['changes']) };
   const [first] = objects;
+  if (first?.kind === 'secret')
+    return { word: 'View', address: at(['secrets'], { find: first.name }) };
   if (first?.kind === 'host') return { word: 'View', address: at(['hosts', first.name]) };
   return first?.kind === 'service' ? { word: 'View', address: at(['services', first.name]) } : null;
 }

@@ -67,6 +67,12 @@ export function Service({ name }: { readonly name: string }) {
               {details.ports.map(formatPort).join(', ')}
             </span>
           )}
+          {details?.secrets !== undefined && (
+            <span>
+              <a href={at(['secrets'], { find: name })}>Secrets</a>:{' '}
+              {details.secrets.map((one) => one.name).join(', ')}
+            </span>
+          )}
         </p>
         {details !== null && <UnpublishedPorts details={details} />}
         <Instances service={name} />

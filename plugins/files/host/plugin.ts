@@ -45,6 +45,12 @@ async function recordsIn(stateDir: string): Promise<Map<string, Placed>> {
   return new Map(text === null ? [] : (JSON.parse(text) as { placed: [string, Placed][] }).placed);
 }
 
+function unsetSecretOf({ content }: DesiredFile): string | undefined {
+  return 'secrets' in content
+    ? content.secrets.find(({ version }) => version === '')?.name
+    : undefined;
+}
+
 class HostFiles {
   readonly #context: PluginContext;
   #placed: ReadonlyMap<string, Placed>;
@@ -60,7 +66,9 @@ class HostFiles {
     const changes: string[] = [];
     const failures: ItemFailure[] = [];
     const wanted = Map.groupBy(hostFiles, ({ path }) => path);
+    const waiting = hostFiles.flatMap((file) => (this.#waitsForSecrets(file) ? file.path : []));
     for (const path of new Set([...this.#placed.keys(), ...wanted.keys()])) {
+      if (waiting.includes(path)) continue;
       try {
         const change = await this.#follow(path, wanted.get(path) ?? []);
         if (change !== null) changes.push(change);
@@ -71,8 +79,15 @@ class HostFiles {
         failures.push({ item: path, code, details, message, isTransient: code !== 'CONFLICT' });
       }
     }
-    this.#publish(hostFilesPlan, failures);
+    this.#publish(waiting.length === 0 ? hostFilesPlan : '', failures);
     return { changes, failures };
+  }
+
+  /** Whether a file's secrets are still on their way. That is not a failure, and the secrets plugin reports long delays. */
+  #waitsForSecrets(file: HostFile): boolean {
+    if ('fault' in file || !('secrets' in file.content) || unsetSecretOf(file) !== undefined)
+      return false;
+    return this.#context.secrets!.missing(file.content.secrets).length > 0;
   }
 
   /** Publishes this plugin's status to other hosts, unless this host has never been assigned a file. */
@@ -97,6 +112,12 @@ class HostFiles {
       );
     if ('fault' in file)
       throw conflict(`${path} stays as it is: ${file.fault}`, 'run `trellis plan`');
+    const unset = unsetSecretOf(file);
+    if (unset !== undefined)
+      throw conflict(
+        `cannot write ${path} because secret ${unset} has no value`,
+        `run \`trellis secret put ${unset}\``,
+      );
     return await this.#place(path, file);
   }
 

@@ -8,7 +8,7 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
 import { changeServices, type Change } from '../../../daemon/operations/services/service-change.ts';
-import { waitForHostFiles } from './wait-for-files.ts';
+import { waitForHostFiles } from '../service.ts';
 
 /** Writes one change to a value or file. `wait` and `now` apply to the services that use it. Fails with INVALID. */
 export async function editValueOrFile(

@@ -22,6 +22,7 @@ import { usersBySecret } from '../users.ts';
 import { hostStatuses, isOnline } from '../vault/status.ts';
 import type { SecretChange, SecretRow } from './answers.ts';
 import { decodeValue, prepareValues, type PreparedValues } from './new-values.ts';
+import { waitForHostFiles } from '../../files/service.ts';
 
 const importedMax = 1_000;
 
@@ -146,6 +147,11 @@ async function change(
     (name) => after.services.get(name) ?? [],
   );
   const answer = await changeServices(context, given, { services, message, also: puts }, () => []);
+  const files = [...after.configFiles.values()].filter((file) =>
+    names.some((name) => users.get(name)?.includes(`file ${file.name}`)),
+  );
+  if (given.wait && !given.dryRun && !given.noPlan)
+    await waitForHostFiles(context, files, given.timeoutMs);
   return { ...answer, secrets, ...stored };
 }
 

@@ -1,12 +1,12 @@
 /** Waits until configuration files that are installed directly on hosts (those with a `path`) have been written. */
-import { filesTopic, readFilesFact } from '../schema/files-fact.ts';
-import { listed } from '../../../crdt/listed.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { roundedSeconds } from '../../../daemon/operations/format-time.ts';
-import { until } from '../../../daemon/operations/until.ts';
+import { filesTopic, readFilesFact } from './schema/files-fact.ts';
+import { listed } from '../../crdt/listed.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { roundedSeconds } from '../../daemon/operations/format-time.ts';
+import { until } from '../../daemon/operations/until.ts';
 
 /** Waits for the files on all online hosts; unreachable hosts are skipped. Throws SERVICE_FAILED or TIMED_OUT. */
 export async function waitForHostFiles(
