@@ -91,7 +91,7 @@ function grantsOfDraft(draft: Draft | null): readonly Grant[] {
 
 /** A variable that templates can read, such as `config.shop` or `meta.rack`. */
 interface TemplateInput {
-  readonly group: 'config' | 'meta';
+  readonly group: 'config' | 'secret' | 'meta';
   readonly name: string;
 }
 
@@ -101,12 +101,21 @@ function metadataOf({ pointer }: LeafPut): TemplateInput[] {
 }
 
 function changedValues(before: Draft | null, after: Draft | null): TemplateInput[] {
-  const effective = (draft: Draft | null): string =>
-    JSON.stringify([draft?.kind, draft?.name, draft?.fields['own'] ?? draft?.fields['default']]);
+  const effective = (draft: Draft | null): string => {
+    const { own, default: text, version, isPerHost, isConfig } = draft?.fields ?? {};
+    return JSON.stringify([draft?.kind, draft?.name, own ?? text, version, isPerHost, isConfig]);
+  };
   if (effective(before) === effective(after)) return [];
-  return [before, after].flatMap((one) =>
-    one?.kind === 'value' ? [{ group: 'config', name: one.name } as const] : [],
-  );
+  return [before, after].flatMap((one): TemplateInput[] => {
+    if (one?.kind !== 'value' && one?.kind !== 'secret') return [];
+    const { kind, name, fields } = one;
+    return [
+      ...(kind === 'secret' ? [{ group: 'secret', name } as const] : []),
+      ...(kind === 'value' || fields['isConfig'] === true
+        ? [{ group: 'config', name } as const]
+        : []),
+    ];
+  });
 }
 
 /** Reports system files whose templates use the changed variables, since changing a variable rewrites the file. */
@@ -142,14 +151,16 @@ function mayGrant(parts: Described): boolean {
 }
 
 /**
- * The stored fields that can affect root-level access to hosts. Every field of a configuration file or value counts,
+ * The stored fields that can affect root-level access to hosts. Every field of a configuration file, value or secret counts,
  * because it may end up in a system file.
  */
 const relevantLeaves: ReadonlySet<string> = new Set([
   ...pathLeaves,
   ...objectKinds.flatMap((kind) =>
     Object.entries(tableOf(kind).fields)
-      .filter(([key, field]) => kind === 'file' || kind === 'value' || mayGrant({ [key]: field }))
+      .filter(
+        ([key, field]) => ['file', 'value', 'secret'].includes(kind) || mayGrant({ [key]: field }),
+      )
       .map(([key, { leaf = key }]) => leaf),
   ),
 ]);

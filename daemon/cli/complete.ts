@@ -179,7 +179,7 @@ const sources: Readonly<
   instance: { call: 'service/ps', field: 'instance' },
   edit: { call: 'history/ls', field: 'hash', meaning: 'message' },
   value: { call: 'config/ls', field: 'name', meaning: 'description' },
-  secret: { call: 'secret/ls', field: 'name' },
+  secret: { field: 'name', meaning: 'description' },
   'config-file': { call: 'file/ls', field: 'name' },
   invite: { field: 'id' },
   conflict: { call: 'conflicts/ls', field: 'id' },

@@ -60,17 +60,21 @@ export function setPuts(
 }
 
 /**
- * Returns the names of the services that use a value or file from this apply, including services defined in other
+ * Returns the names of the services that use a value, file or secret from this apply, including services defined in other
  * files.
  */
 export function usersIn(
   node: NodeApi,
-  file: Pick<DesiredFile, 'values' | 'configFiles'>,
+  file: Pick<DesiredFile, 'values' | 'configFiles' | 'secrets'>,
   set: Readonly<Record<string, string>> = {},
 ): readonly string[] {
   const values = new Set([...(file.values ?? []).map(({ name }) => name), ...Object.keys(set)]);
   const files = new Set(file.configFiles?.map(({ name }) => name));
+  const secrets = new Set(file.secrets?.map(({ name }) => name));
   const isUsed = (given: ResolvedInputs): boolean =>
+    (given.secrets ?? []).some(
+      ({ name, isConfig }) => secrets.has(name) || (isConfig && values.has(name)),
+    ) ||
     given.values.some(([name]) => values.has(name)) ||
     given.files.some(({ name }) => files.has(name));
   const planned = node.committedPlan()?.inputs.services ?? [];

@@ -81,7 +81,8 @@ function workerInput(given: Reading): Reading {
     ),
   );
   const { storage, values = new Map(), configFiles = new Map(), set, sent } = given.existing;
-  const ofFiles = { values, configFiles, set, sent };
+  const { secrets = new Map() } = given.existing;
+  const ofFiles = { values, configFiles, secrets, set, sent };
   return {
     ...given,
     existing: { services, ...(storage === undefined ? {} : { storage }), ...ofFiles },

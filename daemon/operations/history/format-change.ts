@@ -40,6 +40,14 @@ const actionFormatters: Readonly<Partial<Record<string, Formatter>>> = {
       : `${object} matches its file again`,
   begin: (object, to) =>
     isList(to) ? `${object} is initialized from the files on ${to[0]}` : null,
+  version: (object, to) =>
+    typeof to === 'string'
+      ? `${object} gets the value with version ${to.slice(0, 8)}`
+      : `${object} no longer has a value`,
+  previous: (object, to) =>
+    typeof to === 'string'
+      ? `${object} can be rolled back to version ${to.slice(0, 8)}`
+      : `${object} can no longer be rolled back`,
   origin: (object, to) => (isList(to) ? `${object} is applied from ${to[1]} on ${to[0]}` : null),
 };
 
@@ -109,6 +117,9 @@ const fileFieldNames: Readonly<
   isPrefixStripped: ['stripPrefix'],
   isRequired: ['required'],
   isSecret: ['secret'],
+  isVolatile: ['volatile'],
+  isPerHost: ['perHost'],
+  isConfig: ['config'],
   own: ['value'],
   blob: ['content'],
   timeoutMs: ['timeout', formatDuration],
