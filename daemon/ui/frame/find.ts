@@ -39,6 +39,7 @@ const places: readonly SearchResult[] = [
   view('Sites', 'sites'),
   view('Storage', 'storage'),
   view('Files', 'files'),
+  view('Secrets', 'secrets'),
   view('Firewall', 'firewall'),
   view('Leases', 'leases'),
   view('Changes', 'changes'),

@@ -4,16 +4,14 @@ import { listView, recordTable, when } from '../../../daemon/cli/layout.ts';
 import type { ViewContext } from '../../../daemon/cli/view.ts';
 import { editedText, planLines } from '../../../daemon/cli/views/parts.ts';
 import type { SecretChange, SecretRow, VaultAnswer } from '../operations/answers.ts';
+import { formerHostNote, secretType, vaultStates } from '../wording.ts';
 
 export const secretTable = listView<SecretRow>(
   'no secrets; create one with `trellis secret put NAME`',
   (row, style) => ({
     NAME: row.name,
     VERSION: row.version?.slice(0, 8) ?? style.bad('no value'),
-    TYPE: [
-      row.isVolatile ? 'volatile' : 'persistent',
-      ...(row.generate === null ? [] : [row.isPerHost ? 'generated per host' : 'generated']),
-    ].join(', '),
+    TYPE: secretType(row),
     SET: row.setBy === null ? '' : `${when(row.setBy.at)} by ${row.setBy.operator}`,
     'USED BY': row.usedBy.join(', '),
     '':
@@ -43,20 +41,12 @@ export function changeText(data: SecretChange, { style }: ViewContext): string {
   ].join('\n');
 }
 
-const vaultStates: Readonly<Record<VaultAnswer['state'], string>> = {
-  open: 'The vault is open.',
-  closed:
-    'The vault is closed because its hosts have rebooted. Run `trellis login` on any host to open it.',
-  offline: 'All hosts that have the vault are offline.',
-  empty: 'The vault is empty.',
-};
-
 export function vaultText({ state, hosts }: VaultAnswer, { style }: ViewContext): string {
   const rows = hosts.map((host) => ({
     HOST: host.name,
     STATE: host.state === 'open' ? style.good('open') : style.warn(host.state),
     VERSIONS: String(host.stored),
-    '': host.isFormer ? 'no longer a vault host; it is handing over its values' : host.reason,
+    '': host.isFormer ? formerHostNote : host.reason,
   }));
   return `${vaultStates[state]}\n\n${recordTable(rows, style)}`.trimEnd();
 }

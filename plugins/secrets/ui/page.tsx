@@ -1,0 +1,193 @@
+/** The Secrets view. It shows the state of the vault and the secrets' versions and users, but never a value. */
+import { useSignal } from '@preact/signals';
+import { shortVersion } from '../../../crdt/files/secrets.ts';
+import { firstOf } from '../../../crdt/listed.ts';
+import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
+import { Age } from '../../../daemon/ui/parts/age.tsx';
+import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { Filter } from '../../../daemon/ui/parts/filter.tsx';
+import { matches } from '../../../daemon/ui/parts/matches.ts';
+import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
+import { capitalize, capitalizeMessage } from '../../../daemon/ui/parts/sentence.ts';
+import { ServiceLinks } from '../../../daemon/ui/parts/service-links.tsx';
+import { at, route } from '../../../daemon/ui/route.ts';
+import type { SecretRow, VaultAnswer } from '../operations/answers.ts';
+import { formerHostNote, secretType, vaultStates } from '../wording.ts';
+import { PutDialog } from './put-dialog.tsx';
+
+/** The polling interval. The live stream does not include secrets. */
+const pollIntervalMs = 3_000;
+const viewerColumns = ['Name', 'Status', 'Type', 'Version', 'Used by'];
+const operatorColumns = [...viewerColumns, 'Actions'];
+const vaultColumns = ['Host', 'Status', 'Versions', 'Details'];
+
+export default function Secrets() {
+  const secrets = usePolled<readonly SecretRow[]>(
+    'secret/ls',
+    {},
+    pollIntervalMs,
+    notice.value?.hash ?? '',
+  );
+  const vault = useAnswer<VaultAnswer>('secret/vault', {}, secrets.refresh);
+  const editing = useSignal<{ readonly secret: string | null } | null>(null);
+  const mayChange = missingPermission('operator') === undefined;
+  const all = secrets.data ?? [];
+  const wanted = route.value.query.get('find') ?? '';
+  const shown = all.filter((row) => matches(wanted, [row.name, row.description, ...row.usedBy]));
+  const problem = secrets.problem ?? vault.problem.value;
+  return (
+    <>
+      <PageHead title="Secrets" of={{ data: secrets.data, problem }}>
+        {all.length > 0 && <Filter label="Filter secrets" hint="name, service" />}
+        {mayChange && (
+          <button type="button" class="main" onClick={() => (editing.value = { secret: null })}>
+            Add secret
+          </button>
+        )}
+      </PageHead>
+      {secrets.data?.length === 0 && (
+        <section class="card empty">
+          <h2>No secrets yet</h2>
+          <p>
+            Secrets are passwords and keys. They are stored encrypted, and services receive them as
+            files or variables.
+          </p>
+        </section>
+      )}
+      {shown.length > 0 && (
+        <section class="card">
+          <DataTable label="Secrets" columns={mayChange ? operatorColumns : viewerColumns}>
+            {shown.map((row) => (
+              <Secret
+                key={row.name}
+                row={row}
+                onSet={() => (editing.value = { secret: row.name })}
+              />
+            ))}
+          </DataTable>
+        </section>
+      )}
+      {all.length > 0 && shown.length === 0 && <p class="muted">No secrets match the filter.</p>}
+      {all.length > 0 && vault.answer.value !== null && <Vault vault={vault.answer.value} />}
+      {editing.value !== null && (
+        <PutDialog secret={editing.value.secret} onClose={() => (editing.value = null)} />
+      )}
+    </>
+  );
+}
+
+function Secret({ row, onSet }: { readonly row: SecretRow; readonly onSet: () => void }) {
+  const { name, description, version, setBy, usedBy } = row;
+  const files = usedBy.filter((user) => user.startsWith('file '));
+  return (
+    <Row
+      cells={[
+        <>
+          <b>{name}</b>
+          {description !== '' && <small>{description}</small>}
+        </>,
+        <Status row={row} />,
+        capitalize(secretType(row)),
+        version !== null && (
+          <>
+            <code>{shortVersion(version)}</code>
+            {setBy !== null && (
+              <small>
+                Set by {setBy.operator} <Age of={setBy.at} /> ago
+              </small>
+            )}
+          </>
+        ),
+        <>
+          {usedBy.length === 0 && 'Not used'}
+          <ServiceLinks names={usedBy.filter((user) => !files.includes(user))} />
+          {files.length > 0 && <small>{files.join(', ')}</small>}
+        </>,
+        <div class="buttons">
+          {!row.isPerHost && (
+            <button type="button" aria-label={`Set ${name}`} onClick={onSet}>
+              Set
+            </button>
+          )}
+          {actionsFor(row).map(([label, action]) => (
+            <button
+              key={label}
+              type="button"
+              aria-label={action.title}
+              onClick={() => confirmAction(action)}
+            >
+              {label}
+            </button>
+          ))}
+        </div>,
+      ]}
+    />
+  );
+}
+
+function Status({ row: { version, waitingHosts, storedOn } }: { readonly row: SecretRow }) {
+  if (version === null) return <Badge tone="warn" label="No value" />;
+  if (storedOn.length === 0) return <Badge tone="unknown" label="Not in the vault" />;
+  if (waitingHosts.length === 0) return <Badge tone="ok" label="Stored" />;
+  return (
+    <>
+      <Badge tone="warn" label="Waiting" />
+      <small>Not yet on {firstOf(waitingHosts)}</small>
+    </>
+  );
+}
+
+/** Returns the actions that apply to a secret, each with the label of its button. */
+function actionsFor(row: SecretRow): readonly (readonly [string, Action])[] {
+  const { name, generate, previous, source, usedBy } = row;
+  const action = (word: string, call: string, params: Action['params'], done: string) =>
+    [[word, { title: `${word} ${name}`, call, params, word, done: `${done} ${name}` }]] as const;
+  // A secret that a file declares is removed by editing the file.
+  const isRemovable = source === 'command' && usedBy.length === 0;
+  return [
+    ...(generate === null ? [] : action('Renew', 'secret/renew', { names: [name] }, 'Renewed')),
+    ...(previous === null ? [] : action('Roll back', 'secret/rollback', { name }, 'Rolled back')),
+    ...(isRemovable ? action('Remove', 'secret/rm', { name }, 'Removed') : []),
+  ];
+}
+
+const tones = {
+  open: 'ok',
+  closed: 'bad',
+  offline: 'bad',
+  incomplete: 'warn',
+  empty: 'idle',
+} as const;
+
+function Vault({ vault: { state, hosts } }: { readonly vault: VaultAnswer }) {
+  return (
+    <section class="card" aria-labelledby="vault">
+      <div class="over-list">
+        <h2 id="vault">Vault</h2>
+        <Badge tone={tones[state]} label={capitalize(state)} />
+      </div>
+      {state !== 'open' && (
+        <p>
+          <MessageText text={vaultStates[state]} />
+        </p>
+      )}
+      <DataTable label="Vault hosts" columns={vaultColumns}>
+        {hosts.map((host) => (
+          <Row
+            key={host.name}
+            cells={[
+              <a href={at(['hosts', host.name])}>{host.name}</a>,
+              <Badge tone={tones[host.state]} label={capitalize(host.state)} />,
+              host.stored,
+              capitalizeMessage(host.isFormer ? formerHostNote : host.reason),
+            ]}
+          />
+        ))}
+      </DataTable>
+    </section>
+  );
+}
