@@ -7,7 +7,6 @@ export const reservedCommands: readonly string[] = [
   'recommend',
   'service move',
   'service split',
-  'secret',
   'env create',
   'env chain',
   'change',
