@@ -20,15 +20,12 @@ export async function run(run: Run): Promise<number> {
   // Only line numbers are reported, because the messages of the decoder and the parser can quote values.
   if (!('text' in decoded))
     return refuse(`line ${decoded.fault.line} is not UTF-8 text; save the file as UTF-8`);
-  if (/
-[^
-]/.test(decoded.text))
+  if (/\r[^\r\n]/.test(decoded.text))
     refuse('it uses CR line endings; save it with LF line endings');
   const errors = new FileErrors(file);
   const lines = readEnvText(decoded.text, {}, errors);
   const [error] = errors.sorted();
-  if (error !== undefined)
-    refuse(`line ${error.line} is not a valid NAME=value line; ${quoting}`);
+  if (error !== undefined) refuse(`line ${error.line} is not a valid NAME=value line; ${quoting}`);
   for (const one of lines) {
     const fault = lineError(one, String(prefix), lines);
     if (fault !== null) refuse(`line ${one.line} ${fault}`);

@@ -27,7 +27,10 @@ export function changeText(data: SecretChange, { style }: ViewContext): string {
   if (changed.length === 0)
     return secrets.length === 1
       ? `secret ${secrets[0]?.name} already has this value`
-      : 'no value has changed';
+      : [
+          'no value has changed',
+          ...(data.warnings ?? []).map((text) => style.warn(`warning: ${text}`)),
+        ].join('\n');
   const lines = planned === null ? [] : planLines(planned, style);
   if (dryRun === true) return [...lines, 'dry run: nothing was changed'].join('\n');
   const later = `; ${notStoredOn.join(', ')} will fetch ${changed.length === 1 ? 'it' : 'them'} later`;
