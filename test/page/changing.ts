@@ -45,6 +45,8 @@ export async function changingWorld(): Promise<PageWorld> {
   await world.call('role/add', { roles: ['web'], hosts: ['h1', 'h2', 'h3'] });
   await world.call('role/add', { roles: ['vault'], hosts: ['h4'] });
   await world.call('desired/apply', { text: file(nowMs), source: 'site.yaml', noPush: true });
+  for (const secretValue of ['one', 'two'])
+    await world.call('secret/put', { name: 'payments.api-key', secretValue, volatile: true });
   world.pass(20_000);
   world.setWall(nowMs - 20 * minuteMs);
   await world.call('role/add', { roles: ['vault'], hosts: ['h1'] });

@@ -6,6 +6,7 @@ import type { InstanceFact, InstancesFact } from '../../crdt/facts/instances-fac
 import type { DesiredInstance } from '../../plugins/api.ts';
 import type { Engine, EngineOptions } from '../sim/sim-engine.ts';
 import type { Program } from './output.ts';
+import type { PageVault } from './vault.ts';
 
 /** Overrides how a service behaves after its container starts. */
 export interface Behavior {
@@ -43,6 +44,7 @@ interface Container {
 export class PageEngine implements Engine {
   readonly #options: EngineOptions;
   readonly #behaviors: Behaviors;
+  readonly #vault: PageVault;
   /** Returns this host's wall-clock time. */
   readonly #wallMs: () => number;
   readonly #containers = new Map<string, Container>();
@@ -52,9 +54,13 @@ export class PageEngine implements Engine {
   #reported = '';
   #reportedAtMs = 0;
 
-  constructor(options: EngineOptions, world: { readonly behaviors: Behaviors; wallMs(): number }) {
+  constructor(
+    options: EngineOptions,
+    world: { readonly behaviors: Behaviors; readonly vault: PageVault; wallMs(): number },
+  ) {
     this.#options = options;
     this.#behaviors = world.behaviors;
+    this.#vault = world.vault;
     this.#wallMs = () => world.wallMs();
   }
 
@@ -125,6 +131,7 @@ export class PageEngine implements Engine {
     const forMs = this.#wallMs() - sinceMs;
     const isUp = state === 'running';
     const behavior = this.#behaviorOf(container);
+    const missingSecrets = isUp ? [] : this.#vault.missing(wanted.secrets);
     return {
       service,
       serviceId,
@@ -148,6 +155,7 @@ export class PageEngine implements Engine {
       ...(revision === undefined ? {} : { revision }),
       ...(next === null ? {} : { isDue: true }),
       ...(refused === undefined ? {} : { refused }),
+      ...(missingSecrets.length === 0 ? {} : { state: 'waiting', containerId: '', missingSecrets }),
       ...(isUp ? behavior.say?.({ sinceMs, forMs }) : endOf(behavior, sinceMs)),
     };
   }
@@ -198,8 +206,9 @@ export class PageEngine implements Engine {
     if (container.state === 'running') return;
     this.#options.scheduler.after(this.#options.random.between(100, 800), () => {
       const isThere = this.#isOn && this.#containers.get(name) === container;
-      if (isThere && container.state !== 'running' && mayRun(container.wanted))
-        this.#setState(name, container, 'running');
+      if (!isThere || container.state === 'running' || !mayRun(container.wanted)) return;
+      if (this.#vault.missing(container.wanted.secrets).length > 0) this.#runSoon(name, container);
+      else this.#setState(name, container, 'running');
     });
   }
 

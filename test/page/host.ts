@@ -48,6 +48,8 @@ import type { PageGuards } from './guards.ts';
 import { simulatedLoad } from './load.ts';
 import { pageRuntime } from './runtime.ts';
 import type { PageStreams } from './streams.ts';
+import type { PageVault } from './vault.ts';
+import { secretsTopic } from '../../plugins/secrets/vault/status.ts';
 
 /** The state that all hosts of a simulated cluster share. */
 export interface Shared {
@@ -56,6 +58,7 @@ export interface Shared {
   /** The clock that users of the web UI see. It follows real time unless a test advances it. */
   readonly clock: Clock;
   readonly guards: PageGuards;
+  readonly vault: PageVault;
   readonly streams: PageStreams;
   /** Returns a host's API port. Only the first host actually listens on its port. */
   apiPort(index: number): number;
@@ -174,6 +177,7 @@ export class PageHost implements DaemonComponents {
       leaseFactOf(status, guardPort, node.self.host, leaseFactsOf(node)),
     );
     if (node.envView().storage.size > 0) node.publishFact('storage', this.#storageFact());
+    if (node.envView().secrets.size > 0) node.publishFact(secretsTopic, shared.vault.factOf(node));
   }
 
   /** Reports every replica as in sync. Other tests cover replication lag. */
@@ -263,7 +267,7 @@ class Daemon {
         clock,
         tokens,
         displays: tokens.displays,
-        tools: toolsOf(host, this.logins, load),
+        tools: toolsOf(host, this.logins, load, shared.vault),
         renderInvitation: async (target, form) => {
           const script = hex(systemCrypto.sha256(Buffer.from(pinnedScript())));
           const codeKey = provenKeyOf(target.code);
@@ -320,7 +324,12 @@ function accessOf(
   };
 }
 
-function toolsOf({ node, roster }: PageHost, logins: Logins, load: LoadHistory): HostTools {
+function toolsOf(
+  { node, roster }: PageHost,
+  logins: Logins,
+  load: LoadHistory,
+  vault: PageVault,
+): HostTools {
   return {
     removeMember: async (session, member, reason) => {
       const sign = (bytes: Uint8Array): Uint8Array => logins.sessions.sign(session.id, bytes);
@@ -345,6 +354,7 @@ function toolsOf({ node, roster }: PageHost, logins: Logins, load: LoadHistory):
     dataDisks: async () => [],
     load: () => load,
     plugin: (name) => {
+      if (name === 'secret-store') return vault as never;
       if (name === 'firewall') return { openings: async () => [], neverClosed: () => [] } as never;
       if (name === 'storage') {
         const changes = {

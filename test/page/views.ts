@@ -120,6 +120,8 @@ export const views: readonly View[] = [
   { name: 'sites-none', path: 'sites' },
   { name: 'site-new', path: 'sites/new' },
   { name: 'files-none', path: 'files' },
+  { name: 'secrets-none', path: 'secrets' },
+  { name: 'secret-new', path: 'secrets', open: press('Add secret') },
   { name: 'storage', path: 'storage' },
   {
     name: 'storage-discard',
@@ -184,6 +186,7 @@ export const changingViews: readonly View[] = [
   { name: 'change-halted', path: 'services/shop' },
   { name: 'drain-left', path: 'hosts/h4' },
   { name: 'job', path: 'services/backup' },
+  { name: 'secrets', path: 'secrets' },
 ];
 
 /** Connection failure states. They disrupt the cluster, so they must come after all other views. */

@@ -41,6 +41,7 @@ import { addressOf, version } from './facts.ts';
 import { PageHost } from './host.ts';
 import type { Shared } from './host.ts';
 import { PageStreams } from './streams.ts';
+import { PageVault } from './vault.ts';
 
 const tickMs = 10;
 /**
@@ -72,6 +73,9 @@ export class PageWorld {
   readonly guards: PageGuards;
   /** Overrides for how services behave, keyed by instance name or by service name. */
   readonly behaviors = new Map<string, Behavior>();
+  readonly vault = new PageVault(() => {
+    for (const index of this.sim.up()) this.#hosts[index]?.publish();
+  });
   /** The clock that users of the web UI see. */
   readonly clock: Clock;
   readonly distant: LightweightHost[] = [];
@@ -109,7 +113,7 @@ export class PageWorld {
       kit: founded.kit,
       isStarted: false,
       makeEngine: (of) => {
-        const engine = new PageEngine(of, { behaviors: this.behaviors, wallMs });
+        const engine = new PageEngine(of, { behaviors: this.behaviors, vault: this.vault, wallMs });
         engines.push(engine);
         return engine;
       },
@@ -150,6 +154,7 @@ export class PageWorld {
       caPem: founded.caPem,
       clock: this.clock,
       guards: this.guards,
+      vault: this.vault,
       streams: new PageStreams((from, to) => sim.network.isConnected(from, to)),
       apiPort: (index) => (index === 0 ? this.#port : otherApiPort),
     };
