@@ -114,10 +114,8 @@ export class Exchange {
     if (request.kind === 'values')
       return asker === undefined ? { entries: [] } : await this.#release(asker, request);
     if (withheldReason(node, node.self.host) !== null) return [];
-    if (request.kind === 'headers') {
-      const inUse = versionsInUse(node);
-      return (await files.headers((one) => inUse.has(one) && !memory.has(one))).slice(0, filesMax);
-    }
+    if (request.kind === 'headers')
+      return (await files.headers((one) => !memory.has(one))).slice(0, filesMax);
     for (const { name, key } of request.keys)
       await files.open(name, key).then(
         (entries) => this.#options.onOpened(entries),

@@ -39,7 +39,7 @@ export class SecretStore {
   readonly #copies: BootCopies;
   readonly #files: VaultFiles;
   readonly #exchange: Exchange;
-  readonly #unusedSinceMs = new Map<string, number>();
+  #unusedSinceMs: ReadonlyMap<string, number> = new Map();
   #stops: (() => void)[] = [];
   #timer: Timer | null = null;
   #running: Promise<void> | null = null;
@@ -62,7 +62,7 @@ export class SecretStore {
     this.#files = new VaultFiles(join(dir, 'vault'), () =>
       readersOf(member.roster, member.node.env),
     );
-    this.source = new HostSecretSource(this.#memory, this.#copies);
+    this.source = new HostSecretSource(this.#memory, this.#copies, member.node);
     this.#exchange = new Exchange({
       ...context,
       node: member.node,
@@ -269,15 +269,18 @@ export class SecretStore {
     const onDisk = files.versions();
     const own = entriesFor(node, node.self.host);
     const nowMs = this.#context.clock.monotonicMs();
-    for (const id of memory.ids()) {
-      if (own.has(id) || (onDisk.has(id) && inUse.has(id))) this.#unusedSinceMs.delete(id);
-      else if (!this.#unusedSinceMs.has(id)) this.#unusedSinceMs.set(id, nowMs);
-      const forMs = nowMs - (this.#unusedSinceMs.get(id) ?? nowMs);
-      if (forMs < (onDisk.has(id) ? unusedMs.vault : unusedMs.host)) continue;
-      memory.delete(id);
-      this.#unusedSinceMs.delete(id);
-    }
-    await files.compact((version) => inUse.has(version), memory);
+    const unused = [...new Set([...memory.ids(), ...onDisk])].filter(
+      (id) => !own.has(id) && !(onDisk.has(id) && inUse.has(id)),
+    );
+    const sinceMs = new Map(unused.map((id) => [id, this.#unusedSinceMs.get(id) ?? nowMs]));
+    this.#unusedSinceMs = sinceMs;
+    const isExpired = (id: string): boolean =>
+      nowMs - (sinceMs.get(id) ?? nowMs) >= (onDisk.has(id) ? unusedMs.vault : unusedMs.host);
+    for (const id of unused.filter(isExpired)) memory.delete(id);
+    await files.compact(
+      (id) => (inUse.has(id) ? 'used' : isExpired(id) ? 'expired' : 'recent'),
+      memory,
+    );
   }
 
   #fact(): SecretsFact {

@@ -96,18 +96,24 @@ export class VaultFiles {
   }
 
   /**
-   * Rewrites the files that have outdated recipients or versions, and merges small files. A file stays as it is while a
-   * version that `isNeeded` is not in memory.
+   * Rewrites the files that have outdated recipients or expired versions, and merges small files. Versions that are not
+   * in memory are lost by that, so a file stays as it is while such a version is in use. One that was in use recently
+   * protects the file too, unless a removed operator could read it.
    */
   async compact(
-    isNeeded: (version: string) => boolean,
+    stateOf: (version: string) => 'used' | 'recent' | 'expired',
     memory: { has(version: string): boolean; get(version: string): Entry | null },
   ): Promise<void> {
     const recipients = this.#recipientsHash();
-    const open = [...this.#files].filter(
-      ([, { versions }]) =>
-        versions.length > 0 && versions.every((one) => memory.has(one) || !isNeeded(one)),
-    );
+    const mayRewrite = (index: Index): boolean =>
+      index.versions.length > 0 &&
+      index.versions.every(
+        (one) =>
+          memory.has(one) ||
+          stateOf(one) === 'expired' ||
+          (stateOf(one) === 'recent' && index.recipients !== recipients),
+      );
+    const open = [...this.#files].filter(([, index]) => mayRewrite(index));
     const isSmall = ({ bytes }: Index): boolean => bytes < fileBytesMax / 2;
     const isCrowded = open.filter(([, index]) => isSmall(index)).length > smallFilesMax;
     const outdated = open.filter(
@@ -119,7 +125,7 @@ export class VaultFiles {
     const versions = [...new Set(outdated.flatMap(([, index]) => index.versions))];
     const entries = versions.flatMap((version) => memory.get(version) ?? []);
     // Reading may have revealed that a value was deleted from memory.
-    if (versions.some((one) => isNeeded(one) && !memory.has(one))) return;
+    if (!outdated.every(([, index]) => mayRewrite(index))) return;
     await this.add(entries);
     for (const [name] of outdated) this.#delete(name);
   }

@@ -1,0 +1,187 @@
+/** Several hosts' secret stores with real files and encryption, which share one configuration and an in-memory network. */
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { refTo } from '../../../crdt/files/secrets.ts';
+import { hex } from '../../../crdt/ids.ts';
+import { systemClock } from '../../../daemon/clock.ts';
+import { systemCrypto } from '../../../daemon/crypto.ts';
+import { silentLog } from '../../../daemon/logger.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
+import { createEntry } from '../../../plugins/secrets/vault/entry.ts';
+import { Memory } from '../../../plugins/secrets/vault/memory.ts';
+import { SecretStore } from '../../../plugins/secrets/vault/secret-store.ts';
+import type { SecretsFact } from '../../../plugins/secrets/vault/status.ts';
+import { FakeNode } from '../operations/fake-node.ts';
+
+export function newKey() {
+  const seed = randomBytes(32);
+  return { seed, publicKey: systemCrypto.keyPair(seed).publicKey };
+}
+
+function streamEnd(input: PassThrough, output: PassThrough) {
+  const send = (message: Uint8Array) => Promise.resolve(void output.write(message));
+  return { messages: input, send, abort: () => void input.end() };
+}
+
+export class VaultRig {
+  readonly dir = mkdtempSync('/dev/shm/trellis-vault-');
+  readonly recovery = newKey();
+  operators = [{ ...newKey(), right: 'admin' }];
+  voters = ['h1', 'h2', 'h3'];
+  /** The hosts whose boot is not accepted. */
+  readonly refused = new Set<string>();
+  readonly events: string[] = [];
+  /** How far the hosts' clocks have been advanced. */
+  skippedMs = 0;
+  readonly hosts = ['h1', 'h2', 'h3', 'h4'].map((name) => {
+    const key = newKey();
+    const roles = name === 'h4' ? ['web'] : [];
+    return {
+      id: name,
+      name,
+      node: hex(key.publicKey),
+      key,
+      env: 'prod',
+      roles,
+      meta: {},
+      liveness: 'alive',
+    };
+  });
+  readonly stores = new Map<string, SecretStore>();
+  readonly #facts = new Map<string, SecretsFact>();
+  readonly #handlers = new Map<string, (from: string, stream: unknown) => Promise<void>>();
+  readonly #logins = new Map<string, (seed: Uint8Array) => Promise<void>>();
+  readonly #empty = new FakeNode(['h1']).envView();
+  #view = this.#empty;
+  #plan: unknown = null;
+  #services: object[] = [];
+
+  host(name: string) {
+    return this.hosts.find((one) => one.name === name)!;
+  }
+
+  fact(name: string): SecretsFact | undefined {
+    return this.#facts.get(this.host(name).node);
+  }
+
+  /** Stores a value on h1, and gives it to a service of the role. */
+  async put(name: string, value: string | Uint8Array, role = 'web', flags = {}) {
+    const entry = createEntry(name, Buffer.from(value), randomBytes(32));
+    await this.stores.get('h1')!.add([entry], new Set());
+    return this.declare(name, entry.id, role, flags);
+  }
+
+  declare(name: string, version: string, role = 'web', flags = {}) {
+    const secret = { id: name as never, name, source: '', version, ...flags };
+    this.#view = { ...this.#empty, secrets: new Map(this.#view.secrets).set(name, secret) };
+    const given = { values: [], services: [], files: [], secrets: [refTo(secret)] };
+    this.#services = [...this.#services, { id: name, name, role, image: 'demo/app', given }];
+    const inputs = { hosts: this.hosts, services: this.#services, numbers: [], roles: [] };
+    this.#plan = { isAccepted: true, inputs };
+    return refTo(secret);
+  }
+
+  async start(...names: string[]): Promise<void> {
+    for (const name of names) {
+      this.host(name).liveness = 'alive';
+      this.stores.set(name, new SecretStore(this.#context(name)));
+      await this.stores.get(name)!.start();
+    }
+  }
+
+  async powerCut(...names: string[]): Promise<void> {
+    for (const name of names) {
+      const host = this.host(name);
+      host.liveness = 'dead';
+      this.#handlers.delete(host.node);
+      await this.stores.get(name)?.stop();
+      await new Memory(join(this.dir, name, 'run'), host.node).purge();
+    }
+  }
+
+  login(name: string, { seed }: { seed: Uint8Array }): Promise<void> {
+    return this.#logins.get(name)!(seed);
+  }
+
+  streams(name: string) {
+    const self = this.host(name).node;
+    return {
+      onStream: (handler: never) => void this.#handlers.set(self, handler),
+      openStream: (node: string) => {
+        const handler = this.#handlers.get(node);
+        if (handler === undefined) return Promise.reject(new Error('unreachable'));
+        const [there, back] = [0, 1].map(() => new PassThrough({ objectMode: true }));
+        void handler(self, streamEnd(there!, back!));
+        return Promise.resolve(streamEnd(back!, there!));
+      },
+    };
+  }
+
+  async destroy(): Promise<void> {
+    await this.powerCut(...this.hosts.map(({ name }) => name));
+    rmSync(this.dir, { recursive: true, force: true });
+  }
+
+  #node(name: string) {
+    const self = this.host(name);
+    return {
+      env: 'prod',
+      self: { host: name, node: self.node },
+      hosts: () => this.hosts,
+      envView: () => this.#view,
+      committedPlan: () => this.#plan,
+      conflicts: () => [],
+      facts: (topic: string) =>
+        topic === 'secrets' ? [...this.#facts].map(([owner, value]) => ({ owner, value })) : [],
+      fact: () => null,
+      publishFact: (_topic: string, value: SecretsFact) => this.#facts.set(self.node, value),
+      onChange: () => () => undefined,
+      emit: ({ text }: { text: string }) => this.events.push(text),
+    };
+  }
+
+  #context(name: string): HostContext {
+    const self = this.host(name);
+    const boots = {
+      proofFor: () => Promise.resolve({ proof: Buffer.from(name) }),
+      refusalOf: (_asker: string, proof: Uint8Array) =>
+        Promise.resolve(
+          this.refused.has(Buffer.from(proof).toString()) ? 'its boot is not accepted' : null,
+        ),
+      onAccepted: () => () => undefined,
+    };
+    const roster = {
+      authority: () => this.recovery,
+      operators: () => this.operators,
+      rightsOf: (key: string) =>
+        this.operators
+          .filter((one) => hex(one.publicKey) === key)
+          .map(({ right }) => ({ right, env: null })),
+    };
+    const onUnlock = (listener: never) => {
+      this.#logins.set(name, listener);
+      return () => undefined;
+    };
+    const stateDir = join(this.dir, name, 'state');
+    mkdirSync(stateDir, { recursive: true });
+    const status = () => ({ chosen: { config: { voters: this.voters } } });
+    return {
+      member: { node: this.#node(name), roster, network: this.streams(name), logins: { onUnlock } },
+      leases: { link: { status, facts: () => [] } },
+      store: { pluginDir: () => stateDir, identity: { nodeId: self.node, seed: self.key.seed } },
+      runDir: join(this.dir, name, 'run'),
+      clock: {
+        ...systemClock,
+        monotonicMs: () => systemClock.monotonicMs() + this.skippedMs,
+        // Long timers fire early.
+        setTimer: (ms: number, fire: () => void) => systemClock.setTimer(Math.min(ms, 100), fire),
+      },
+      log: silentLog,
+      find: () => boots,
+      requestReconcile: () => undefined,
+      isSynced: () => true,
+    } as unknown as HostContext;
+  }
+}

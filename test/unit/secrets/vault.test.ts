@@ -1,0 +1,191 @@
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, readFileSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { z } from 'zod';
+import type { SecretRef } from '../../../crdt/files/secrets.ts';
+import { sendRequest, serveRequests, type Streams } from '../../../daemon/net/requests.ts';
+import { createEntry } from '../../../plugins/secrets/vault/entry.ts';
+import { eventually } from '../../await.ts';
+import { filesWithValue } from '../../testbed/find-value.ts';
+import { VaultRig, newKey } from './vault-rig.ts';
+
+const vault = ['h1', 'h2', 'h3'];
+let rig: VaultRig;
+
+beforeEach(async () => {
+  rig = new VaultRig();
+  await rig.start(...vault, 'h4');
+});
+afterEach(() => rig.destroy());
+
+const until = (check: () => unknown) =>
+  eventually(() => (check(), true), { withinMs: 60_000, everyMs: 20 });
+const valueOn = (host: string, secret: SecretRef) => rig.stores.get(host)!.source.textOf(secret);
+const arrives = (host: string, secret: SecretRef, value: string) =>
+  until(() => expect(valueOn(host, secret)).toBe(value));
+const areStored = (hosts: string[], stored: number, locked = 0) =>
+  until(() =>
+    expect(hosts.map((host) => rig.fact(host))).toMatchObject(
+      hosts.map(() => ({ stored, locked })),
+    ),
+  );
+const vaultFiles = (host: string) =>
+  readdirSync(join(rig.dir, host, 'state', 'vault')).filter((name) => name.endsWith('.age'));
+
+async function rebootVault(stored: number): Promise<void> {
+  await rig.powerCut(...vault);
+  await rig.start(...vault);
+  await areStored(vault, stored, stored);
+}
+
+describe('the vault', { timeout: 120_000 }, () => {
+  test('copies a value to all vault hosts and to the hosts of its role, and writes it to no disk unencrypted', async () => {
+    await arrives('h4', await rig.put('db', 'a-long-password'), 'a-long-password');
+    await areStored(vault, 1);
+    for (const host of [...vault, 'h4']) {
+      expect(filesWithValue(join(rig.dir, host, 'run'), 'a-long-password')).toHaveLength(1);
+      expect(filesWithValue(join(rig.dir, host, 'state'), 'a-long-password')).toEqual([]);
+    }
+  });
+
+  test("refuses a member's request for another role's value, and reports it", async () => {
+    const { version } = await rig.put('db', 'a-long-password', 'db');
+    const ask = (from: string) =>
+      sendRequest(
+        rig.streams(from) as unknown as Streams,
+        {
+          node: rig.host('h1').node as never,
+          purpose: 'secrets',
+          signal: AbortSignal.timeout(30_000),
+        },
+        { kind: 'values', ids: [version], proof: Buffer.from(from) },
+        z.object({ entries: z.unknown().array() }),
+      );
+    expect((await ask('h2')).entries).toHaveLength(1);
+    expect((await ask('h4')).entries).toEqual([]);
+    await until(() =>
+      expect(rig.events).toEqual([expect.stringMatching(/^host h4 requested .* refused: db$/)]),
+    );
+  });
+
+  test('releases nothing to a host whose boot is not accepted, and the host says why', async () => {
+    rig.refused.add('h4');
+    const secret = await rig.put('db', 'one');
+    await until(() =>
+      expect(rig.fact('h4')).toMatchObject({ missing: ['db'], reason: 'its boot is not accepted' }),
+    );
+    rig.refused.clear();
+    await arrives('h4', secret, 'one');
+  });
+
+  test('is not believed if it sends a value that does not match the version', async () => {
+    const [real, forged] = ['real', 'forged'].map((text) =>
+      createEntry('db', Buffer.from(text), randomBytes(32)),
+    );
+    let answers = 0;
+    serveRequests(rig.streams('h2') as unknown as Streams, 'secrets', z.unknown(), () => {
+      answers++;
+      return Promise.resolve({ entries: [{ ...forged, id: real!.id }] });
+    });
+    const secret = rig.declare('db', real!.id);
+    await until(() => expect(answers).toBeGreaterThan(8));
+    expect(rig.stores.get('h4')!.source.missing([secret])).toEqual(['db']);
+    await rig.stores.get('h1')!.add([real!], new Set());
+    await arrives('h4', secret, 'real');
+  });
+
+  test('is closed after all its hosts reboot, still accepts values, and opens for an operator but not a viewer', async () => {
+    const viewer = { ...newKey(), right: 'viewer' };
+    rig.operators.push(viewer);
+    const secret = await rig.put('db', 'one', 'db');
+    await areStored(vault, 1);
+    await rebootVault(1);
+    await arrives('h4', await rig.put('new', 'two'), 'two');
+    await rig.login('h4', viewer);
+    await areStored(vault, 2, 1);
+    await rig.login('h4', rig.operators[0]!);
+    expect(vault.map((host) => valueOn(host, secret))).toEqual(['one', 'one', 'one']);
+    expect(rig.stores.get('h4')!.source.missing([secret])).toEqual(['db']);
+  });
+
+  test('no longer opens for a removed operator, but does for a new one and for the recovery key', async () => {
+    await rig.put('db', 'one');
+    await areStored(vault, 1);
+    const [removed, before] = [rig.operators[0]!, vault.flatMap(vaultFiles)];
+    rig.operators = [{ ...newKey(), right: 'operator' }];
+    await until(() =>
+      expect(vault.flatMap(vaultFiles).filter((file) => before.includes(file))).toEqual([]),
+    );
+    for (const key of [rig.operators[0]!, rig.recovery]) {
+      await rebootVault(1);
+      await rig.login('h1', removed);
+      await areStored(vault, 1, 1);
+      await rig.login('h1', key);
+      await areStored(vault, 1);
+    }
+  });
+
+  test('keeps an unused value through a reboot, and deletes it after a day', async () => {
+    const entry = createEntry('db', Buffer.from('one'), randomBytes(32));
+    await rig.stores.get('h1')!.add([entry], new Set());
+    await rig.put('other', 'two');
+    await areStored(vault, 1);
+    await rebootVault(1);
+    await rig.login('h1', rig.recovery);
+    expect(rig.stores.get('h1')!.hasValue(entry.id, entry.value)).toBe(true);
+    await until(() => {
+      rig.skippedMs += 3_600_000;
+      expect(vaultFiles('h1')).toHaveLength(1);
+    });
+    expect(rig.skippedMs).toBeGreaterThanOrEqual(23 * 3_600_000);
+    expect(rig.stores.get('h1')!.hasValue(entry.id, entry.value)).toBeNull();
+  });
+
+  test('moves to a new voter, and the former one then deletes its files', async () => {
+    const secret = await rig.put('db', 'one', 'db');
+    await areStored(vault, 1);
+    rig.refused.add('h4');
+    rig.voters = ['h2', 'h3', 'h4'];
+    await until(() => expect(rig.fact('h4')?.lacking).toEqual(['db']));
+    await until(() => expect(rig.fact('h1')).toMatchObject({ isVault: false, stored: 1 }));
+    rig.refused.clear();
+    await arrives('h4', secret, 'one');
+    await until(() => expect(vaultFiles('h1')).toEqual([]));
+  });
+
+  test('keeps 1,000 values in a few files, and opens them after a reboot', async () => {
+    const entries = Array.from({ length: 1_000 }, (_, i) =>
+      createEntry(`s${i}`, randomBytes(i % 10 === 0 ? 65_536 : 32), randomBytes(32)),
+    );
+    for (let at = 0; at < 1_000; at += 25)
+      await rig.stores.get('h1')!.add(entries.slice(at, at + 25), new Set());
+    for (const { name, id } of entries) rig.declare(name, id, 'db');
+    await areStored(vault, 1_000);
+    await until(() => expect(vaultFiles('h1').length).toBeLessThan(25));
+    await rebootVault(1_000);
+    await rig.login('h4', rig.recovery);
+    await areStored(vault, 1_000);
+    expect(
+      entries.filter(({ id, value }) => rig.stores.get('h3')!.hasValue(id, value) !== true),
+    ).toEqual([]);
+  });
+});
+
+test('a host that boots alone has its persistent values and mounted files, but no volatile value', async () => {
+  const secrets = [
+    await rig.put('kept', 'one'),
+    await rig.put('lost', 'two', 'web', { isVolatile: true }),
+  ];
+  await arrives('h4', secrets[1]!, 'two');
+  await arrives('h4', secrets[0]!, 'one');
+  const { source } = rig.stores.get('h4')!;
+  const file = join(source.directoryOf('api-0.spec'), 'mount-0');
+  mkdirSync(source.directoryOf('api-0.spec'), { recursive: true });
+  writeFileSync(file, 'one', { mode: 0o440 });
+  await source.saveForBoot('api-0.spec');
+  await rig.powerCut('h4', ...vault);
+  await rig.start('h4');
+  expect(rig.stores.get('h4')!.source.missing(secrets)).toEqual(['lost']);
+  expect([readFileSync(file, 'utf8'), statSync(file).mode & 0o777]).toEqual(['one', 0o440]);
+});
