@@ -28,6 +28,7 @@ import { storageDatabaseFamily } from './storage-database.ts';
 import { storageLargeFamily } from './storage-large.ts';
 import { formatTable } from './table.ts';
 import { webPageFamily } from './web-page.ts';
+import { secretBenches } from './secrets.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -38,6 +39,7 @@ const families: readonly BenchGroup[] = [
   lightFamily,
   engineFamily,
   rollingFamily,
+  secretBenches,
   siteFamily,
   firewallFamily,
   composeFamily,

@@ -101,6 +101,18 @@ export const budgets: readonly Budget[] = [
     budget: '95 % with keep-alive, with new connections, and with TLS',
   },
   {
+    id: 'secret-put',
+    what: '`trellis secret put` until the first updated instance starts',
+    unit: 's',
+    budget: '1 s more than a plain value',
+  },
+  {
+    id: 'secret-boot',
+    what: 'Boot until a service with a volatile secret starts',
+    unit: 's',
+    budget: '2 s more than without one',
+  },
+  {
     id: 'site-add',
     what: '`trellis site add` with a domain and an image, until the first HTTPS response',
     unit: 's',

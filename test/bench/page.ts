@@ -29,6 +29,8 @@ const methods: Readonly<Record<string, string>> = {
   'lb-reload': 'one site is added and removed through the API',
   'lb-follow': 'timestamps from the service',
   'lb-rps': 'wrk in alternating pairs; the worst of three connection types',
+  'secret-put': 'four hosts; the instance is not on a vault host',
+  'secret-boot': 'power cuts of that host; both services start in the same boot',
   'site-add': 'haproxy and the image are already present; Pebble is the certificate authority',
   'lb-alone': '40 external requests per second, slow requests and WebSockets',
   'plan-1000x10000': 'a generated cluster in one process',

@@ -78,6 +78,8 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   releases: 420,
   systemd: 420,
   jobs: 380,
+  secrets: 240,
+  'secrets-systemd': 160,
   'exclusive-processes': 300,
   database: 400,
   durability: 300,
