@@ -10,6 +10,7 @@ import type { LeafPut, LeafReader, LeafValue } from './document/leaves.ts';
 import { isServiceNumber } from './addresses/numbers.ts';
 import { segmentsOf } from './document/pointer.ts';
 import { pluginSchemas } from '../plugins/generated/schema.ts';
+import { approvalLevel } from './approval.ts';
 
 /** The feature level assumed for a host, document, plan or object that does not specify one. */
 export const firstLevel: number = 1;
@@ -84,6 +85,10 @@ const fieldLevels: readonly FieldLevel[] = [
   { of: 'settings', path: ['addresses'], level: serviceAddressLevel },
   { of: 'settings', path: ['exposed'], level: serviceAddressLevel },
   { of: 'settings', path: ['window'], level: 5 },
+  { of: 'settings', path: ['approval'], level: approvalLevel },
+  { of: 'settings', path: ['approvals'], level: approvalLevel },
+  { of: 'settings', path: ['acme', 'dnsSecret'], level: 7 },
+  { of: 'settings', path: ['seenBy'], level: 7 },
   { of: 'settings', path: ['hosts', '*', 'drain'], level: 5 },
   ...pluginSchemas.flatMap(({ settings: { privileges = {}, level = firstLevel } = {} }) =>
     Object.keys(privileges).map((at) => ({

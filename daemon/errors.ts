@@ -61,6 +61,11 @@ export const errorTable = {
     http: 409,
     text: 'this host belongs to no cluster; run `trellis init` or `trellis join`',
   },
+  QUARANTINED: {
+    exit: 3,
+    http: 409,
+    text: 'this machine is quarantined because its disk was copied or moved from another one; run `trellis host reid` to make it a separate host; if it replaces the original, run `trellis host ack HOST` on another host, or `trellis host reid --keep` here',
+  },
   ALREADY_MEMBER: {
     exit: 3,
     http: 409,
@@ -169,6 +174,16 @@ export const errorTable = {
     exit: 3,
     http: 409,
     text: '{what} changed since {since}; review the change with `{look}`, or use {override}',
+  },
+  APPROVAL_NEEDED: {
+    exit: 3,
+    http: 409,
+    text: 'the change was saved but awaits approval; {who} review it with `trellis plan` and run `trellis plan approve {id}`',
+  },
+  OVERRIDE_NEEDED: {
+    exit: 3,
+    http: 403,
+    text: 'environment {env} requires approval by a second operator, which a command in a container would get around; in an emergency, add --override, which raises an alarm',
   },
   EDIT_TOO_LARGE: {
     exit: 2,
@@ -409,7 +424,9 @@ function messageTemplate(code: ErrorCode, details: ErrorDetails): string {
     return 'cannot connect to the container engine at {endpoint}: {reason}; {todo}';
   if (code === 'FILE_INVALID' && details['isTaken'] === true)
     return '{file} was not applied because a port is already in use: {reason}; nothing was changed';
-  const { image } = details;
+  const { image, reason } = details;
+  if (code === 'IMAGE_UNAVAILABLE' && String(reason).includes(' requires authentication'))
+    return 'cannot pull image {image}: {reason}';
   // Do not suggest building an image that is pinned by digest, because a local build would have a different digest.
   if (code === 'IMAGE_UNAVAILABLE' && typeof image === 'string' && image.includes('@'))
     return 'image {image} was not found in any reachable registry or on any host: {reason}; check its name and digest';

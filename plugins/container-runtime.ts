@@ -101,9 +101,12 @@ export interface ContainerRuntime {
   localImageId(reference: string): Promise<string | null>;
   /**
    * Looks up an image in its registry without pulling it. Returns null if the registry does not make the image
-   * available to this host, or does not respond.
+   * available to this host, or does not respond. `onRefused` is told why if the registry wants other credentials.
    */
-  atRegistry(reference: string): Promise<RegistryImage | null>;
+  atRegistry(
+    reference: string,
+    onRefused?: (reason: string) => void,
+  ): Promise<RegistryImage | null>;
   /**
    * Returns a local image's OS and CPU architecture, such as 'linux/arm64', or null if the image is missing or declares
    * none.

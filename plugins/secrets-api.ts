@@ -1,6 +1,7 @@
 /** How the code that changes a host gets the values of secrets. The secrets plugin implements it. */
 import type { ResolvedInputs } from '../crdt/files/model.ts';
 import type { SecretRef } from '../crdt/files/secrets.ts';
+import type { Masker } from './shared/masker.ts';
 
 /** The content of a file that contains secrets. It has only references, so it can be stored and logged. */
 export interface SecretContent {
@@ -17,7 +18,21 @@ export interface SecretContent {
   };
 }
 
+/** The current version of a secret that Trellis itself uses. */
+export interface Credential extends Pick<SecretRef, 'name' | 'version'> {
+  /** Null if this host does not have the value. */
+  readonly text: string | null;
+  /** Whether this host needs the value, and therefore fetches it. A reconcile follows when it arrives. */
+  readonly isNeeded: boolean;
+}
+
 export interface SecretSource {
+  /** Returns null if the secret does not exist or has no value. */
+  credential(name: string): Credential | null;
+  /** Returns the secret for an image's registry, or null if there is none. */
+  registryCredential(image: string): Credential | null;
+  /** Returns what hides this host's secrets in the output of programs, or null if it has used none. */
+  masker(): Masker | null;
   /** Returns the names of the secrets whose values this host does not have. A reconcile follows when they arrive. */
   missing(secrets: readonly SecretRef[]): readonly string[];
   /** Returns a value for use in a variable or command. Throws CONFLICT if it is missing or is not text. */

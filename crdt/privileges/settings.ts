@@ -10,6 +10,8 @@ import { pluginSchemas } from '../../plugins/generated/schema.ts';
 const settingPrivileges: Readonly<Record<string, string>> = {
   '/acks': 'none',
   '/addresses': 'none',
+  '/approval': 'none',
+  '/approvals': 'none',
   '/autoApply': 'none',
   '/exposed': 'none',
   '/frozen': 'none',
@@ -18,6 +20,7 @@ const settingPrivileges: Readonly<Record<string, string>> = {
   '/needs': 'none',
   '/numbers': 'none',
   '/picks': 'none',
+  '/seenBy': 'none',
   '/voters': 'none',
   '/window': 'none',
   ...Object.assign({}, ...pluginSchemas.map(({ settings }) => settings?.privileges)),

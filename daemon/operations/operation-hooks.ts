@@ -1,7 +1,7 @@
 /** The hooks of a plugin's `hooks.ts`, through which it takes part in the core's commands. */
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
 import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
-import type { EnvView } from '../../crdt/model.ts';
+import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { ObjectRef, Problem, Symptom } from '../health/problem.ts';
 import type { KnownStorage } from '../map/input.ts';
@@ -11,6 +11,8 @@ import type { LeaseWorld } from './leases/lease-view.ts';
 import type { OperationContext } from './operation.ts';
 import type { EditOptions } from './planning/planning.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
+import type { NamedCheck } from '../health/doctor/check-result.ts';
+import type { HostNote } from './hosts/host-answers.ts';
 
 export interface OperationHooks {
   /** The plugin's keys for `trellis env set` and `trellis env show`. */
@@ -19,6 +21,25 @@ export interface OperationHooks {
   readonly roles?: readonly string[];
   /** Finds the plugin's problems, which appear in `status`, `findings`, `alert ls` and `doctor`. */
   readonly checks?: readonly Check[];
+  /** Returns checks of this host that only `doctor` runs. Unlike `checks`, they may do I/O. */
+  doctorChecks?(node: NodeApi): readonly NamedCheck[];
+  /** Returns more fields for `host remove` to write, and warnings for it to show. The host is still a member. */
+  beforeHostRemoval?(
+    context: OperationContext,
+    host: HostView,
+  ): { readonly puts: readonly LeafPut[]; readonly warnings: readonly string[] };
+  /** Returns warnings for `operator rm`. `mayChange` tells whether the operator may change an environment. */
+  warnOfOperatorRemoval?(
+    node: NodeApi,
+    operator: string,
+    mayChange: (env: string) => boolean,
+  ): readonly string[];
+  /** Describes conditions of a host for `host ls`, `host show` and the web UI. Must be fast and do no I/O. */
+  hostNotes?(node: NodeApi, host: HostView, nowMs: number): readonly HostNote[];
+  /** Returns more fields for `alert ack` to write, given the IDs of the acknowledged alerts. */
+  acknowledge?(context: OperationContext, ids: readonly string[]): readonly LeafPut[];
+  /** Returns what `host ls`, `host show` and the web UI should say about a host. It must be fast and do no I/O. */
+  hostNotes?(node: NodeApi, hostId: string, nowMs: number): readonly HostNote[];
   /** Lists long-running work that needs no action, for `status`, `findings` and commands that wait. */
   backgroundWork?(node: NodeApi): readonly BackgroundWork[];
   /** Lists the storage that the cluster map shows. */
@@ -33,13 +54,22 @@ export interface OperationHooks {
     context: OperationContext,
     file: DesiredFile,
     given: ApplyValues,
-  ): Promise<{ readonly puts: readonly LeafPut[]; write(): Promise<unknown> } | null>;
+  ): Promise<{
+    readonly puts: readonly LeafPut[];
+    readonly secrets?: readonly { readonly name: string; readonly isChanged: boolean }[];
+    write(): Promise<unknown>;
+  } | null>;
   /** Rejects to stop `apply` before it writes anything. */
   validate?(context: OperationContext, after: PlanInputs, fileName: string): Promise<void>;
   /** Waits until the plugin's objects in an applied file are working. */
   waitUntilReady?(context: OperationContext, file: DesiredFile, timeoutMs: number): Promise<void>;
   /** Waits until the hosts have applied an undone change. `before` is the configuration that it replaced. */
   waitAfterUndo?(context: OperationContext, before: EnvView, timeoutMs: number): Promise<void>;
+  /** Describes the access that a removed operator still has, with the command that `operator rm` offers to run. */
+  remainingAccess?(
+    view: EnvView,
+    operator: string,
+  ): readonly { readonly text: string; readonly command?: readonly string[] }[];
   /** Names the plugin's objects that depend on an object, such as 'site example.com', which prevents its removal. */
   dependents?(view: EnvView, kind: ObjectKind, name: string): readonly string[];
 }
@@ -57,6 +87,8 @@ export interface Check extends Pick<Problem, 'code' | 'severity'> {
   readonly holdMs?: number;
   /** Set if only the host that finds a problem can see it. That host's name is added to the subject and the text. */
   readonly isLocal?: true;
+  /** Set if the alert reports a past event and nothing is failing now, so that `status` still succeeds. */
+  readonly isAdvisory?: true;
   /** Set to leave the check out of `doctor`. */
   readonly skipsDoctor?: true;
   /** Runs on every host once a second, so it must be fast and do no I/O. */

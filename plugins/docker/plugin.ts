@@ -50,6 +50,7 @@ import { mkdirSync } from 'node:fs';
 import { findEngineProblems } from './engine/engine-client.ts';
 import { hostFilter } from './labels.ts';
 import type { BaseParts } from './parts.ts';
+import { maskLines, maskPieces } from './logs/masking.ts';
 
 export interface RunningDocker extends RunningPlugin {
   /** Gives the daemon access to logs, exec, images and the engine's state. */
@@ -347,7 +348,7 @@ async function* linesOf(
   isClosed = false,
 ): AsyncGenerator<ReadLine> {
   const asked = { follow: false, ...options, timestamps: true };
-  yield* readLines(logs(engine, containerId, asked, isClosed));
+  yield* readLines(logs(engine, containerId, asked, isClosed), engine.masker);
 }
 
 function runtimeOf(parts: Parts): ContainerRuntime {
@@ -355,7 +356,8 @@ function runtimeOf(parts: Parts): ContainerRuntime {
   return {
     logs: (containerId, options) => {
       const output = logs(engine, containerId, options, isClosed(containerId));
-      return options.timestamps === true ? oneTimestampPerLine(output) : output;
+      const whole = options.timestamps === true ? oneTimestampPerLine(output) : output;
+      return maskPieces(whole, engine.masker);
     },
     lines: (containerId, options) =>
       outputLines(linesOf(engine, containerId, options, isClosed(containerId))),
@@ -372,7 +374,10 @@ function runtimeOf(parts: Parts): ContainerRuntime {
           if (!(error instanceof PluginError) || error.code !== 'NOT_FOUND') throw error;
         }
       };
-      return newestLines({ read, former: () => past.lines(instance) }, span);
+      return newestLines(
+        { read, former: () => maskLines(past.lines(instance), engine.masker()) },
+        span,
+      );
     },
     runs: (instance) => past.runs(instance),
     startedAt: async (containerId) =>
@@ -384,7 +389,7 @@ function runtimeOf(parts: Parts): ContainerRuntime {
     pushImage: (reference, options) => images.pushes.push(reference, options),
     localImageId: async (reference) =>
       (await images.names.isGiven(reference)) ? null : await images.local.idOf(reference),
-    atRegistry: (reference) => lookUpInRegistry(engine, context.log, reference),
+    atRegistry: (reference, onRefused) => lookUpInRegistry(parts, reference, onRefused),
     imagePlatform: (reference) => images.local.platform(reference),
     imagePorts: (reference) => images.local.ports(reference),
     imageHints: (reference) => images.local.hints(reference),

@@ -7,6 +7,7 @@ import {
   changes,
   confirmDryRun,
   mutation,
+  hostFlag,
 } from '../../daemon/cli/flags.ts';
 import { edited } from '../../daemon/cli/views/edits.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
@@ -91,9 +92,17 @@ export default section('desired state', {
   'secret renew': command({
     summary: 'Generate new values for secrets that are declared with `generate`',
     ...changes,
-    positionals: [{ ...secretName, param: 'names', isMany: true, countMin: 1, countMax: 1_000 }],
-    flags: rolloutFlags,
-    examples: ['trellis secret renew session-key --wait'],
+    positionals: [
+      { ...secretName, param: 'names', isMany: true, isOptional: true, countMax: 1_000 },
+    ],
+    flags: [
+      {
+        ...hostFlag('Renew all that this host could read, also after `trellis host remove`'),
+        name: 'seen-by',
+      },
+      ...rolloutFlags,
+    ],
+    examples: ['trellis secret renew session-key --wait', 'trellis secret renew --seen-by h3'],
     answer: typed<SecretChange>(),
     view: changeText,
   }),
@@ -111,7 +120,14 @@ export default section('desired state', {
     about: 'The vault keeps the value for a day, during which the removal can be undone.',
     ...changes,
     positionals: [secretName],
-    flags: editFlags,
+    flags: [
+      {
+        name: 'force',
+        kind: 'boolean',
+        summary: "Remove a registry's credentials even if hosts pull images with them",
+      },
+      ...editFlags,
+    ],
     examples: ['trellis secret rm old-token'],
     answer: typed<EditAnswer>(),
     view: edited,

@@ -4,12 +4,27 @@ import { objectRefs } from '../../daemon/health/problem.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { prepareApply } from './operations/apply.ts';
 import { hostStatuses, isOnline, vaultState } from './vault/status.ts';
+import { hasVolatileSecrets, volatileMemoryCheck } from './doctor.ts';
+import { exposureHooks } from './operations/exposure.ts';
+import { refuseCredentialInUse } from './credentials.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
 
 const holdMs = 10_000;
 const objectsMax = 5;
 
 export default defineHooks({
   prepareApply,
+  // `apply --prune` must not remove the DNS hook's secret either.
+  validate: (context, { secrets = [] }) => {
+    const node = nodeOf(context);
+    const name = node.envView().siteSettings?.acmeDnsSecret ?? '';
+    if (node.envView().secrets.has(name) && !secrets.some((one) => one.name === name))
+      refuseCredentialInUse(node, name, false);
+    return Promise.resolve();
+  },
+  ...exposureHooks,
+  doctorChecks: (node) =>
+    hasVolatileSecrets(node) ? [['volatile secrets', () => volatileMemoryCheck()]] : [],
   checks: [
     {
       code: 'secret-unset',

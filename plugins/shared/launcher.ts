@@ -11,6 +11,8 @@ import type { Readable, Writable } from 'node:stream';
 export interface Launch {
   /** The command's standard input, as complete lines. */
   readonly input?: string;
+  /** Additional environment variables. They appear on no command line. */
+  readonly env?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
   readonly timeoutMs: number;
   /** The maximum length of stdout and of stderr. */
@@ -79,7 +81,7 @@ class Shell {
       untilMark(stream, { mark: this.#mark, charsMax, onMuch: onOverflow }),
     );
     this.#hold(true);
-    this.#child.stdin.write(scriptOf(words, options.input, this.#mark));
+    this.#child.stdin.write(scriptOf(words, options, this.#mark));
     const ended = await Promise.race([Promise.all(outputs.map(({ text }) => text)), gone.promise]);
     this.#hold(false);
     for (const { stop: stopReading } of outputs) stopReading();
@@ -123,8 +125,13 @@ class Shell {
 }
 
 /** Builds the shell input for a command. `mark` is printed after both outputs, and the exit code precedes it on stdout. */
-function scriptOf(words: readonly string[], input: string | undefined, mark: string): string {
-  const command = words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ');
+function scriptOf(words: readonly string[], { input, env = {} }: Launch, mark: string): string {
+  const quoted = (all: readonly string[]): string =>
+    all.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ');
+  const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+  // A subshell keeps the variables from the commands that this shell runs later.
+  const command =
+    variables.length === 0 ? quoted(words) : `(export ${quoted(variables)}; exec ${quoted(words)})`;
   const after = `printf '\\n%s%s' "$?" ${mark}; printf ${mark} >&2`;
   if (input === undefined) return `${command} </dev/null; ${after}\n`;
   const lines = input === '' || input.endsWith('\n') ? input : `${input}\n`;

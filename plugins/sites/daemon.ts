@@ -5,6 +5,7 @@ import { Certificates, certificatesKey } from './certificates/certificates.ts';
 import { balancerPlugin } from './host/plugin.ts';
 import { siteOperations } from './operations/site.ts';
 import { balancerTopic } from './schema/balancer-fact.ts';
+import { secretSource } from '../api.ts';
 
 export default definePlugin({
   operations: siteOperations,
@@ -13,6 +14,7 @@ export default definePlugin({
       node: host.member.node,
       streams: host.member.network,
       withLease: (...given) => host.leases.holds.withLease(...given),
+      secrets: { credential: (name) => host.find(secretSource)!.credential(name) },
       dir: host.store.pluginDir('certificates'),
       clock: host.clock,
       log: host.log,

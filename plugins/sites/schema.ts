@@ -20,6 +20,7 @@ export default defineSchema({
     privileges: {
       '/acme/directory': 'none',
       '/acme/dnsHook': 'acme.dnsHook runs a program as root',
+      '/acme/dnsSecret': 'acme.dnsSecret gives variables to a program that runs as root',
       '/acme/email': 'none',
       '/acme/profile': 'none',
       '/certificates': 'none',

@@ -65,7 +65,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'bootstrap/local-cluster': ['dev', 'systemd', 'testbed', ...journeys],
   'bootstrap/sample': ['guides', 'quick/readme-tour'],
   'daemon/api': ['hostile', 'web-ui-failures', 'web-ui-first-steps', ...commands],
-  'plugins/sites/certificates': ['certificates'],
+  'plugins/sites/certificates': ['certificates', 'credentials'],
   'daemon/cli': commands,
   'crdt/compose': ['bare-debian.guest', ...compose, 'quick/readme-tour'],
   'crdt/privileges': ['privileges', 'files', ...compose],
@@ -77,6 +77,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'daemon/guard': [...journeys, ...leases],
   'daemon/lease': [...journeys, ...leases],
   'plugins/sites/host': ['certificates', 'guides', 'site-options', 'sites', 'systemd'],
+  'plugins/accounts': ['accounts'],
   'plugins/inventory': ['commands'],
   'plugins/names/host': [
     'addresses',

@@ -1,11 +1,11 @@
-// A registry that serves one image under any tag. Usage: registry-main.mjs PORT NAME DIRECTORY, where DIRECTORY is an
-// unpacked `docker save` archive.
+// A registry that serves one image under any tag. Usage: registry-main.mjs PORT NAME DIRECTORY [LOGIN], where DIRECTORY
+// is an unpacked `docker save` archive. With LOGIN, which is 'user:password', it requires basic authentication.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 
-const [, , port, name, directory] = process.argv;
+const [, , port, name, directory, login] = process.argv;
 const type = 'application/vnd.docker.distribution.manifest.v2+json';
 const digestOf = (bytes) => `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
 const blobs = new Map();
@@ -28,6 +28,14 @@ const manifest = Buffer.from(
 );
 
 const server = createServer((request, response) => {
+  if (login !== undefined && request.headers.authorization !== `Basic ${btoa(login)}`) {
+    response.writeHead(401, {
+      'WWW-Authenticate': 'Basic realm="testbed"',
+      'Content-Type': 'application/json',
+    });
+    response.end('{"errors":[{"code":"UNAUTHORIZED","message":"authentication required"}]}');
+    return;
+  }
   const [, kind, wanted] = /^\/v2\/.+\/(manifests|blobs)\/([^/]+)$/.exec(request.url) ?? [];
   const isOurs = request.url.startsWith(`/v2/${name}/`);
   const body =

@@ -302,16 +302,22 @@ export const leaseCommands = section('leases', {
       '`voters H1,H2,H3` uses exactly these hosts.\n\n`frozen on` stops automatic moves of exclusive services and pauses rollouts in the whole environment.\n\n' +
       '`auto-apply safe` plans and applies host changes (a new host, a role change, a drain) automatically. With ' +
       '`auto-apply off`, they wait for `trellis plan apply` or the next command that applies a plan, such as `host drain`.\n\n' +
+      '`approval plans` deploys changes only after a second operator has run `trellis plan approve`. Turning it on, or off with `approval off`, ' +
+      'needs that approval too.\n\n' +
       '`level N` raises the feature level, which enables the fields added by a new release. Every host, including offline ones, must have that release, ' +
       'and none can be downgraded afterwards.\n\n' +
       '`window TIMES` postpones steps that cause downtime to a maintenance window, such as `Sat,Sun 22:00-06:00 Europe/Berlin`. Separate several ' +
       'windows with `;`, and remove them with `window off`.\n\n' +
+      '`reboots TIMES` makes clean reboots in that window expected, so that they raise no alert. `release once` gives a host its secrets only once per boot, ' +
+      '`release ask` also waits for `trellis host ack` after every reboot, and `release auto` acts like `once` while there is a volatile secret.\n\n' +
       '`firewall own` restricts the ports that Trellis opens for cluster traffic to cluster hosts. `firewall declared` also restricts each service ' +
       'to its load balancers and the services that list it in `dependsOn`. `firewall closed` also closes all other host ports, ' +
       'except those that are currently listening. `firewall off` disables the firewall. Add `potential` to allow all hosts that may run a service, or ' +
       '`actual` to allow only those that currently do.\n\n' +
+      '`host-lifetime 90d` raises an alert for each host that joined longer ago than that and is due for rebuilding. `host-lifetime off` ends this.\n\n' +
       '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL` and `acme.profile NAME` control where and how certificates are ordered. ' +
-      '`acme.dnsHook PROGRAM` names a program that sets DNS records for wildcard certificates. `lb.trust NETWORKS` lists upstream proxies that are trusted ' +
+      '`acme.dnsHook PROGRAM` names a program that sets DNS records for wildcard certificates, and `acme.dnsSecret NAME` a secret with KEY=value lines for its environment. ' +
+      '`lb.trust NETWORKS` lists upstream proxies that are trusted ' +
       "to report the client's address. Use `off` to clear any of these settings.",
     ...changes,
     positionals: [
@@ -322,13 +328,18 @@ export const leaseCommands = section('leases', {
           'voters',
           'frozen',
           'auto-apply',
+          'approval',
           'level',
           'window',
+          'reboots',
+          'release',
           'firewall',
+          'host-lifetime',
           'acme.email',
           'acme.directory',
           'acme.profile',
           'acme.dnsHook',
+          'acme.dnsSecret',
           'lb.trust',
         ],
       },

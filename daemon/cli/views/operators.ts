@@ -82,7 +82,7 @@ export function operatorEntered(data: EnterAnswer, { style }: ViewContext): stri
   ].join('\n');
 }
 
-export function operatorRemoved(data: OperatorRemovedAnswer): string {
+export function operatorRemoved(data: OperatorRemovedAnswer, { style }: ViewContext): string {
   return [
     data.wasInvited
       ? `revoked the enrollment code for ${data.name}`
@@ -90,6 +90,7 @@ export function operatorRemoved(data: OperatorRemovedAnswer): string {
     ...(data.changes === 0
       ? []
       : [`To review their changes, run \`trellis operator revert ${data.name} --dry-run\``]),
+    ...(data.warnings ?? []).map((text) => style.warn(`warning: ${text}`)),
   ].join('\n');
 }
 

@@ -37,6 +37,7 @@ import type { SeenHead } from '../../operations/audit/audit-line.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { count } from '../../../crdt/listed.ts';
 import { alertChecks, problemsOf } from '../checks.ts';
+import { operationHooks } from '../../../plugins/generated/hooks.ts';
 
 const checkLogAdvice = `check the daemon log: ${logLocation}`;
 const checkTimeoutMs = 5_000;
@@ -90,6 +91,7 @@ async function runChecks(context: OperationContext, tools: HostTools): Promise<D
       ['services', () => servicesCheck(context, node)],
       ...leaseChecks(context, node, tools),
       ...conditionalChecks(node, tools),
+      ...operationHooks.flatMap((hooks) => hooks.doctorChecks?.(node) ?? []),
       ...alertChecks()
         .filter(({ skipsDoctor }) => skipsDoctor !== true)
         .map((check): NamedCheck => [

@@ -89,12 +89,16 @@ export interface OperatorRightsAnswer {
 
 export interface OperatorRemovedAnswer {
   readonly name: string;
+  /** The arguments of commands that would remove their remaining access. Omitted if there are none. */
+  readonly offers?: readonly (readonly string[])[];
   /** Whether the operator had only been invited and had not yet used their code. */
   readonly wasInvited: boolean;
   /** Number of current configuration values that this operator had set. */
   readonly changes: number;
   /** One line for each step that was taken or, with `dryRun`, would be taken. */
   readonly plan: readonly string[];
+  /** What else to do, such as changing the secrets that the operator could read. Omitted by older releases. */
+  readonly warnings?: readonly string[];
 }
 
 export interface PassphraseAnswer {

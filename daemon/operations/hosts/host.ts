@@ -20,6 +20,8 @@ import { editAndPlan, refuseUnseen } from '../planning/planning.ts';
 import { votersOf, forceCommand, lostMajority, type LostMajority } from '../environments/quorum.ts';
 import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
+import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { hostNotes, withNotes } from '../../health/checks.ts';
 
 const metaValueCharsMax = 256;
 
@@ -27,10 +29,15 @@ type Given<Name extends keyof typeof hostCommands> = ParamsOf<(typeof hostComman
 
 export function hostOperations(tools: HostTools): readonly Operation[] {
   return [
-    handle(hostCommands['host ls'], (context, given) => hostRows(memberOf(context, given))),
+    handle(hostCommands['host ls'], (context, given) => {
+      const node = memberOf(context, given);
+      const nowMs = context.clock.wallMs();
+      return hostRows(node).map((row) => ({ ...row, ...hostNotes(node, row.id, nowMs) }));
+    }),
     handle(hostCommands['host show'], (context, given) => {
       const node = nodeOf(context, given);
-      return details(node, given.host === undefined ? selfHost(node) : findHost(node, given.host));
+      const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
+      return { ...details(node, host), ...hostNotes(node, host.id, context.clock.wallMs()) };
     }),
     handle(hostCommands['host wait'], waitForHost),
     handle(hostCommands['host rescan'], async (context, given) => {
@@ -92,6 +99,8 @@ async function removeHost(
   const puts = [...node.reader(`env/${node.env}`).leaves('settings').keys()]
     .filter((pointer) => pointer.startsWith(`${pointerOf('hosts', host.id)}/`))
     .map((pointer): LeafPut => ({ object: 'settings', pointer, value: null }));
+  const added = operationHooks.flatMap((hooks) => hooks.beforeHostRemoval?.(context, host) ?? []);
+  puts.push(...added.flatMap((one) => one.puts));
   refuseUnseen(node, { ...given, without: host.id }, puts);
   if (!given.dryRun) await tools.removeMember(session, { node: host.node, host: host.id }, reason);
   const actions = [
@@ -99,10 +108,13 @@ async function removeHost(
     ...votersAfter(world, host, lost),
   ];
   const options = { ...given, seenPlan: undefined, actions, without: host.id };
-  const answer = await editAndPlan(context, options, {
-    message: `remove host ${host.name}`,
-    puts,
-  });
+  const edited = await editAndPlan(context, options, { message: `remove host ${host.name}`, puts });
+  const warnings = [...(edited.warnings ?? []), ...added.flatMap((one) => one.warnings)];
+  const answer = {
+    ...edited,
+    warnings,
+    planned: edited.planned && { ...edited.planned, warnings },
+  };
   return given.dryRun ? answer : { ...answer, removed: host.name };
 }
 

@@ -97,12 +97,14 @@ async function versionOf(
   // Skip the lookup if some hosts do not support pinning, or if the reference already includes a digest.
   if ((node.envView().needs ?? firstLevel) < versionLevel || image.includes('@')) return null;
   context.progress(`looking up ${image} in its registry`);
-  const found = (await context.runtime?.atRegistry(image)) ?? null;
+  let problem = `image ${image} was not found in any reachable registry`;
+  const onRefused = (reason: string): void => void (problem = `cannot look up ${image}: ${reason}`);
+  const found = (await context.runtime?.atRegistry(image, onRefused)) ?? null;
   if (found === null) {
     const leaves = node.envView().images.has(image)
       ? 'keeping the version stored in the cluster'
       : 'the hosts that run it will try to pull it themselves';
-    context.progress(`image ${image} was not found in any reachable registry; ${leaves}`);
+    context.progress(`${problem}; ${leaves}`);
     return null;
   }
   return found.platforms.length > 1 ? `${image}@${found.digest}` : '';

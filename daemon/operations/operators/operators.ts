@@ -31,6 +31,8 @@ import { revertOperation } from '../history/revert.ts';
 import { operatorCommands } from '../../cli/commands/operators.ts';
 import { count } from '../../../crdt/listed.ts';
 import { ttlParam } from '../cluster/host-params.ts';
+import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { reportBypass, approverWarnings } from '../planning/approval.ts';
 
 const rights = ['viewer', 'operator', 'admin'] as const;
 export const passphraseParam = z.string().min(1).max(1_024);
@@ -76,6 +78,7 @@ export function operatorsOperations(lifecycle: Lifecycle): readonly Operation[] 
             sign,
           ),
         );
+        if (right !== 'viewer') reportBypass(context, `gave ${name} the ${right} permission`);
         const all = cluster.roster.rightsOf(hex(record.publicKey));
         return { name, rights: all };
       },
@@ -114,6 +117,7 @@ function add(lifecycle: Lifecycle): Operation {
         sign,
       });
       await cluster.keep(made.record);
+      if (right !== 'viewer') reportBypass(context, `invited ${name} as a new operator`);
       const { code } = made;
       const expiresAt = isoOf(expiresAtWallMs);
       return { name, right, env: env ?? null, code, expiresAt, isReplaced: older.length > 0 };
@@ -152,7 +156,27 @@ function remove(lifecycle: Lifecycle): Operation {
               .map((one) => `revoke the invitation code for ${one.name}`),
             `keep ${count(changes.length, 'value')} set by ${name}; to revert these changes, run \`trellis operator revert ${name}\``,
           ];
-    const answer = { name, wasInvited: keys.size === 0, changes: changes.length, plan };
+    const held = [...keys].flatMap((key) => roster.rightsOf(key));
+    const mayChange = (env: string): boolean =>
+      held.some((one) => one.right !== 'viewer' && (one.env ?? env) === env);
+    const warnings = [
+      ...approverWarnings(node, name),
+      ...operationHooks.flatMap(
+        (hooks) => hooks.warnOfOperatorRemoval?.(node, name, mayChange) ?? [],
+      ),
+    ];
+    const remaining = operationHooks.flatMap(
+      (hooks) => hooks.remainingAccess?.(node.envView(), name) ?? [],
+    );
+    const offers = remaining.flatMap(({ command }) => (command === undefined ? [] : [command]));
+    const answer = {
+      name,
+      wasInvited: keys.size === 0,
+      changes: changes.length,
+      plan,
+      warnings: [...warnings, ...remaining.map(({ text }) => text)],
+      ...(offers.length > 0 && { offers }),
+    };
     if (dryRun) return answer;
     const ending = { by: session.id, reason: `removed by ${session.operator}`, sign };
     for (const { id } of open) await revoke(cluster, { subject: 'invite', id }, ending);

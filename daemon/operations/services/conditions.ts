@@ -4,6 +4,7 @@
  */
 import { logLocation } from '../../health/alerts/log-location.ts';
 import type { InstanceRow, ServiceRow, WorkState, AwaitedSecrets } from './service-answers.ts';
+import { registrySecretNames } from '../../../crdt/containers/registries.ts';
 
 export interface Evaluation {
   readonly state: WorkState;
@@ -329,7 +330,13 @@ function afterFailedPull({ host, image, reason }: SeenInstance): string {
   const text = reason ?? '';
   if (text.endsWith(' no space is left for it'))
     return `free up space in the image directory of the container engine on ${host}; the pull is retried automatically`;
-  const login = "run `sudo docker login` for its registry on the service's hosts";
+  if (text.includes(' is waiting for secret '))
+    return 'run `trellis secret vault`; the pull is retried when the secret arrives';
+  const put = `store USER:PASSWORD with \`trellis secret put ${registrySecretNames(image)[0]}\``;
+  // A registry's secret takes precedence over `docker login`.
+  const login = text.includes(' secret registry.')
+    ? put
+    : `${put}, or run \`sudo docker login\` on the service's hosts`;
   if (text.includes(' requires authentication'))
     return `${login}; the pull is retried automatically`;
   // Do not suggest a local build for a pinned digest, because the result cannot match it.

@@ -2,6 +2,7 @@
 import type Docker from 'dockerode';
 import type { Engine } from './engine.ts';
 import { statusIn, isMissing, unlessMissing } from './errors.ts';
+import { maskState } from '../logs/masking.ts';
 
 export type CallOptions = Parameters<Engine['call']>[2];
 
@@ -16,12 +17,18 @@ export function queryContainers(
 }
 
 /** Inspects a container by ID or name. This blocks while the container is frozen, starting or stopping. */
-export function inspectExisting(engine: Engine, id: string): Promise<Docker.ContainerInspectInfo> {
-  return engine.call(
+export async function inspectExisting(
+  engine: Engine,
+  id: string,
+): Promise<Docker.ContainerInspectInfo> {
+  const info = await engine.call(
     `inspect ${id}`,
     (abortSignal) => engine.docker.getContainer(id).inspect({ abortSignal }),
     { mayBlock: true },
   );
+  const masker = engine.masker();
+  if (masker !== null) maskState(info, masker);
+  return info;
 }
 
 /** Like `inspectExisting`, but returns null if the container does not exist. */

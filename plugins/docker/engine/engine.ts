@@ -18,6 +18,8 @@ import {
   type Product,
 } from './engine-client.ts';
 import { reasonOf, engineRejected, statusOf, unreachable } from './errors.ts';
+import type { Masker } from '../../shared/masker.ts';
+import { maskError } from '../logs/masking.ts';
 
 export type EngineState = 'ok' | 'absent' | 'hung';
 
@@ -72,6 +74,9 @@ export class Engine {
   get docker(): Docker {
     return this.#client.docker;
   }
+
+  /** Returns what masks secrets in the engine's responses, or null if this host has none. */
+  readonly masker = (): Masker | null => this.#context.secrets?.masker() ?? null;
 
   get state(): EngineState {
     return this.#state;
@@ -183,6 +188,7 @@ export class Engine {
     { limit, timeoutMs, mayBlock }: { limit: AbortSignal; timeoutMs: number; mayBlock: boolean },
   ): PluginError {
     if (error instanceof PluginError) return error;
+    maskError(error, this.masker());
     if (limit.aborted) {
       const reason = `the request to ${what} timed out after ${timeoutMs} ms`;
       // A slow pull or stop does not mean that the engine is hung. Only short calls and pings decide that.

@@ -12,19 +12,21 @@ import type { RegistryImage } from '../../container-runtime.ts';
 import { emulatedArchitectures } from '../../shared/emulators.ts';
 import type { Engine } from '../engine/engine.ts';
 import { reasonOf } from '../engine/errors.ts';
-import { loginFor } from './registry-credentials.ts';
+import { describePullError } from './pull-errors.ts';
+import { registryLogin } from './registry-access.ts';
 
 const registryAnswerMsMax = 15_000;
 
 /** Implements `ContainerRuntime.atRegistry`. */
 export async function lookUpInRegistry(
-  engine: Engine,
-  log: PluginContext['log'],
+  { engine, context }: { readonly engine: Engine; readonly context: PluginContext },
   reference: string,
+  onRefused?: (reason: string) => void,
 ): Promise<RegistryImage | null> {
   if (imageNameError(reference) !== null) return null;
+  const secret = context.secrets?.registryCredential(reference) ?? null;
   try {
-    const login = await loginFor(reference);
+    const login = await registryLogin(reference, secret);
     const options = login === null ? {} : { authconfig: login };
     const answer = (await engine.call(
       `look up image ${reference}`,
@@ -40,7 +42,9 @@ export async function lookUpInRegistry(
       .map((one) => `${one.os}/${one.architecture}`);
     return { digest: answer.Descriptor.digest, platforms: [...new Set(platforms)] };
   } catch (error) {
-    log.info('docker.image-not-at-registry', { reference, reason: reasonOf(error) });
+    context.log.info('docker.image-not-at-registry', { reference, reason: reasonOf(error) });
+    const reason = describePullError(reasonOf(error), reference, secret);
+    if (reason?.includes(' requires authentication') === true) onRefused?.(reason);
     return null;
   }
 }

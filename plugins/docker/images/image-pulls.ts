@@ -7,7 +7,8 @@ import { imageUnavailable } from '../engine/errors.ts';
 import { fetchManifest, type ClusterImage } from './cluster-images.ts';
 import { assertRunnablePlatform } from './image-metadata.ts';
 import { isReference, type LocalImages } from './local-images.ts';
-import { type Login, loginFor } from './registry-credentials.ts';
+import { registryLogin, waitForRegistrySecret } from './registry-access.ts';
+import type { Login } from './registry-credentials.ts';
 import {
   describePullError,
   describeDiskFull,
@@ -16,6 +17,7 @@ import {
 } from './pull-errors.ts';
 import type { Registry } from './registry.ts';
 import { Limiter } from '../queues.ts';
+import { maskError } from '../logs/masking.ts';
 
 const pullsMax = 3;
 /** The minimum delay before a failed pull is retried. */
@@ -48,7 +50,7 @@ export class ImagePulls {
   readonly #parts: Parts;
   readonly #pulls = new Limiter(pullsMax);
   readonly #pending = new Map<string, Pending>();
-  readonly #failed = new Map<string, { error: unknown; untilMs: number }>();
+  readonly #failed = new Map<string, { error: unknown; untilMs: number; login: string }>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -81,7 +83,10 @@ export class ImagePulls {
       return pending.work;
     }
     const failed = this.#failed.get(key);
-    if (failed !== undefined && this.#parts.context.clock.monotonicMs() < failed.untilMs)
+    // New credentials are tried at once.
+    const secret = this.#parts.context.secrets?.registryCredential(instance.image);
+    const login = secret?.text == null ? '' : secret.version;
+    if (failed?.login === login && this.#parts.context.clock.monotonicMs() < failed.untilMs)
       return Promise.reject(failed.error as Error);
     const waiting = [onArrival];
     const arrives = (): void => {
@@ -90,7 +95,7 @@ export class ImagePulls {
     const work = this.#resolve(instance, arrives)
       .then((id) => this.#assertRunnable(instance.image, id))
       .catch((error: unknown) => {
-        this.#remember(key, error);
+        this.#remember(key, error, login);
         throw error;
       })
       .finally(() => this.#pending.delete(key));
@@ -129,14 +134,18 @@ export class ImagePulls {
 
   /** Pulls an image from its registry and returns its ID in the engine. Rejects with IMAGE_UNAVAILABLE. */
   async byName(reference: string, options: PullOptions = {}): Promise<string> {
+    await waitForRegistrySecret(reference, this.#parts.context.secrets, this.#parts.stopping);
     return await this.#pulls.run(() => this.#pullReference(reference, options));
   }
 
   async #pullReference(reference: string, { platform, onLayer }: PullOptions): Promise<string> {
+    const secret = this.#parts.context.secrets?.registryCredential(reference) ?? null;
     try {
-      await this.#pull(reference, { login: await loginFor(reference), platform, onLayer });
+      const login = await registryLogin(reference, secret);
+      await this.#pull(reference, { login, platform, onLayer });
     } catch (error) {
-      throw toUnavailable(reference, error, describePullError);
+      maskError(error, this.#parts.engine.masker());
+      throw toUnavailable(reference, error, (text) => describePullError(text, reference, secret));
     }
     const id = await this.#parts.local.idOf(reference);
     if (id === null)
@@ -229,10 +238,11 @@ export class ImagePulls {
     }
   }
 
-  #remember(key: string, error: unknown): void {
+  #remember(key: string, error: unknown, login: string): void {
     if (this.#failed.size >= failuresKeptMax) this.#failed.clear();
     this.#failed.set(key, {
       error,
+      login,
       untilMs: this.#parts.context.clock.monotonicMs() + retryAfterMs,
     });
   }

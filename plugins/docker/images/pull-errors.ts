@@ -2,6 +2,8 @@
 
 import { PluginError } from '../../api.ts';
 import { imageUnavailable, reasonOf } from '../engine/errors.ts';
+import type { Credential } from '../../secrets-api.ts';
+import { registrySecretNames } from '../../../crdt/containers/registries.ts';
 
 function registry(text: string): string {
   const [, host = ''] =
@@ -11,8 +13,14 @@ function registry(text: string): string {
 
 const noSpace = 'no space is left for it';
 
+interface LoginState {
+  /** Completes the sentence 'the registry requires authentication'. */
+  readonly advice: string;
+  readonly hasSecret: boolean;
+}
+
 /** Known pull errors. The first match wins, because a registry's response may also contain connection details. */
-const knownErrors: readonly (readonly [RegExp, (text: string) => string])[] = [
+const knownErrors: readonly (readonly [RegExp, (text: string, login: LoginState) => string])[] = [
   [/no space left on device/i, () => noSpace],
   [/toomanyrequests|too many requests/i, (text) => `${registry(text)} is rate-limiting requests`],
   [
@@ -20,13 +28,15 @@ const knownErrors: readonly (readonly [RegExp, (text: string) => string])[] = [
     () => "it was not built for this host's CPU architecture",
   ],
   [
-    /pull access denied|requested access to the resource is denied|insufficient_scope/i,
-    () => 'it does not exist or requires `docker login`',
+    /^(?!.*no basic auth).*(pull access denied|requested access to the resource is denied|insufficient_scope)/is,
+    (_, { advice, hasSecret }) =>
+      hasSecret
+        ? `it does not exist, or its registry requires authentication${advice}`
+        : 'it does not exist or requires `docker login`',
   ],
   [
     /unauthorized|authentication required|no basic auth credentials/i,
-    (text) =>
-      `${registry(text)} requires authentication: run \`docker login\` on the service's hosts`,
+    (text, { advice }) => `${registry(text)} requires authentication${advice}`,
   ],
   [
     /manifest unknown|manifest for \S+ not found|name unknown|: not found$/i,
@@ -43,9 +53,26 @@ const knownErrors: readonly (readonly [RegExp, (text: string) => string])[] = [
   ],
 ];
 
-/** Returns a readable message for a known pull error, or null for an unknown one. */
-export function describePullError(output: string): string | null {
-  return knownErrors.find(([pattern]) => pattern.test(output))?.[1](output) ?? null;
+/** Returns a readable message for a known pull error, or null for an unknown one. `secret` is the registry's. */
+export function describePullError(
+  output: string,
+  image: string,
+  secret: Credential | null,
+): string | null {
+  const login = { advice: loginAdvice(image, secret), hasSecret: secret !== null };
+  return knownErrors.find(([pattern]) => pattern.test(output))?.[1](output, login) ?? null;
+}
+
+/** Completes the sentence 'the registry requires authentication'. */
+function loginAdvice(image: string, secret: Credential | null): string {
+  if (secret === null)
+    return `: store USER:PASSWORD with \`trellis secret put ${registrySecretNames(image)[0]}\`, or run \`docker login\` on the service's hosts`;
+  const { name, text, isNeeded } = secret;
+  if (text !== null)
+    return `, and did not accept secret ${name}: correct it with \`trellis secret put ${name}\``;
+  return isNeeded
+    ? `, and this host is waiting for secret ${name}`
+    : `, and this host does not have secret ${name}: run the command on a host that \`trellis secret vault\` shows as open`;
 }
 
 /**

@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { dockerHub, registryOf } from '../../../crdt/containers/registries.ts';
 
 const helperTimeoutMs = 10_000;
 const helperBytesMax = 1 << 20;
@@ -36,7 +37,7 @@ export async function loginFor(
 ): Promise<Login | null> {
   const config = await readConfig(join(directory, 'config.json'));
   if (config === null) return null;
-  const server = registryOf(reference);
+  const server = serverOf(reference);
   const helper = config.credHelpers?.[server] ?? config.credsStore;
   if (helper !== undefined) {
     const login = await askHelper(helper, server);
@@ -57,12 +58,10 @@ export async function loginFor(
   return { serveraddress: server, username: text.slice(0, colon), password };
 }
 
-/** Returns an image's registry. The first path segment is a registry if it contains a dot or a port, or is 'localhost'. */
-function registryOf(reference: string): string {
-  const slash = reference.indexOf('/');
-  const first = slash < 0 ? '' : reference.slice(0, slash);
-  const isRegistry = /[.:]/.test(first) || first === 'localhost';
-  return !isRegistry || first === 'docker.io' || first === 'index.docker.io' ? hub : first;
+/** Returns the address under which Docker knows an image's registry. */
+export function serverOf(reference: string): string {
+  const registry = registryOf(reference);
+  return registry === dockerHub || registry === 'index.docker.io' ? hub : registry;
 }
 
 /** Extracts the host from a registry name, which may include a scheme and a path. */

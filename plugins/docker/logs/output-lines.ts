@@ -7,6 +7,7 @@
  */
 import { parseTimestamp } from '../../shared/timestamps.ts';
 import type { OutputLine } from '../../container-runtime.ts';
+import type { Masker } from '../../shared/masker.ts';
 
 /** Lines are truncated to this length. */
 export const lineBytesMax = 64 << 10;
@@ -27,14 +28,21 @@ export interface ReadLine extends OutputLine {
   readonly entries: number;
 }
 
-export async function* readLines(pieces: AsyncIterable<LogPiece>): AsyncGenerator<ReadLine> {
-  const streams = { stdout: new LineReader('stdout'), stderr: new LineReader('stderr') };
+export async function* readLines(
+  pieces: AsyncIterable<LogPiece>,
+  masker: () => Masker | null = () => null,
+): AsyncGenerator<ReadLine> {
+  const streams = {
+    stdout: new LineReader('stdout', masker),
+    stderr: new LineReader('stderr', masker),
+  };
   for await (const piece of pieces) yield* streams[piece.stream].push(piece);
   for (const reader of Object.values(streams)) yield* reader.end();
 }
 
 class LineReader {
   readonly #stream: LogPiece['stream'];
+  readonly #masker: () => Masker | null;
   /** The timestamp bytes read so far for the current entry, or null while its text is being read. */
   #stamp: Buffer | null = Buffer.alloc(0);
   /** The timestamp of the current line, or null between lines. */
@@ -44,7 +52,8 @@ class LineReader {
   #leftOut = 0;
   #entries = 0;
 
-  constructor(stream: LogPiece['stream']) {
+  constructor(stream: LogPiece['stream'], masker: () => Masker | null) {
+    this.#masker = masker;
     this.#stream = stream;
   }
 
@@ -107,6 +116,14 @@ class LineReader {
     const text = decoder.decode(Buffer.concat(this.#parts), { stream: this.#leftOut > 0 });
     // With a TTY, the pieces of a long line are separated only by their repeated timestamp, so remove it.
     const whole = this.#entries > 1 ? text : text.replaceAll(`${at} `, '');
-    return whole.replace(/\r$/, '') + (this.#leftOut > 0 ? '…' : '');
+    return this.#mask(whole).replace(/\r$/, '') + (this.#leftOut > 0 ? '…' : '');
+  }
+
+  /** A truncated line also loses the bytes at its end that could be the start of a secret. */
+  #mask(text: string): string {
+    const result = this.#masker()?.maskBytes(Buffer.from(text), this.#leftOut === 0);
+    if (result === undefined) return text;
+    this.#leftOut += result.rest.length;
+    return new TextDecoder().decode(result.masked, { stream: this.#leftOut > 0 });
   }
 }

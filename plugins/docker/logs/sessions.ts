@@ -98,7 +98,8 @@ export async function lastOutput(engine: Engine, containerId: string): Promise<s
   const parts: Uint8Array[] = [];
   const options = { follow: false, tail: lastOutputLines, signal };
   for await (const { bytes } of logs(engine, containerId, options, true)) parts.push(bytes);
-  return Buffer.concat(parts).toString('utf8');
+  const text = Buffer.concat(parts).toString('utf8');
+  return engine.masker()?.mask(text) ?? text;
 }
 
 export async function exec(

@@ -19,6 +19,7 @@ import { summarizeOutput } from '../containers/container-state.ts';
 import { exec } from '../logs/sessions.ts';
 import { inspectContainer } from '../engine/calls.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
+import { maskPieces } from '../logs/masking.ts';
 
 const pollMs = 200;
 /**
@@ -305,7 +306,7 @@ async function runCommand(
     const session = await exec(engine, id, { command, isTty: false, signal });
     session.end();
     let output = '';
-    for await (const { bytes } of session.output)
+    for await (const { bytes } of maskPieces(session.output, engine.masker))
       output = (output + Buffer.from(bytes).toString('utf8')).slice(-outputCharsMax);
     const code = await session.exitCode();
     const last = output.trim().split('\n').at(-1)?.trim() ?? '';

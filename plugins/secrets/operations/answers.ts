@@ -12,7 +12,7 @@ export interface SecretRow {
   readonly generate: number | null;
   readonly description: string;
   readonly setBy: { readonly operator: string; readonly at: string; readonly edit: string } | null;
-  /** The services and files that use the secret. */
+  /** The services that use the secret, and its other users as 'file NAME', 'image NAME' or 'setting KEY'. */
   readonly usedBy: readonly string[];
   /** The online hosts that need the current value and have not received it. */
   readonly waitingHosts: readonly string[];

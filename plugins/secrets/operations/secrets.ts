@@ -23,6 +23,8 @@ import { hostStatuses, isOnline } from '../vault/status.ts';
 import type { SecretChange, SecretRow } from './answers.ts';
 import { decodeValue, prepareValues, type PreparedValues } from './new-values.ts';
 import { waitForHostFiles } from '../../files/service.ts';
+import { credentialError, credentialUsers, refuseCredentialInUse } from '../credentials.ts';
+import { exposureWarnings, secretsSeenBy } from './exposure.ts';
 
 const importedMax = 1_000;
 
@@ -49,9 +51,17 @@ export const secretOperations: readonly Operation[] = [
     },
   }),
   handle(commands['secret renew'], async (context, given) => {
-    const secrets = [...new Set(given.names)].map((name) =>
-      findSecret(nodeOf(context, given), name),
-    );
+    const node = nodeOf(context, given);
+    const { names = [], seenBy } = given;
+    if ((names.length === 0) === (seenBy === undefined)) {
+      const reason = 'give either the names of secrets or --seen-by';
+      throw new ClusterError('USAGE', { reason, command: 'secret renew' });
+    }
+    const seen = seenBy === undefined ? [] : secretsSeenBy(context, seenBy);
+    const secrets = [
+      ...[...new Set(names)].map((name) => findSecret(node, name)),
+      ...seen.filter(({ generate }) => generate !== undefined),
+    ];
     const manual = secrets.find(({ generate }) => generate === undefined);
     if (manual !== undefined)
       throw new ClusterError('CONFLICT', {
@@ -59,7 +69,13 @@ export const secretOperations: readonly Operation[] = [
         todo: `set a new value with \`trellis secret put ${manual.name}\``,
       });
     const values = secrets.map((secret) => ({ secret, value: null }));
-    return await change(context, given, 'renew', await prepareValues(context, values, 'store'));
+    const answer: SecretChange =
+      values.length === 0
+        ? { hash: null, changed: 0, secrets: [], storedOn: [], notStoredOn: [] }
+        : await change(context, given, 'renew', await prepareValues(context, values, 'store'));
+    const left = seen.filter(({ generate }) => generate === undefined);
+    const warnings = [...(answer.warnings ?? []), ...exposureWarnings(seenBy ?? '', left)];
+    return { ...answer, warnings };
   }),
   handle(commands['secret rollback'], (context, given) => {
     const secret = findSecret(nodeOf(context, given), given.name);
@@ -75,9 +91,10 @@ export const secretOperations: readonly Operation[] = [
       write: () => Promise.resolve({ storedOn: [], notStoredOn: [] }),
     });
   }),
-  handle(commands['secret rm'], (context, given) =>
-    removeObject(context, given, { kind: 'secret', name: given.name }),
-  ),
+  handle(commands['secret rm'], (context, given) => {
+    refuseCredentialInUse(nodeOf(context, given), given.name, given.force);
+    return removeObject(context, given, { kind: 'secret', name: given.name });
+  }),
 ];
 
 function findSecret(node: NodeApi, name: string): Secret {
@@ -98,6 +115,8 @@ async function putValues(
   const all = [...values].map(([name, value]) => {
     const known = node.envView().secrets.get(name);
     refuseUnsuitable(name, known, given.volatile);
+    const reason = credentialError(node.envView(), () => node.planInputs(), { name, value });
+    if (reason !== null) throw new ClusterError('INVALID', { reason });
     if (known !== undefined) return { secret: known, value };
     const spec = { name, ...(given.volatile && { isVolatile: true as const }) };
     const id = newId('secret', name);
@@ -165,7 +184,8 @@ async function rowsOf(node: NodeApi): Promise<readonly SecretRow[]> {
       version === undefined ? [] : { object: id, pointer: '/version', value: version },
     ),
   );
-  const users = usersBySecret(node.planInputs());
+  const inputs = node.planInputs();
+  const users = [usersBySecret(inputs), credentialUsers(node.envView(), inputs)];
   const statuses = hostStatuses(node).toSorted((a, b) => (a.host.name < b.host.name ? -1 : 1));
   const waiting = statuses.filter(({ host, missing }) => isOnline(host) && missing.length > 0);
   const vault = statuses.filter(({ isVault, stored }) => isVault && stored > 0);
@@ -178,7 +198,7 @@ async function rowsOf(node: NodeApi): Promise<readonly SecretRow[]> {
     generate: secret.generate ?? null,
     description: secret.description ?? '',
     setBy: authors.get(id) ?? null,
-    usedBy: users.get(name) ?? [],
+    usedBy: users.flatMap((one) => one.get(name) ?? []),
     waitingHosts: waiting.flatMap(({ host, missing }) => (missing.includes(name) ? host.name : [])),
     storedOn: vault.flatMap(({ host, lacking }) =>
       version === undefined || lacking.includes(name) ? [] : host.name,

@@ -82,7 +82,8 @@ export default function Secrets() {
 
 function Secret({ row, onSet }: { readonly row: SecretRow; readonly onSet: () => void }) {
   const { name, description, version, setBy, usedBy } = row;
-  const files = usedBy.filter((user) => user.startsWith('file '));
+  // Users other than services start with their kind, as in 'file NAME'.
+  const others = usedBy.filter((user) => user.includes(' '));
   return (
     <Row
       cells={[
@@ -104,8 +105,8 @@ function Secret({ row, onSet }: { readonly row: SecretRow; readonly onSet: () =>
         ),
         <>
           {usedBy.length === 0 && 'Not used'}
-          <ServiceLinks names={usedBy.filter((user) => !files.includes(user))} />
-          {files.length > 0 && <small>{files.join(', ')}</small>}
+          <ServiceLinks names={usedBy.filter((user) => !others.includes(user))} />
+          {others.length > 0 && <small>{others.join(', ')}</small>}
         </>,
         <div class="buttons">
           {!row.isPerHost && (

@@ -8,6 +8,7 @@ import { envMembers } from '../../../daemon/exclusive/members.ts';
 import type { CommittedPlan, NodeApi } from '../../../daemon/node-api.ts';
 import { secretsByRole, secretsOfHost } from '../../../daemon/plan/files/host-secrets.ts';
 import { entryIdOf } from './entry.ts';
+import { credentialsOfHost } from '../credentials.ts';
 
 const vaultHostsMin = 3;
 
@@ -33,7 +34,9 @@ export function vaultHosts(
 /** Lists the secrets that the committed plan gives to a host, including those that have no value yet. */
 export function secretsFor(node: NodeApi, host: HostId): readonly SecretRef[] {
   const committed = node.committedPlan();
-  return committed?.isAccepted === true ? secretsOfHost(committed.inputs, host) : [];
+  if (committed?.isAccepted !== true) return [];
+  const credentials = credentialsOfHost(node.envView(), committed.inputs, host);
+  return [...secretsOfHost(committed.inputs, host), ...credentials.map(refTo)];
 }
 
 /** Returns the values that a host may receive, by entry ID. */

@@ -1,21 +1,53 @@
 /** Gives this host's values to the plugins that create containers and write files. */
 import { isUtf8 } from 'node:buffer';
 import { join } from 'node:path';
-import type { SecretRef } from '../../../crdt/files/secrets.ts';
+import { refTo, type SecretRef } from '../../../crdt/files/secrets.ts';
 import { renderWithSecrets } from '../../../daemon/plan/files/file-content.ts';
 import { PluginError } from '../../api.ts';
-import type { SecretContent, SecretSource } from '../../secrets-api.ts';
+import type { SecretContent, SecretSource, Credential } from '../../secrets-api.ts';
 import type { BootCopies } from './boot-copies.ts';
 import { entryIdOf } from './entry.ts';
 import type { Memory } from './memory.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { Masker } from '../../shared/masker.ts';
+import { registrySecretOf } from '../credentials.ts';
+import { MaskedValues } from './masked-values.ts';
+import { entriesFor } from './needs.ts';
 
 export class HostSecretSource implements SecretSource {
   readonly #memory: Memory;
   readonly #copies: BootCopies;
+  readonly #node: NodeApi;
+  readonly #masked: MaskedValues;
 
-  constructor(memory: Memory, copies: BootCopies) {
+  constructor(memory: Memory, copies: BootCopies, node: NodeApi) {
+    this.#node = node;
+    this.#masked = new MaskedValues(node, memory);
     this.#memory = memory;
     this.#copies = copies;
+  }
+
+  credential(name: string): Credential | null {
+    const secret = this.#node.envView().secrets.get(name);
+    if (secret?.version === undefined) return null;
+    const id = entryIdOf(refTo(secret));
+    const entry = this.#memory.get(id);
+    // A vault host also uses credentials that it does not need for its own services.
+    if (entry !== null) this.#masked.add(entry);
+    return {
+      name,
+      version: secret.version,
+      text: entry === null ? null : Buffer.from(entry.value).toString(),
+      isNeeded: entriesFor(this.#node, this.#node.self.host).has(id),
+    };
+  }
+
+  registryCredential(image: string): Credential | null {
+    return this.credential(registrySecretOf(this.#node.envView(), image)?.name ?? '');
+  }
+
+  masker(): Masker | null {
+    return this.#masked.masker();
   }
 
   missing(secrets: readonly SecretRef[]): readonly string[] {

@@ -13,7 +13,7 @@ import acme from 'acme-client';
 import { isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { reasonOf } from '../../../daemon/errors.ts';
 import { loadX509 } from '../../../daemon/trust/certificates.ts';
-import { runHook, waitForRecord } from './dns-hook.ts';
+import { runHook, waitForRecord, type DnsHook } from './dns-hook.ts';
 import { OrderError } from './order-error.ts';
 
 export interface Order {
@@ -22,8 +22,8 @@ export interface Order {
   readonly email: string | null;
   readonly profile: string | null;
   readonly domain: string;
-  /** The path of the DNS hook, or null to use the HTTP challenge, which the load balancers answer automatically. */
-  readonly dnsHook: string | null;
+  /** The DNS hook, or null to use the HTTP challenge, which the load balancers answer automatically. */
+  readonly dnsHook: DnsHook | null;
   /**
    * The certificate being renewed, if the same certificate authority issued it. An order that names the certificate it
    * replaces is exempt from rate limits.

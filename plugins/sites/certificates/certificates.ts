@@ -18,11 +18,13 @@ import { certificateStatuses } from './status.ts';
 import { CertificateStore, claimOf } from './store.ts';
 import { certificateProblems } from './alerts.ts';
 import type { PluginKey } from '../../api.ts';
+import type { SecretSource } from '../../secrets-api.ts';
 
 export interface CertificatesOptions {
   readonly node: NodeApi;
   readonly streams: KeyStreams;
   readonly withLease: WithLease;
+  readonly secrets: Pick<SecretSource, 'credential'>;
   readonly dir: string;
   readonly clock: Clock;
   readonly log: Log;

@@ -7,6 +7,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { launch } from '../../shared/launcher.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
+import type { SecretSource } from '../../secrets-api.ts';
+import { Masker } from '../../shared/masker.ts';
+import { parseHookVariables } from './hook-variables.ts';
 
 const hookMsMax = 300_000;
 /**
@@ -22,22 +25,45 @@ export interface DnsRecord {
   readonly value: string;
 }
 
+export interface DnsHook {
+  readonly path: string;
+  readonly variables: Readonly<Record<string, string>>;
+}
+
+/** Returns the variables in the secret that `acme.dnsSecret` names, or why the hook cannot run yet. */
+export function hookVariables(
+  name: string | undefined,
+  source: Pick<SecretSource, 'credential'>,
+): ReturnType<typeof parseHookVariables> {
+  if (name === undefined) return { variables: {} };
+  const secret = source.credential(name);
+  if (secret?.text === null)
+    return { fault: `the DNS hook is waiting for secret ${name}: run \`trellis secret vault\`` };
+  const parsed = secret === null ? { fault: 'it has no value' } : parseHookVariables(secret.text);
+  if (!('fault' in parsed)) return parsed;
+  return {
+    fault: `the DNS hook cannot use secret ${name}, because ${parsed.fault}; run \`trellis secret put ${name} FILE\``,
+  };
+}
+
 /** Runs the DNS hook. If it fails, throws an error with the last line of its output. */
 export async function runHook(
-  hook: string,
+  { path: hook, variables }: DnsHook,
   step: 'present' | 'cleanup',
   { name, value }: DnsRecord,
   signal?: AbortSignal,
 ): Promise<void> {
   await assertProtected(hook);
   const limits = {
+    env: variables,
     timeoutMs: hookMsMax,
     charsMax: 1 << 20,
     ...(signal === undefined ? {} : { signal }),
   };
   const { code, stderr, stdout } = await launch(hook, [step, name, value], limits);
   if (code === 0) return;
-  const lastLine = (stderr.trim() || stdout.trim()).split('\n').at(-1)?.slice(0, 200) ?? '';
+  const output = new Masker(Object.values(variables)).mask(stderr.trim() || stdout.trim());
+  const lastLine = output.split('\n').at(-1)?.slice(0, 200) ?? '';
   const how =
     code === notFound
       ? 'was not found'

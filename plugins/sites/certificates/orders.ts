@@ -32,6 +32,8 @@ import { matchesSettings, originOf, reportsOf, certificateStatuses, termsOf } fr
 import type { NodeOfSites, CertificateStatus } from './status.ts';
 import { claimOf, shortFingerprint, type CertificateStore } from './store.ts';
 import { formatUtcMinute } from './alerts.ts';
+import type { SecretSource } from '../../secrets-api.ts';
+import { hookVariables, type DnsHook } from './dns-hook.ts';
 
 interface Parts {
   readonly node: NodeOfSites & Pick<NodeApi, 'fact' | 'emit'>;
@@ -40,6 +42,7 @@ interface Parts {
   readonly copies: Pick<CertificateSync, 'take'>;
   readonly withLease: WithLease;
   readonly look: typeof checkDomain;
+  readonly secrets: Pick<SecretSource, 'credential'>;
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
   readonly log: Log;
   /** Called when the stored certificates or the order attempts change. */
@@ -102,8 +105,9 @@ export class Orders {
       const look = looks[at]!;
       // Attempt a renewal even if the domain check failed, because users need the certificate authority's own error
       // message.
-      if (look.obstacle === null || status.best !== null) await this.#order(status, look, signal);
-      else this.#recordAttempt(status, { state: 'waiting', reason: look.obstacle });
+      const obstacle = this.#secretFault(status) ?? (status.best === null ? look.obstacle : null);
+      if (obstacle === null) await this.#order(status, look, signal);
+      else this.#recordAttempt(status, { state: 'waiting', reason: obstacle });
     }
     await this.#refreshRenewalWindow(own, signal);
   }
@@ -150,7 +154,7 @@ export class Orders {
     const { clock, self } = this.#parts;
     const nowMs = clock.wallMs();
     const ownMs =
-      this.#attempts.get(status.id)?.terms === termsOf(this.#settings)
+      this.#attempts.get(status.id)?.terms === termsOf(this.#parts.node.envView())
         ? this.#ownNextMs(status)
         : 0;
     if (nowMs < Math.max(orderDueMs(status, this.#settings), ownMs)) {
@@ -229,6 +233,21 @@ export class Orders {
     return isByDns ? (this.#settings.acmeDnsHook ?? null) : null;
   }
 
+  /** Returns why the DNS hook cannot run for lack of its credentials, or null. */
+  #secretFault(status: CertificateStatus): string | null {
+    if (this.#hookFor(status) === null) return null;
+    const given = hookVariables(this.#settings.acmeDnsSecret, this.#parts.secrets);
+    return 'fault' in given ? given.fault : null;
+  }
+
+  #hookWithVariables(status: CertificateStatus): DnsHook | null {
+    const path = this.#hookFor(status);
+    if (path === null) return null;
+    const given = hookVariables(this.#settings.acmeDnsSecret, this.#parts.secrets);
+    if ('fault' in given) throw new OrderError(given.fault);
+    return { path, ...given };
+  }
+
   #checkDomain(status: CertificateStatus): Promise<DomainCheck> {
     const domain = certificateName(status.id);
     if (this.#hookFor(status) !== null) return Promise.resolve({ obstacle: null, doubt: null });
@@ -298,7 +317,7 @@ export class Orders {
       email: settings.acmeEmail ?? null,
       profile: settings.acmeProfile ?? null,
       domain,
-      dnsHook: this.#hookFor(status),
+      dnsHook: this.#hookWithVariables(status),
       replaces: held?.origin === origin ? held.pem : null,
       signal: AbortSignal.any([hold.signal, AbortSignal.timeout(orderMsMax)]),
       onLeftOver: (reason) => log.warn('certificates.record-left', { domain, reason }),
@@ -341,7 +360,7 @@ export class Orders {
       id,
       after: best?.print ?? '',
       origin: originOf(settings),
-      terms: termsOf(settings),
+      terms: termsOf(node.envView()),
     };
     this.#attempts.set(id, { ...about, ...outcome, failures, sinceMs, atMs, nextMs });
     this.#saveAttempts();

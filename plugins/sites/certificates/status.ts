@@ -6,7 +6,7 @@ import { readCertificatesFact, certificatesTopic } from '../schema/certificates-
 import type { CertificatesFact, Claim, OrderAttempt } from '../schema/certificates-fact.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
 import type { HostId } from '../../../crdt/ids.ts';
-import type { HostView } from '../../../crdt/model.ts';
+import type { HostView, EnvView } from '../../../crdt/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { certificateId, certificateName, isOrdered } from '../schema/certificate-id.ts';
 import { domainsOf, resolveSites, balancersOf } from '../schema/resolve.ts';
@@ -83,7 +83,8 @@ export function reportsOf(node: NodeOfSites): readonly Report[] {
  * they cannot be fetched.
  */
 export function certificateStatuses(node: NodeOfSites): ReadonlyMap<string, CertificateStatus> {
-  const settings = node.envView().siteSettings ?? {};
+  const view = node.envView();
+  const settings = view.siteSettings ?? {};
   const needs = needsOf(node.committedPlan()?.inputs);
   const reports = reportsOf(node);
   const live = reports.filter(({ host }) => host.liveness !== 'dead');
@@ -111,7 +112,7 @@ export function certificateStatuses(node: NodeOfSites): ReadonlyMap<string, Cert
       const same = all.filter(({ claim }) => claim.print === best?.print);
       const suggested = same.find(({ claim }) => claim.renewMs !== undefined)?.claim;
       const [last = null] = (tries.get(id) ?? [])
-        .filter((one) => isCurrentAttempt(one, best, settings))
+        .filter((one) => isCurrentAttempt(one, best, view))
         .toSorted((a, b) => b.atMs - a.atMs);
       return [
         id,
@@ -125,9 +126,10 @@ export function certificateStatuses(node: NodeOfSites): ReadonlyMap<string, Cert
  * Whether a past order attempt should still delay the next one. Changing the ACME settings cancels the delay, unless
  * the certificate authority imposed it.
  */
-function isCurrentAttempt(one: OrderAttempt, best: Claim | null, settings: SiteSettings): boolean {
+function isCurrentAttempt(one: OrderAttempt, best: Claim | null, view: EnvView): boolean {
+  const settings = view.siteSettings ?? {};
   if (one.after !== (best?.print ?? '') || one.origin !== originOf(settings)) return false;
-  return one.state === 'limited' || one.terms === termsOf(settings);
+  return one.state === 'limited' || one.terms === termsOf(view);
 }
 
 /**
@@ -154,6 +156,10 @@ export function originOf({ acmeDirectory = letsEncrypt }: SiteSettings): string 
   return hash32(acmeDirectory).toString(16);
 }
 
-export function termsOf({ acmeEmail, acmeProfile, acmeDnsHook, trust }: SiteSettings): string {
-  return hash32(JSON.stringify([acmeEmail, acmeProfile, acmeDnsHook, trust])).toString(16);
+/** Identifies the settings and the DNS credentials with which an order is attempted. */
+export function termsOf({ siteSettings = {}, secrets }: EnvView): string {
+  const { acmeEmail, acmeProfile, acmeDnsHook, trust, acmeDnsSecret } = siteSettings;
+  const version = acmeDnsSecret === undefined ? [] : [secrets.get(acmeDnsSecret)?.version];
+  const terms = [acmeEmail, acmeProfile, acmeDnsHook, trust, ...version];
+  return hash32(JSON.stringify(terms)).toString(16);
 }

@@ -14,7 +14,14 @@ function envSetting(key: SiteSettingKey): EnvSetting {
     set: async (context, options, words) => {
       const node = nodeOf(context, options);
       const message = `environment ${node.env}: ${key} ${words.join(' ')}`;
-      const edit = { message, puts: [siteSettingPut(key, words)] };
+      const put = siteSettingPut(key, words);
+      // The name is not repeated, because it may be a value that was typed in the wrong place.
+      if (key === 'acme.dnsSecret' && put.value !== null && !node.envView().secrets.has(words[0]!))
+        throw new ClusterError('CONFLICT', {
+          reason: 'acme.dnsSecret must name an existing secret',
+          todo: 'store its KEY=value lines with `trellis secret put NAME FILE` first',
+        });
+      const edit = { message, puts: [put] };
       // The setting takes effect without a new plan. If other changes are waiting, a plan would apply them too.
       const answer = await editAndPlan(context, { ...options, noPlan: isPlanStale(node) }, edit);
       return { ...answer, warnings: answer.warnings ?? [] };

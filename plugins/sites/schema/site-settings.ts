@@ -57,6 +57,7 @@ export const siteSettings = {
     programPathPattern,
     'the absolute path of a program, without arguments',
   ),
+  'acme.dnsSecret': text('acmeDnsSecret', /^\w[\w.:-]*$/, 'the name of a secret'),
   'lb.trust': {
     field: 'trust',
     words: `at most ${trustedMax} entries, each ${networkHint}`,

@@ -49,6 +49,8 @@ export interface SiteSettings {
   readonly acmeProfile?: string;
   /** A program on the load balancers that creates and removes DNS challenge records. */
   readonly acmeDnsHook?: string;
+  /** The secret whose KEY=value lines that program gets as environment variables. */
+  readonly acmeDnsSecret?: string;
   /** The networks of proxies that are trusted to report the client's address. */
   readonly trust?: readonly string[];
   /** By host, the path of an administrator's own haproxy configuration that the load balancer also serves. */

@@ -28,7 +28,11 @@ test.each([
   ],
   [
     'Get "https://r.test/v2/x/manifests/1": unauthorized: authentication required',
-    "registry r.test requires authentication: run `docker login` on the service's hosts",
+    "registry r.test requires authentication: store USER:PASSWORD with `trellis secret put registry.r.test`, or run `docker login` on the service's hosts",
+  ],
+  [
+    'pull access denied, repository does not exist or may require authorization: authorization failed: no basic auth credentials',
+    "its registry requires authentication: store USER:PASSWORD with `trellis secret put registry.r.test`, or run `docker login` on the service's hosts",
   ],
   [
     'no matching manifest for linux/arm64/v8 in the manifest list entries',
@@ -45,7 +49,7 @@ test.each([
   ['write /var/lib/docker/tmp/x: no space left on device', 'no space is left for it'],
   ['something that nobody has seen before', null],
 ])('explains the pull error: %s', (engineMessage, explanation) => {
-  expect(describePullError(engineMessage)).toBe(explanation);
+  expect(describePullError(engineMessage, 'r.test/x:1', null)).toBe(explanation);
 });
 
 test('produces the same error text regardless of the local source port', () => {

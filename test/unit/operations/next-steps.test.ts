@@ -7,8 +7,9 @@ import { evaluateInstance } from '../../../daemon/operations/services/conditions
 import type { ChangeAnswer } from '../../../daemon/operations/services/rollout-answers.ts';
 import { describePullError } from '../../../plugins/docker/images/pull-errors.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
+import type { Credential } from '../../../plugins/secrets-api.ts';
 
-function todoAfter(pullError: string): string | null {
+function todoAfter(pullError: string, secret: Credential | null = null): string | null {
   return evaluateInstance({
     service: 'site',
     instance: 'site-0',
@@ -16,7 +17,7 @@ function todoAfter(pullError: string): string | null {
     state: 'failed',
     health: 'none',
     image: 'r.test/app:1',
-    reason: `IMAGE_UNAVAILABLE: image r.test/app:1 is unavailable: ${describePullError(pullError)}`,
+    reason: `IMAGE_UNAVAILABLE: image r.test/app:1 is unavailable: ${describePullError(pullError, 'r.test/app:1', secret)}`,
     restarts: 0,
     steadyMs: 0,
     lastEnd: null,
@@ -27,14 +28,24 @@ function todoAfter(pullError: string): string | null {
   }).todo;
 }
 
-test('suggests `docker login` for an image that needs a login', () => {
+test('suggests a secret or `docker login` for an image that needs a login', () => {
   const todo = todoAfter('Head "https://r.test/v2/app/manifests/1": no basic auth credentials');
-  expect(todo).toMatch(/^run `sudo docker login`/);
+  expect(todo).toMatch(
+    /^store .* `trellis secret put registry.r.test`, or run `sudo docker login`/,
+  );
   expect(todo).not.toContain('correct the image name');
   expect(todoAfter('pull access denied for app')).toMatch(
-    /^if the image is private, run `sudo docker login`.*; otherwise correct the image name or tag/,
+    /^if the image is private, store .*, or run `sudo docker login`.*; otherwise correct the image name or tag/,
   );
   expect(todoAfter('manifest unknown')).not.toContain('login');
+});
+
+test('does not suggest `docker login` for a registry that has a secret', () => {
+  const secret = { name: 'registry.r.test', version: 'v', text: 'a:b', isNeeded: true };
+  for (const error of ['unauthorized', 'pull access denied for app']) {
+    expect(todoAfter(error, secret)).toMatch(/secret put registry.r.test`; the pull is retried/);
+    expect(todoAfter(error, { ...secret, text: null })).toMatch(/^run `trellis secret vault`/);
+  }
 });
 
 test.each([

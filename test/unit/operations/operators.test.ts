@@ -57,8 +57,15 @@ async function call<T>(
     exclusion: () => null,
     hosts: () => [{ env: 'staging', id: 'f'.repeat(32), name: 's1' }],
     changesBy: () => [],
+    fact: () => null,
+    committedPlan: () => null,
     reader: () => ({ leaf: () => null, leaves: () => new Map() }),
-    envView: () => ({ services: new Map(), storage: new Map(), roles: new Map() }),
+    envView: () => ({
+      services: new Map(),
+      storage: new Map(),
+      roles: new Map(),
+      secrets: new Map(),
+    }),
   };
   const access = {
     node,
@@ -67,6 +74,7 @@ async function call<T>(
     login: logins.login.bind(logins),
     logout: async (operator: string | null) => logins.logout(operator),
     enter: logins.enter.bind(logins),
+    unlocked: logins.unlocked.bind(logins),
     begin: (login: Login, isKept: boolean) => logins.begin(login, isKept),
     keep: async (record: SignedBytes) => {
       expect(roster.add(record)).toMatchObject({ kind: 'added' });

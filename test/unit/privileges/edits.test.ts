@@ -95,6 +95,7 @@ const privileged: [string, LeafPut[]][] = [
     named('site', { '/service': 'x', '/include': 'http-request return file /etc/shadow' }),
   ],
   ['runs a program as root: /srv/x', put({ '/acme/dnsHook': '/srv/x' }, 'settings')],
+  ['to a program that runs as root: dns', put({ '/acme/dnsSecret': 'dns' }, 'settings')],
   ['adopted file: /srv/x', put({ '/lb/adopted/h1': '/srv/x' }, 'settings')],
 ];
 
@@ -161,6 +162,18 @@ describe('the host that makes an edit', () => {
       expect(await operator(puts)).toMatchObject(refusal('/etc/cron.d/shop'));
     for (const puts of [value('other'), value('shop.hours'), meta('zone')])
       expect(await operator(puts)).toMatchObject(accepted);
+  });
+
+  test.each([
+    ['{{ secret.token }}', {}],
+    ['{{ config.token }}', { '/isConfig': true }],
+  ])('denies an operator a new value of a secret in the system file %s', async (text, more) => {
+    const { operator, admin } = await cluster();
+    await admin(put({ '/kind': 'secret', '/name': 'token', ...more }, second));
+    const newValue = (digit: string) => put({ '/version': digit.repeat(32) }, second);
+    expect(await operator(newValue('1'))).toMatchObject(accepted);
+    await admin(file('/etc/cron.d/shop', { '/template': text }));
+    expect(await operator(newValue('2'))).toMatchObject(refusal('/etc/cron.d/shop'));
   });
 });
 

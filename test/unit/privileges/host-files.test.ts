@@ -26,10 +26,11 @@ test.each([
   },
 );
 
+const hookAt = (path: string) => ({ path, variables: {} });
 const record = { name: '_acme-challenge.a.test', value: 'proof' };
 
 test('does not run a DNS hook in a directory that containers can mount', async () => {
-  await expect(runHook('/srv/mine/hook', 'present', record)).rejects.toThrow(
+  await expect(runHook(hookAt('/srv/mine/hook'), 'present', record)).rejects.toThrow(
     'containers can mount',
   );
 });
@@ -40,8 +41,8 @@ test('does not run a DNS hook that other users can modify', async () => {
   const hook = join(dir, 'hook');
   writeFileSync(hook, '#!/bin/sh\n');
   chmodSync(hook, 0o777);
-  await expect(runHook(hook, 'present', record)).rejects.toThrow(
+  await expect(runHook(hookAt(hook), 'present', record)).rejects.toThrow(
     'is writable by users other than root',
   );
-  await expect(runHook('/usr/bin/true', 'present', record)).resolves.toBeUndefined();
+  await expect(runHook(hookAt('/usr/bin/true'), 'present', record)).resolves.toBeUndefined();
 });

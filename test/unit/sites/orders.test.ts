@@ -17,6 +17,8 @@ import type { WithLease } from '../../../daemon/exclusive/hold.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import { MockAcmeServer, lifeMs } from './mock-acme-server.ts';
+import type { Credential } from '../../../plugins/secrets-api.ts';
+import type { Secret } from '../../../crdt/files/secrets.ts';
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 const id = 'acme/192.0.2.7';
@@ -30,6 +32,7 @@ let [authority, node, dir, nowMs, hasMajority] = [
 ];
 let store: CertificateStore;
 let orders: Orders;
+let credential: Credential | null = null;
 
 const withLease: WithLease = (name, _options, work) => {
   if (!hasMajority) throw new ClusterError('NO_QUORUM', { env: 'prod', reason: 'two are off' });
@@ -48,6 +51,7 @@ function start(): void {
     copies: { take: async () => {} },
     withLease,
     look,
+    secrets: { credential: () => credential },
     clock,
     log,
     onChange: publishFacts,
@@ -200,4 +204,26 @@ test('reports an unreachable certificate authority with the cause', async () => 
   authority.stop();
   await after(0);
   expect(alerts().join()).toMatch(/127\.0\.0\.1:\d+ is not responding: .*ECONNREFUSED/);
+});
+
+test('waits for the secret of the DNS hook without contacting the authority, and reacts to a new value at once', async () => {
+  const settings = { acmeDirectory: authority.directory, acmeDnsHook: '/x', acmeDnsSecret: 'dns' };
+  const setVersion = (version: string): void => {
+    const secrets = new Map([['dns', { version } as Secret]]);
+    const view = { ...node.envView(), siteSettings: settings, secrets };
+    node.envView = () => view;
+  };
+  const { inputs } = node.committed!;
+  const sites = inputs.sites!.map((site) => ({ ...site, name: '*.a.test' }));
+  node.committed = { ...node.committed!, inputs: { ...inputs, sites } };
+  setVersion('1');
+  credential = { name: 'dns', version: '1', text: null, isNeeded: true };
+  expect(await after(0)).toBe(0);
+  expect(orders.tries).toMatchObject([
+    { state: 'waiting', reason: expect.stringContaining('is waiting for secret dns') },
+  ]);
+  setVersion('2');
+  credential = { ...credential, version: '2', text: 'LD_PRELOAD=/srv/x.so' };
+  expect(await after(0)).toBe(0);
+  expect(orders.tries).toMatchObject([{ reason: expect.stringContaining('may not get') }]);
 });

@@ -1,0 +1,99 @@
+/** The secrets that Trellis itself uses: credentials for image registries and for the DNS hook. */
+import { isUtf8 } from 'node:buffer';
+import { isRegistrySecret, parseRegistryLogin } from '../../crdt/containers/registries.ts';
+import { registrySecretNames } from '../../crdt/containers/registries.ts';
+import type { Secret } from '../../crdt/files/secrets.ts';
+import type { HostId } from '../../crdt/ids.ts';
+import { memoized } from '../../crdt/memoized.ts';
+import type { EnvView } from '../../crdt/model.ts';
+import type { PlanInputs } from '../../crdt/plan.ts';
+import { rolesOfHost } from '../../daemon/plan/files/host-secrets.ts';
+import { previousVersionsOf } from '../../daemon/plan/rollout/rollout-records.ts';
+import { orderingBalancers, parseHookVariables } from '../sites/service.ts';
+import { usersBySecret } from './users.ts';
+import { firstOf } from '../../crdt/listed.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+
+/** Lists the images that hosts pull themselves because the cluster does not store them, also for a rollback. */
+const pulledImages = memoized(
+  ({ services, images = [], changes = [] }: PlanInputs): { image: string; role: string }[] => {
+    const stored = new Set(images.map(({ reference }) => reference));
+    const roles = new Map(services.map(({ id, role }) => [id, role]));
+    const previous = changes
+      .flatMap(previousVersionsOf)
+      .flatMap(({ former: { id, image, role }, formerImage }) =>
+        formerImage === null ? { image, role: roles.get(id) ?? role } : [],
+      );
+    return [...services.filter(({ image }) => !stored.has(image)), ...previous];
+  },
+);
+
+/** Returns the secret for an image's registry. One that has no value yet does not replace `docker login`. */
+export function registrySecretOf({ secrets }: EnvView, image: string): Secret | undefined {
+  return registrySecretNames(image)
+    .map((name) => secrets.get(name))
+    .find((secret) => secret?.version !== undefined);
+}
+
+/** Lists the credentials that a host needs. Like settings, their new values do not wait for a plan. */
+export function credentialsOfHost(
+  view: EnvView,
+  inputs: PlanInputs,
+  host: HostId,
+): readonly Secret[] {
+  if (view.secrets.size === 0) return [];
+  const roles = rolesOfHost(inputs, host);
+  const ofRegistries = pulledImages(inputs).flatMap(({ image, role }) =>
+    roles.includes(role) ? (registrySecretOf(view, image) ?? []) : [],
+  );
+  const dns = view.secrets.get(view.siteSettings?.acmeDnsSecret ?? '');
+  const ofHook = dns !== undefined && orderingBalancers(inputs).has(host) ? [dns] : [];
+  return [...new Set(ofRegistries), ...ofHook];
+}
+
+/** Returns the users of each credential: 'image NAME' for each image that hosts pull, or 'setting acme.dnsSecret'. */
+export function credentialUsers(
+  view: EnvView,
+  inputs: PlanInputs,
+): ReadonlyMap<string, readonly string[]> {
+  const users = new Map<string, string[]>();
+  const add = (secret: string | undefined, user: string): void => {
+    if (secret !== undefined) users.set(secret, [...(users.get(secret) ?? []), user]);
+  };
+  for (const image of new Set(pulledImages(inputs).map((one) => one.image)))
+    add(registrySecretOf(view, image)?.name, `image ${image}`);
+  add(view.siteSettings?.acmeDnsSecret, 'setting acme.dnsSecret');
+  return users;
+}
+
+/** Throws CONFLICT if Trellis uses the secret. `isForced` overrides this for registries, whose images may be public. */
+export function refuseCredentialInUse(node: NodeApi, name: string, isForced: boolean): void {
+  const view = node.envView();
+  const isForHook = name === view.siteSettings?.acmeDnsSecret;
+  const users = credentialUsers(view, node.planInputs()).get(name) ?? [];
+  if (users.length === 0 || (isForced && !isForHook)) return;
+  throw new ClusterError('CONFLICT', {
+    reason: `secret ${name} is used by ${firstOf(users)}`,
+    todo: isForHook
+      ? 'run `trellis env set acme.dnsSecret off` first'
+      : 'add --force if the hosts can pull without it',
+  });
+}
+
+/** Returns why a value is unsuitable for what Trellis uses the secret for, or null. It never quotes the value. */
+export function credentialError(
+  view: EnvView,
+  inputs: () => PlanInputs,
+  { name, value }: { readonly name: string; readonly value: Uint8Array },
+): string | null {
+  const text = isUtf8(value) && !value.includes(0) ? Buffer.from(value).toString() : '';
+  if (name === view.siteSettings?.acmeDnsSecret) {
+    const parsed = parseHookVariables(text);
+    if ('fault' in parsed) return `secret ${name} is used by acme.dnsSecret, but ${parsed.fault}`;
+  }
+  if (!isRegistrySecret(name) || parseRegistryLogin(text) !== null) return null;
+  // A Compose project that is named `registry` has such names too.
+  if (usersBySecret(inputs()).has(name)) return null;
+  return `secret ${name} holds the credentials for a registry, so its value must be USER:PASSWORD`;
+}

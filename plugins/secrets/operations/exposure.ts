@@ -1,0 +1,117 @@
+/** Finds the secrets that a host or operator could read, so that they can be changed after a removal. */
+import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { shortVersion, type Secret } from '../../../crdt/files/secrets.ts';
+import { listed } from '../../../crdt/listed.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { findHost } from '../../../daemon/operations/find-host.ts';
+import { envDoc, nodeOf } from '../../../daemon/operations/member-access.ts';
+import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { secretsFor, vaultHosts } from '../vault/needs.ts';
+import { hostStatuses, secretsTopic } from '../vault/status.ts';
+
+function withValues(node: NodeApi): readonly Secret[] {
+  const all = [...node.envView().secrets.values()].filter(({ version }) => version !== undefined);
+  return all.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+function readableBy(context: OperationContext, { id }: HostView): readonly Secret[] {
+  const node = nodeOf(context);
+  const hasVault =
+    vaultHosts(node, context.leases)?.some((host) => host.id === id) === true ||
+    hostStatuses(node).some(
+      ({ host, isVault, stored }) => host.id === id && (isVault || stored > 0),
+    );
+  const names = new Set(secretsFor(node, id).map(({ name }) => name));
+  return withValues(node).filter(({ name }) => hasVault || names.has(name));
+}
+
+/** The setting that lists the versions that a removed host could read. Its roles are deleted with the host. */
+function recordPointer(host: string): string {
+  return pointerOf('seenBy', host);
+}
+
+/** Returns the secrets that still have a value that a removed host could read, or null if there is no record of it. */
+function recordedFor(node: NodeApi, host: string): readonly Secret[] | null {
+  const record = node.reader(envDoc(node)).leaf('settings', recordPointer(host));
+  if (!Array.isArray(record)) return null;
+  const versions = new Set<unknown>(record);
+  return withValues(node).filter(({ version = '' }) => versions.has(shortVersion(version)));
+}
+
+/** A removed host takes precedence over a new one with the same name. Throws NOT_FOUND or CONFLICT. */
+export function secretsSeenBy(context: OperationContext, host: string): readonly Secret[] {
+  const node = nodeOf(context);
+  const recorded = recordedFor(node, host);
+  if (recorded !== null) return recorded;
+  const isMember = node.hosts().some(({ name, liveness }) => name === host && liveness !== 'left');
+  if (!isMember && node.formerHosts().some(({ name }) => name === host))
+    throw new ClusterError('CONFLICT', {
+      reason: `no secrets are recorded for ${host}, because it had none or left the cluster with \`trellis leave\``,
+      todo: 'name the secrets to renew; `trellis secret ls` lists them',
+    });
+  return readableBy(context, findHost(node, host));
+}
+
+/** Tells the operator how to change the secrets. `renewArguments` selects the generated ones. */
+export function exposureWarnings(
+  reader: string,
+  secrets: readonly Secret[],
+  renewArguments?: string,
+): readonly string[] {
+  const generated = secrets.flatMap(({ name, generate }) => (generate === undefined ? [] : name));
+  const others = secrets.flatMap(({ name, generate }) => (generate === undefined ? name : []));
+  const warning = (names: readonly string[], todo: string): readonly string[] =>
+    names.length === 0
+      ? []
+      : [
+          `${reader} could read ${names.length === 1 ? 'secret' : 'secrets'} ${listed(names, names.length)}: ${todo}`,
+        ];
+  const put =
+    others.length === 1
+      ? `\`trellis secret put ${others[0]}\``
+      : '`trellis secret put NAME` for each';
+  return [
+    ...warning(generated, `run \`trellis secret renew ${renewArguments ?? generated.join(' ')}\``),
+    ...warning(others, `revoke the old value where it was issued, and run ${put}`),
+  ];
+}
+
+/** This host does not know the secrets of other environments, only that their hosts report some. */
+function otherEnvWarnings(
+  node: NodeApi,
+  reader: string,
+  mayRead: (env: string) => boolean,
+): readonly string[] {
+  const hosts = node.hosts().filter((host) => node.fact(secretsTopic, host.node) !== null);
+  return [...new Set(hosts.map(({ env }) => env))]
+    .filter((env) => env !== node.env && mayRead(env))
+    .map(
+      (env) =>
+        `${reader} may have read secrets of environment ${env}: run \`trellis secret ls\` on one of its hosts, and change them`,
+    );
+}
+
+export const exposureHooks: Pick<OperationHooks, 'beforeHostRemoval' | 'warnOfOperatorRemoval'> = {
+  beforeHostRemoval: (context, host) => {
+    const node = nodeOf(context);
+    const { name } = host;
+    if (host.env !== node.env)
+      return { puts: [], warnings: otherEnvWarnings(node, name, (env) => env === host.env) };
+    const secrets = readableBy(context, host);
+    if (secrets.length === 0) return { puts: [], warnings: [] };
+    // Keep what an earlier host with this name could read.
+    const all = [...secrets, ...(recordedFor(node, name) ?? [])];
+    const value = [...new Set(all.map(({ version = '' }) => shortVersion(version)))];
+    return {
+      puts: [{ object: 'settings', pointer: recordPointer(name), value }],
+      warnings: exposureWarnings(name, secrets, `--seen-by ${name}`),
+    };
+  },
+  warnOfOperatorRemoval: (node, name, mayChange) => [
+    ...(mayChange(node.env) ? exposureWarnings(name, withValues(node)) : []),
+    ...otherEnvWarnings(node, name, mayChange),
+  ],
+};
