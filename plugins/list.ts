@@ -8,4 +8,5 @@ export const plugins: readonly string[] = [
   'clones', // Quarantine of copied hosts, and preparing disk images
   'reboots', // Reboot alerts, and one release of secrets per boot
   'secrets', // The vault and the delivery of secrets
+  'accounts', // Users, SSH keys and sudo on hosts
 ];

@@ -81,8 +81,10 @@ function newlyNested(
 function draftOf(leaves: Leaves): Draft | null {
   const kind = objectKinds.find((one) => one === leaves.get('/kind'));
   if (kind === undefined || leaves.get('/deleted') === true) return null;
-  const fields = findParts(tableOf(kind).fields, new Reading(leaves), '');
-  return { kind, name: String(leaves.get('/name') ?? 'an unnamed object'), fields };
+  const name = String(leaves.get('/name') ?? 'an unnamed object');
+  // A privilege can depend on the name, as that of an account does.
+  const fields = { ...findParts(tableOf(kind).fields, new Reading(leaves), ''), name };
+  return { kind, name, fields };
 }
 
 function grantsOfDraft(draft: Draft | null): readonly Grant[] {

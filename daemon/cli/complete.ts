@@ -114,6 +114,7 @@ const objectNames = {
   value: 'value',
   file: 'config-file',
   secret: 'secret',
+  account: 'account',
   image: 'image',
   setting: ['voters', 'frozen', 'autoApply', 'needs', 'window'],
 } as const satisfies Readonly<Record<string, Completer>>;

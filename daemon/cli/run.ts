@@ -118,6 +118,14 @@ async function runPlain(run: Run): Promise<number> {
     data = await applyConfirmedPlan(plan, (more) => call({ ...params, ...more }));
   } else data = await call({});
   show(run, data);
+  const isInteractive = isAsked && run.terminal.isInTty && !run.options.isJson;
+  for (const argv of (isInteractive && command.offers?.(data as never)) || []) {
+    const answer = await run.terminal.ask(`Run \`trellis ${argv.join(' ')}\` now? [y/N] `);
+    const exit = /^y(es)?$/i.test(answer.trim())
+      ? await runCli(argv, run.terminal, () => run.client)
+      : 0;
+    if (exit !== 0) return exit;
+  }
   return command.isFailure?.(data as never) === true ? 1 : 0;
 }
 

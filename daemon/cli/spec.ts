@@ -154,6 +154,8 @@ export interface Command {
    * failed checks.
    */
   readonly isFailure?: (data: never) => boolean;
+  /** Returns the arguments of follow-up commands, which the CLI offers to run if it is interactive. */
+  readonly offers?: (data: never) => readonly (readonly string[])[];
   readonly confirm?: (run: Run) => Promise<ToConfirm>;
   /**
    * A custom implementation that replaces `call` and `view`. It is loaded only when the command runs, to keep startup

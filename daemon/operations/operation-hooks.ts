@@ -38,8 +38,6 @@ export interface OperationHooks {
   hostNotes?(node: NodeApi, host: HostView, nowMs: number): readonly HostNote[];
   /** Returns more fields for `alert ack` to write, given the IDs of the acknowledged alerts. */
   acknowledge?(context: OperationContext, ids: readonly string[]): readonly LeafPut[];
-  /** Returns what `host ls`, `host show` and the web UI should say about a host. It must be fast and do no I/O. */
-  hostNotes?(node: NodeApi, hostId: string, nowMs: number): readonly HostNote[];
   /** Lists long-running work that needs no action, for `status`, `findings` and commands that wait. */
   backgroundWork?(node: NodeApi): readonly BackgroundWork[];
   /** Lists the storage that the cluster map shows. */

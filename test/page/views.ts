@@ -122,6 +122,8 @@ export const views: readonly View[] = [
   { name: 'files-none', path: 'files' },
   { name: 'secrets-none', path: 'secrets' },
   { name: 'secret-new', path: 'secrets', open: press('Add secret') },
+  { name: 'accounts-none', path: 'accounts' },
+  { name: 'account-new', path: 'accounts', open: press('Add account') },
   { name: 'storage', path: 'storage' },
   {
     name: 'storage-discard',

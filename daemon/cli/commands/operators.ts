@@ -139,6 +139,7 @@ export const operatorCommands = section('cluster', {
     examples: ['trellis operator rm ben', 'trellis operator rm ben --yes'],
     answer: typed<OperatorRemovedAnswer>(),
     view: operatorRemoved,
+    offers: ({ offers = [] }: OperatorRemovedAnswer) => offers,
     confirm: confirmDryRun,
   }),
   'operator revert': command({

@@ -9,6 +9,7 @@ import type { ErrorCode } from '../../../daemon/errors.ts';
 import { passphrase } from '../../page/create-cluster.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine, wordsOf } from './simulated-cli.ts';
+import { sampleKey } from '../accounts/sample-key.ts';
 
 const files = {
   'site.yaml': `apiVersion: trellis/v1
@@ -32,14 +33,19 @@ volumes: { data: {} }
 `,
   'production.yaml': 'services:\n  web: { environment: { MODE: production } }\n',
   'nginx.conf': 'events { worker_connections 64; }\n',
+  'carla.pub': `${sampleKey(1)} carla@laptop\n`,
+  'deploy.pub': `${sampleKey(2)}\n`,
   pass: passphrase,
   code: 'not a code',
+  'key.pem': 'not a key\n',
+  'production.env': 'PASSWORD=word\n',
+  'secrets.yaml': 'apiVersion: trellis/v1\nsecrets: { session-key: { generate: 32 } }\n',
   'shop.ini': 'host={{ host.name }}\n',
 };
 
 /** These need a part that the simulated hosts lack: processes, the lease guard, or a plugin. Only end-to-end tests can run them. */
 const needRealHost =
-  /^(daemon|dev|lock|lb (config|adopt)|firewall (show|keep)|storage (snapshot|rollback|convert) shop)\b/;
+  /^(daemon|dev|lock|ssh|lb (config|adopt)|firewall (show|keep)|storage (snapshot|rollback|convert) shop)\b/;
 
 /** Examples that do not exit with 0 here, with their expected exit code or error code. The first match applies. */
 const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
@@ -47,6 +53,7 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   [/^(invite (--wait|watch)|logs .*-f\b|events -f|live|job run|site add (example|:5432))/, 130],
   [/^logs site --attempt/, 1],
   [/^init/, 'ALREADY_MEMBER'],
+  [/^plan (approve|withdraw)/, 'CONFLICT'],
   [/^(leave|host (rescan|remove)|role (create|delete)|file rm)/, 'CONFLICT'],
   [/^(image push|site add --domain)/, 'IMAGE_UNAVAILABLE'],
   // Simulated guards refuse everything except a switch and a release.
@@ -68,6 +75,9 @@ const preparations: readonly (readonly [RegExp, string])[] = [
   [/^role add --all-but/, 'role create lb'],
   [/^firewall allow .*gateway/, 'role create gateway'],
   [/^(exec db|lease release db)/, 'lease switch db --to h2 --yes'],
+  [/^secret renew/, 'apply -f secrets.yaml'],
+  [/^secret rollback/, 'secret put db-password key.pem'],
+  [/^secret rm/, 'secret put old-token key.pem'],
   [/^site show/, 'site add shop.example.com --service api --tls off --no-wait'],
   [/^down( --dry-run| shop)/, 'apply -f compose.yaml --role web'],
   [/^down -f/, 'apply -f site.yaml --overwrite'],

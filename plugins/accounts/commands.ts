@@ -1,0 +1,145 @@
+/** Commands for managing accounts and logging in to hosts. */
+import { command, section, typed } from '../../daemon/cli/command.ts';
+import { changes, confirmDryRun, editFlags, hostArg, reads } from '../../daemon/cli/flags.ts';
+import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import { accountChanged, accountTable } from './cli/views.ts';
+import type { AccountRow, OpenSessions, SshTarget } from './operations/answers.ts';
+
+const nameArg = { name: 'NAME', param: 'name', complete: 'account', min: 1, max: 200 } as const;
+
+const roleFlag = {
+  name: 'role',
+  kind: 'string',
+  value: 'ROLE',
+  summary: 'Limit the account to the hosts with this role',
+  complete: 'role',
+  isName: true,
+} as const;
+
+const edits = {
+  ...changes,
+  access: 'admin',
+  view: accountChanged,
+} as const;
+
+export default section('hosts', {
+  'account ls': command({
+    summary: 'List accounts, their SSH keys and their state on the hosts',
+    ...reads,
+    examples: ['trellis account ls'],
+    answer: typed<readonly AccountRow[]>(),
+    view: accountTable,
+  }),
+  'account add': command({
+    summary: 'Create an account on the hosts, or add SSH keys to one',
+    about:
+      "FILE contains one or more public keys, or is '-' for standard input. Without --role, a new account is on all hosts. If a host already has a user of this name, that user gets the keys.",
+    ...edits,
+    answer: typed<EditAnswer>(),
+    positionals: [
+      nameArg,
+      { name: 'FILE', param: 'file', complete: 'file', isOptional: true, only: 'cli' },
+    ],
+    flags: [
+      {
+        name: 'key',
+        kind: 'strings',
+        value: 'KEY',
+        param: 'keys',
+        summary: 'A public key, as in a .pub file',
+        countMax: 32,
+        default: [],
+      },
+      roleFlag,
+      { name: 'sudo', kind: 'boolean', summary: 'Allow sudo without a password' },
+      ...editFlags,
+    ],
+    examples: [
+      'trellis account add carla carla.pub --sudo',
+      'trellis account add deploy deploy.pub --role web',
+    ],
+    handler: () => import('./cli/add.ts'),
+  }),
+  'account set': command({
+    summary: "Change an account's hosts or its access to sudo",
+    ...edits,
+    answer: typed<EditAnswer>(),
+    positionals: [nameArg],
+    flags: [
+      roleFlag,
+      { name: 'all-hosts', kind: 'boolean', summary: 'Put the account on all hosts' },
+      {
+        name: 'sudo',
+        kind: 'string',
+        value: 'on|off',
+        summary: 'Allow sudo without a password',
+        choices: ['on', 'off'],
+      },
+      ...editFlags,
+    ],
+    examples: ['trellis account set carla --sudo off', 'trellis account set deploy --all-hosts'],
+    confirm: confirmDryRun,
+  }),
+  'account rm': command({
+    summary: 'Remove an account, or one of its SSH keys',
+    about:
+      'Removes the keys and the sudo rule, and lists open sessions and unreachable hosts. The user and their home directory stay on the hosts.',
+    ...edits,
+    answer: typed<EditAnswer>(),
+    positionals: [nameArg],
+    flags: [
+      {
+        name: 'key',
+        kind: 'string',
+        value: 'KEY',
+        summary: 'Remove only the key with this fingerprint or comment',
+        min: 1,
+        max: 20_000,
+      },
+      ...editFlags,
+    ],
+    examples: ['trellis account rm carla --key carla@laptop', 'trellis account rm deploy'],
+    confirm: confirmDryRun,
+  }),
+  'account sessions': command({
+    summary: "List a user's open SSH sessions on this host; other hosts call this",
+    ...reads,
+    access: 'admin',
+    positionals: [nameArg],
+    answer: typed<OpenSessions>(),
+  }),
+  ssh: command({
+    call: 'account/target',
+    summary: 'Log in to a host with SSH, or run a command on it',
+    about:
+      "Runs the local `ssh` with the host's address, and exits with its exit code. Write USER@HOST to choose the user, which defaults to the account named like your operator, if there is one.",
+    ...reads,
+    positionals: [
+      hostArg,
+      { name: 'CMD', param: 'cmd', isRest: true, isOptional: true, only: 'cli' },
+    ],
+    flags: [
+      {
+        name: 'identity',
+        short: 'i',
+        kind: 'string',
+        value: 'FILE',
+        summary: 'The private key to log in with',
+        complete: 'file',
+        only: 'cli',
+      },
+      {
+        name: 'option',
+        short: 'o',
+        kind: 'strings',
+        value: 'NAME=VALUE',
+        summary: 'An option for ssh, such as Port=2222',
+        only: 'cli',
+      },
+      { name: 'tty', short: 't', kind: 'boolean', summary: 'Allocate a TTY for CMD', only: 'cli' },
+    ],
+    examples: ['trellis ssh h2', 'trellis ssh carla@h2 -- uptime'],
+    answer: typed<SshTarget>(),
+    handler: () => import('./cli/ssh.ts'),
+  }),
+});

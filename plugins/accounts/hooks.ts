@@ -1,0 +1,28 @@
+/** Makes accounts take part in `apply --wait`, `history undo --wait` and `operator rm`. */
+import { commandSource } from '../../crdt/kinds/object.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
+import { accountsOnHosts, waitForAccounts } from './operations/hosts.ts';
+
+export default defineHooks({
+  waitUntilReady: (context, { accounts = [] }, timeoutMs) => {
+    const node = nodeOf(context);
+    const pruned = accountsOnHosts(node).filter((name) => !node.envView().accounts.has(name));
+    return waitForAccounts(context, [...accounts.map(({ name }) => name), ...pruned], timeoutMs);
+  },
+  waitAfterUndo: (context, before, timeoutMs) => {
+    const after = nodeOf(context).envView().accounts;
+    const changed = [...new Set([...before.accounts.keys(), ...after.keys()])].filter(
+      (name) => JSON.stringify(before.accounts.get(name)) !== JSON.stringify(after.get(name)),
+    );
+    return waitForAccounts(context, changed, timeoutMs);
+  },
+  remainingAccess: ({ accounts }, name) => {
+    const source = accounts.get(name)?.source;
+    if (source === undefined) return [];
+    const text = `${name} can still log in to hosts with SSH`;
+    return source === commandSource
+      ? [{ text: `${text}: run \`trellis account rm ${name}\``, command: ['account', 'rm', name] }]
+      : [{ text: `${text}: delete the account from ${source}, and run \`trellis apply --prune\`` }];
+  },
+});

@@ -1,0 +1,22 @@
+/** Maintains the sudoers file of the accounts. */
+import { installCommand } from '../../shared/packages.ts';
+import { runTool } from '../../shared/tools.ts';
+import { fault, linesOf, outputOf, placeFile } from './system.ts';
+
+export const sudoersFile = '/etc/sudoers.d/trellis-accounts';
+
+/** Gives sudo to exactly these users, and returns whether anything changed. Rules are removed even if `visudo` fails. */
+export async function setSudoers(names: readonly string[]): Promise<boolean> {
+  // Without quotes, a name such as `sudoedit` would be a keyword.
+  const rules = names.map((name) => `"${name}" ALL=(ALL:ALL) NOPASSWD: ALL`);
+  const present = await linesOf(sudoersFile);
+  const kept = rules.filter((rule) => present.includes(rule));
+  const isChanged = await placeFile(sudoersFile, kept, 0o440);
+  if (kept.length === rules.length) return isChanged;
+  const result = await runTool('visudo', ['-c', '-f', '-'], { input: rules.join('\n') });
+  if (result.isMissing)
+    throw fault('sudo is not installed', `install it: ${installCommand(['sudo'])}`);
+  if (result.code !== 0)
+    throw fault(`visudo rejects the rules for accounts: ${outputOf(result)}`, 'run `visudo -c`');
+  return await placeFile(sudoersFile, rules, 0o440);
+}

@@ -1,0 +1,166 @@
+/** The Accounts view: who can log in to which hosts, with which SSH keys. */
+import { useSignal } from '@preact/signals';
+import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { Check, Field } from '../../../daemon/ui/add/field.tsx';
+import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
+import { store } from '../../../daemon/ui/data/store.ts';
+import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
+import { Reason } from '../../../daemon/ui/parts/reason.tsx';
+import type { AccountRow } from '../operations/answers.ts';
+import { parseKeys } from '../schema/keys.ts';
+
+const pollIntervalMs = 5_000;
+const keyColumns = ['Comment', 'Fingerprint', 'Actions'];
+const hostColumns = ['Hosts', 'Status', 'Details'];
+
+const badges = {
+  ready: { tone: 'ok', label: 'Ready' },
+  pending: { tone: 'warn', label: 'Pending' },
+  failed: { tone: 'bad', label: 'Failed' },
+} as const;
+
+export default function Accounts() {
+  const newest = notice.value?.hash ?? '';
+  const accounts = usePolled<readonly AccountRow[]>('account/ls', {}, pollIntervalMs, newest);
+  /** The account to add keys to, '' for a new account, or null while the form is closed. */
+  const adding = useSignal<string | null>(null);
+  return (
+    <>
+      <PageHead title="Accounts" of={accounts}>
+        <AdminButton label="Add account" onClick={() => (adding.value = '')} />
+      </PageHead>
+      {accounts.data?.length === 0 && (
+        <section class="card empty">
+          <h2>No accounts yet</h2>
+          <p>An account lets a person log in to the hosts with their SSH key.</p>
+        </section>
+      )}
+      {accounts.data?.map((row) => (
+        <Account key={row.name} row={row} onAddKey={() => (adding.value = row.name)} />
+      ))}
+      {adding.value !== null && (
+        <AddDialog account={adding.value} onClose={() => (adding.value = null)} />
+      )}
+    </>
+  );
+}
+
+function AdminButton({ label, onClick }: { readonly label: string; onClick(): void }) {
+  const missing = missingPermission('admin');
+  return (
+    <button type="button" disabled={missing !== undefined} title={missing} onClick={onClick}>
+      {label}
+    </button>
+  );
+}
+
+function Account({ row, onAddKey }: { readonly row: AccountRow; onAddKey(): void }) {
+  const { name, role, hasSudo, keys, hosts, source } = row;
+  const isEditable = source === 'command';
+  const button = (word: string, call: string, params: Action['params']) => {
+    const [title, done] = [`${word}: ${name}`, `Updated the access of ${name}`];
+    const action = { title, call, params: { name, ...params }, word, done };
+    return (
+      <AdminButton label={word} onClick={() => confirmAction({ ...action, isToldInLines: true })} />
+    );
+  };
+  const groups = [...Map.groupBy(hosts, ({ state, reason }) => `${state} ${reason}`)];
+  return (
+    <section class="card" aria-labelledby={`account-${name}`}>
+      <div class="over-list">
+        <h2 id={`account-${name}`}>{name}</h2>
+        <span class="muted">
+          {role === null ? 'All hosts' : `Hosts with role ${role}`} · {hasSudo ? 'Sudo' : 'No sudo'}
+          {!isEditable && ` · Declared in ${source}`}
+        </span>
+      </div>
+      <DataTable label={`Keys of ${name}`} columns={keyColumns}>
+        {keys.map(({ fingerprint, comment, options }) => (
+          <Row
+            key={fingerprint}
+            cells={[
+              comment,
+              <>
+                <code>{fingerprint}</code>
+                {options !== '' && <small>{options}</small>}
+              </>,
+              isEditable && button('Remove key', 'account/rm', { key: fingerprint }),
+            ]}
+          />
+        ))}
+      </DataTable>
+      <DataTable label={`Hosts of ${name}`} columns={hostColumns}>
+        {groups.map(([key, own]) => (
+          <Row
+            key={key}
+            cells={[
+              own.map((host) => host.name).join(', '),
+              <Badge {...badges[own[0]!.state]} />,
+              own[0]!.reason !== '' && <Reason text={own[0]!.reason} todo={own[0]!.todo} />,
+            ]}
+          />
+        ))}
+      </DataTable>
+      {isEditable && (
+        <div class="buttons">
+          <AdminButton label="Add key" onClick={onAddKey} />
+          {button(hasSudo ? 'Revoke sudo' : 'Allow sudo', 'account/set', {
+            sudo: hasSudo ? 'off' : 'on',
+          })}
+          {button('Remove account', 'account/rm', {})}
+        </div>
+      )}
+    </section>
+  );
+}
+
+function AddDialog({ account, onClose }: { readonly account: string; onClose(): void }) {
+  // The form is not saved as a draft, because people paste private keys by mistake.
+  const [name, role, text] = [useSignal(account), useSignal(''), useSignal('')];
+  const sudo = useSignal(false);
+  const parsed = parseKeys(text.value);
+  const isComplete = 'keys' in parsed && parsed.keys.length > 0 && name.value.trim() !== '';
+  const title = account === '' ? 'Add account' : `Add key to ${account}`;
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    onClose();
+    const where = role.value.trim() === '' ? {} : { role: role.value.trim() };
+    const params = { name: name.value.trim(), keys: [text.value], sudo: sudo.value, ...where };
+    const done = `Updated the access of ${params.name}`;
+    confirmAction({ title, call: 'account/add', params, word: 'Grant access', done });
+  };
+  const roles = [...new Set(store.hosts.all().flatMap((host) => host.roles))];
+  return (
+    <Dialog title={title} isWide onClose={onClose}>
+      <form onSubmit={submit}>
+        {account === '' && <Field label="User name" text={name} />}
+        <Field
+          label="Public keys"
+          text={text}
+          rows={4}
+          isCode
+          hint="The contents of a file such as ~/.ssh/id_ed25519.pub"
+          fault={'fault' in parsed ? `This text ${parsed.fault.replaceAll('`', '')}` : undefined}
+        />
+        {account === '' && (
+          <>
+            <Field label="Role" text={role} choices={roles} hint="Leave empty for all hosts" />
+            <Check
+              word="Allow sudo without a password"
+              isOn={sudo.value}
+              onChange={(isOn) => (sudo.value = isOn)}
+            />
+          </>
+        )}
+        <div class="buttons">
+          <button type="submit" class="main" disabled={!isComplete}>
+            Show plan
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}
