@@ -38,6 +38,8 @@ export interface EnvView extends ObjectMaps, PluginSettings {
   readonly needs?: number;
   /** The maintenance window for steps that cause downtime; see `window-text.ts`. If omitted, they can run at any time. */
   readonly window?: string;
+  /** Set if plans should need a second operator's approval. Hosts go by `PlanInputs.approval`, not by this setting. */
+  readonly approval?: 'plans';
   readonly problems: readonly Problem[];
 }
 
@@ -87,6 +89,8 @@ export interface HostView {
   readonly meta: Readonly<Record<string, string>>;
   /** Metadata that the host reported about itself when it joined and that no operator has confirmed. */
   readonly ownMeta?: Readonly<Record<string, string>>;
+  /** When the host joined, by the clock of the member that admitted it. */
+  readonly joinedAtWallMs?: number;
   /** Whether the host is alive, suspect, dead or has left. All components use this same value. */
   readonly liveness: Liveness;
   readonly isDrained: boolean;

@@ -44,6 +44,18 @@ import { writeSecretFile } from './trust/secret-file.ts';
 import { pinnedScript } from '../bootstrap/join-script.ts';
 import { firstLevel, knownLevel, levelPut } from '../crdt/levels.ts';
 import type { EditSession, NodeApi } from './node-api.ts';
+import type { MachineControl } from './member/machine-control.ts';
+import { discardRuntime, silenceGuard } from './member/discard-runtime.ts';
+import {
+  currentMachine,
+  isOtherMachine,
+  needsQuarantine,
+  readMachine,
+  recordMachine,
+  updateMachine,
+} from './store/machine-file.ts';
+import { stopContainers } from './exclusive/stop-containers.ts';
+import { daemonPlugins } from '../plugins/generated/daemon.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may
@@ -51,7 +63,7 @@ import type { EditSession, NodeApi } from './node-api.ts';
  */
 const readyWithinMs = 10_000;
 
-export class Daemon implements Lifecycle {
+export class Daemon implements Lifecycle, MachineControl {
   readonly host: Lifecycle['host'];
   readonly #settings: DaemonSettings;
   readonly #state: StateDir;
@@ -66,6 +78,9 @@ export class Daemon implements Lifecycle {
    */
   #life: MemberLifecycle | null = null;
   #isReady = false;
+  /** The functions that stop the plugins' work in quarantine, or null if this machine is not quarantined. */
+  #quarantined: readonly (() => void)[] | null = null;
+  #transitions: Promise<unknown> = Promise.resolve();
 
   /** Locks the state directory. Throws STATE_LOCKED, STATE_NEWER or DISK_FULL. */
   constructor(settings: DaemonSettings) {
@@ -88,25 +103,35 @@ export class Daemon implements Lifecycle {
   }
 
   async start(): Promise<void> {
-    const { paths } = this.#settings;
+    const { paths, log } = this.#settings;
     await mkdir(paths.run, { recursive: true, mode: 0o755 });
     await this.#api.openSocket(paths.socket);
+    await this.#transition(() => this.#load());
+    for (const plugin of daemonPlugins) plugin.onStart?.(paths, log);
+  }
+
+  async #load(): Promise<void> {
+    const { paths, log } = this.#settings;
     const repaired = [...this.#state.store.identity.repaired];
     const membership = readMembership(paths.state, repaired);
+    const machine = readMachine(paths.state);
+    if (membership !== null && needsQuarantine(machine)) return this.#enterQuarantine();
+    if (membership === null && isOtherMachine(machine)) await this.#renewIdentity();
+    recordMachine(paths.state, log);
     if (membership !== null) await this.#startMember(membership, repaired);
-    this.#isReady = true;
   }
 
   /** Saves the state and shuts down. Containers, firewall rules and service names are left in place. */
   async stop(): Promise<void> {
     await this.#api.close();
+    this.#endQuarantine();
     await this.#life?.stop();
     this.#life = null;
     await this.#state.close();
   }
 
   isMember(): boolean {
-    return this.#life !== null;
+    return this.#life !== null || this.isQuarantined();
   }
 
   get apiPort(): number {
@@ -199,6 +224,81 @@ export class Daemon implements Lifecycle {
     return { clusterId, name: clusterName, toldPeers };
   }
 
+  // ---- MachineControl ----
+
+  isQuarantined(): boolean {
+    return this.#quarantined !== null;
+  }
+
+  quarantine(): Promise<void> {
+    return this.#transition(async () => {
+      if (this.#life === null) return;
+      updateMachine(this.host.stateDir, { isDuplicate: true });
+      await this.#abandonMember();
+      this.#enterQuarantine();
+    });
+  }
+
+  resume(): Promise<void> {
+    return this.#transition(async () => {
+      if (!this.isQuarantined()) return;
+      updateMachine(this.host.stateDir, currentMachine());
+      this.#endQuarantine();
+      await this.#state.reopen();
+      await this.#load();
+    });
+  }
+
+  replaceIdentity(): Promise<void> {
+    return this.#transition(async () => {
+      const { paths, log } = this.#settings;
+      const { identity } = this.#state.store;
+      if (this.isMember()) {
+        this.#endQuarantine();
+        await this.#abandonMember();
+        await stopContainers(log, identity.hostId);
+        await discardRuntime(paths, identity);
+      }
+      await this.#renewIdentity();
+    });
+  }
+
+  /** Runs one change of state at a time. Meanwhile, operations fail with DAEMON_STARTING. */
+  #transition(act: () => Promise<void>): Promise<void> {
+    const done = Promise.allSettled([this.#transitions]).then(async () => {
+      this.#isReady = false;
+      await act().finally(() => (this.#isReady = true));
+    });
+    this.#transitions = done;
+    return done;
+  }
+
+  #enterQuarantine(): void {
+    const { paths, clock, log } = this.#settings;
+    log.warn('machine.quarantined', { reason: new ClusterError('QUARANTINED').message });
+    silenceGuard(paths);
+    const context = { store: this.#state.store, machine: this, clock, log };
+    this.#quarantined = daemonPlugins.flatMap((one) => one.whileQuarantined?.(context) ?? []);
+  }
+
+  #endQuarantine(): void {
+    for (const stop of this.#quarantined ?? []) stop();
+    this.#quarantined = null;
+  }
+
+  async #abandonMember(): Promise<void> {
+    const life = this.#life;
+    this.#life = null;
+    this.#tokens.clear();
+    await life?.abandon();
+  }
+
+  async #renewIdentity(): Promise<void> {
+    await this.#wipe({ keepsIdentity: false });
+    updateMachine(this.host.stateDir, currentMachine());
+    this.#settings.log.info('machine.new-identity', { host: this.#state.store.identity.hostId });
+  }
+
   // ---- Starting and ending membership ----
 
   /**
@@ -215,6 +315,9 @@ export class Daemon implements Lifecycle {
     const life = this.#currentMember();
     if (life !== null)
       throw new ClusterError('ALREADY_MEMBER', { cluster: life.member.node.clusterName });
+    if (this.isQuarantined()) throw new ClusterError('QUARANTINED');
+    // `prepare-image` has deleted the files of the identity that this process still has in memory.
+    if (readMachine(this.host.stateDir)?.isImage === true) await this.#renewIdentity();
     const { listen, api } = this.#settings;
     for (const multiaddr of listen) {
       const match = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)/.exec(multiaddr);
@@ -264,6 +367,7 @@ export class Daemon implements Lifecycle {
         repaired,
         api: this.#api,
         bus: this.#bus,
+        machine: this,
         onJoinAttempt: (attempt) => this.#auditJoin(attempt),
       });
     try {
@@ -309,6 +413,7 @@ export class Daemon implements Lifecycle {
       tools: createHostTools({
         stateDir: paths.state,
         runDir: paths.run,
+        machine: this,
         life: () => this.#life,
         audit: () => this.#state.audit,
       }),
@@ -324,6 +429,7 @@ export class Daemon implements Lifecycle {
           return this.#life.blobs;
         },
         remote: () => this.#life?.remote ?? null,
+        isQuarantined: () => this.isQuarantined(),
       },
       mayAct: (session, right, env) => this.#life?.member.mayAct(session, right, env) === true,
       watch: (session) => this.#life?.member.sessionWatch.watch(session) ?? null,

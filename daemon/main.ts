@@ -52,7 +52,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const format = isJournalStream(2) ? 'journal' : 'json';
   const log = createLog({ level: logLevel(values['log-level']), format });
   if (values['stop-containers'] === true) {
-    await stopContainers(process.env['DOCKER_HOST'] ?? 'unix:///var/run/docker.sock', log);
+    await stopContainers(log);
     return;
   }
   if (values['restore-secrets'] === true) {

@@ -8,10 +8,15 @@ import type { HostTools } from './operations/tools.ts';
 import type { Clock, Log } from './ports.ts';
 import type { Store } from './store/open-store.ts';
 import type { Paths } from './paths.ts';
+import type { MachineControl } from './member/machine-control.ts';
 
 export interface DaemonPlugin {
   /** Implements the commands in the plugin's `commands.ts`. */
   operations?(tools: HostTools): readonly Operation[];
+  /** Runs each time the daemon starts, whether or not this host is in a cluster. */
+  onStart?(paths: Paths, log: Log): void;
+  /** Runs in place of `host` while this machine is quarantined. Returns a function that stops the work. */
+  whileQuarantined?(context: QuarantineContext): () => void;
   /** Creates the part that runs while this host is a cluster member. */
   host?(context: HostContext): HostPart;
   /**
@@ -29,6 +34,7 @@ export interface HostContext {
   readonly member: LocalMember;
   readonly leases: Leases;
   readonly store: Store;
+  readonly machine: MachineControl;
   readonly runDir: string;
   /** Path of the hosts file to maintain, or null to leave it unmodified. */
   readonly hostsFile: string | null;
@@ -41,6 +47,8 @@ export interface HostContext {
   /** Whether a freshly started daemon has heard from the other hosts, or has stopped waiting for them. */
   isSynced(): boolean;
 }
+
+export type QuarantineContext = Pick<HostContext, 'store' | 'machine' | 'clock' | 'log'>;
 
 export interface HostPart {
   readonly plugin: Plugin;

@@ -341,6 +341,7 @@ export class LocalHost {
       HOME: '/root',
       LANG: 'C.UTF-8',
       TRELLIS_BOOT_ID_PATH: '/run/boot-id',
+      TRELLIS_HARDWARE_ROOT: '/run/hardware',
       ...env,
     };
     const pairs = Object.entries(all).map(([name, value]) => `${name}=${value}`);

@@ -74,8 +74,8 @@ const heartbeatOptIn = /;\s*beat=yes\b/;
 /** The only route that the token of a wall display (a read-only status screen) can access. */
 const displayRoute = 'POST /api/v1/cluster/live';
 
-/** The commands in the `operator` group that clients use to log in, and that therefore need no token. */
-const logins = ['login', 'enter', 'redeem'];
+/** The operations that need no token: those that log in, and the report that a quarantined machine signs. */
+const openOperations = ['operator/login', 'operator/enter', 'operator/redeem', 'machine/report'];
 
 export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
   const wrongMethod = trackMethods(app, options.context.bus);
@@ -125,10 +125,12 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
       if (options.via === 'https') limits.enter(addressOf(request));
     },
   };
-  for (const command of logins)
-    app.post(`/api/v1/operator/${command}`, login, (request, reply) =>
-      runOperation(options, request, reply, { group: 'operator', command }),
+  for (const name of openOperations) {
+    const [group = '', command = ''] = name.split('/');
+    app.post(`/api/v1/${name}`, login, (request, reply) =>
+      runOperation(options, request, reply, { group, command }),
     );
+  }
 }
 
 /**
@@ -162,7 +164,7 @@ function isPublicRoute(method: string, path: string): boolean {
   const asked = `${method === 'HEAD' ? 'GET' : method} ${path}`;
   return (
     publicRoutes.has(asked) ||
-    logins.some((command) => asked === `POST /api/v1/operator/${command}`) ||
+    openOperations.some((name) => asked === `POST /api/v1/${name}`) ||
     asked.startsWith('GET /bundle/') ||
     asked.startsWith(`GET ${pagePath}`)
   );

@@ -131,7 +131,13 @@ function guardProgram(): string {
 }
 
 function guardEnvironment(): NodeJS.ProcessEnv {
-  const kept = ['PATH', 'TRELLIS_BOOT_ID_PATH', 'DOCKER_HOST', 'NODE_COMPILE_CACHE'];
+  const kept = [
+    'PATH',
+    'TRELLIS_BOOT_ID_PATH',
+    'TRELLIS_HARDWARE_ROOT',
+    'DOCKER_HOST',
+    'NODE_COMPILE_CACHE',
+  ];
   // `spawn` leaves out the variables that are undefined.
   const values = kept.map((name) => [name, process.env[name]] as const);
   return { ...guardMallocSettings, ...Object.fromEntries(values) };

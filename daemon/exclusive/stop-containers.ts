@@ -11,6 +11,7 @@ import { reasonOf } from '../errors.ts';
 import { findCgroupTree, Gates } from '../guard/gates/gates.ts';
 import { pauseMsMax } from '../lease/holder/gate.ts';
 import type { Log } from '../ports.ts';
+import type { HostId } from '../../crdt/ids.ts';
 
 /**
  * The longest stop grace period that is left to Docker's own shutdown, which must finish within systemd's default limit
@@ -25,12 +26,14 @@ const fallbackGraceMs = 90_000;
 const callTimeoutMs = 10_000;
 const pollMs = 200;
 
-export async function stopContainers(endpoint: string, log: Log): Promise<void> {
-  const gates = listGates(log);
+/** With `host`, stops all of that host's containers instead, so that they also stay down after a reboot. */
+export async function stopContainers(log: Log, host?: HostId): Promise<void> {
+  const endpoint = process.env['DOCKER_HOST'] ?? 'unix:///var/run/docker.sock';
+  const gates = listGates(log).filter(({ name }) => name.endsWith(host?.slice(0, 6) ?? ''));
   const stopped = new AbortController();
   const stop = async (): Promise<void> => {
     try {
-      await stopByEngine(new EngineClient(endpoint), log);
+      await stopByEngine(new EngineClient(endpoint), log, host);
     } catch (error) {
       log.warn('shutdown.engine-unreachable', { reason: reasonOf(error) });
       const limits = { graceMs: fallbackGraceMs, signal: stopped.signal };
@@ -42,12 +45,16 @@ export async function stopContainers(endpoint: string, log: Log): Promise<void> 
   await Promise.all([stop(), ...gates.map((gate) => killIfFrozen(gate, stopped.signal, log))]);
 }
 
-async function stopByEngine(client: EngineClient, log: Log): Promise<void> {
+async function stopByEngine(client: EngineClient, log: Log, host?: HostId): Promise<void> {
   const abortSignal = AbortSignal.timeout(callTimeoutMs);
   await client.ping(abortSignal);
-  const filters = { label: [label.instance] };
+  const filters = {
+    label: [label.instance, ...(host === undefined ? [] : [`${label.host}=${host}`])],
+  };
   const running = await client.docker.listContainers({ filters, abortSignal });
-  await Promise.all(running.map((listed) => stopIfNeeded(client.docker, listed, log)));
+  await Promise.all(
+    running.map((listed) => stopIfNeeded(client.docker, listed, log, host !== undefined)),
+  );
 }
 
 /**
@@ -55,11 +62,16 @@ async function stopByEngine(client: EngineClient, log: Log): Promise<void> {
  * shutdown: Docker does not restart explicitly stopped containers at the next boot, so they would stay down until the
  * Trellis daemon starts.
  */
-async function stopIfNeeded(docker: Docker, listed: Docker.ContainerInfo, log: Log): Promise<void> {
+async function stopIfNeeded(
+  docker: Docker,
+  listed: Docker.ContainerInfo,
+  log: Log,
+  isForced: boolean,
+): Promise<void> {
   const container = docker.getContainer(listed.Id);
   const name = listed.Labels[label.instance];
   try {
-    if (listed.Labels[label.lease] === undefined) {
+    if (!isForced && listed.Labels[label.lease] === undefined) {
       const { Config } = await container.inspect();
       const { StopTimeout: graceSeconds = 0 } = Config as { readonly StopTimeout?: number };
       if (graceSeconds <= longGraceSeconds) return;

@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
-import { join } from 'node:path';
+import { join, dirname } from 'node:path';
 import { asClusterError, errorTable, reasonOf } from '../errors.ts';
 import { formatJournalLine, isJournalStream } from '../journal.ts';
 import type { Log } from '../ports.ts';
@@ -21,6 +21,8 @@ import { Guard } from './guard.ts';
 import { restartVariable } from './supervisor.ts';
 import { createGuardLog } from './log.ts';
 import { readSettings, usage, type Settings } from './settings.ts';
+import { disarmGuard, needsQuarantine, readMachine } from '../store/machine-file.ts';
+import { hasRunInBoot } from './memory/durable-state.ts';
 
 async function main(argv: readonly string[]): Promise<void> {
   const settings = readSettings(argv);
@@ -37,6 +39,8 @@ async function main(argv: readonly string[]): Promise<void> {
   if (isJournalStream(2)) log.toJournal(2);
   else log.toFile(join(settings.runDir, guardRunFiles.log));
   raisePriority(settings, log);
+  const bootId = readBootId(process.env);
+  disarmIfCopied(settings.stateDir, bootId, log);
   const tree = findCgroupTree(settings.cgroupRoot);
   const driver =
     settings.cgroupDriver ?? guessDriver(typeof tree === 'string' ? null : tree.version);
@@ -45,7 +49,7 @@ async function main(argv: readonly string[]): Promise<void> {
     log,
     clocks,
     random: systemRandom,
-    bootId: readBootId(process.env),
+    bootId,
     gates: typeof tree === 'string' ? tree : new Gates(tree, { log, driver }),
     makeCore: (start) => new GuardCore(start, systemRandom, clocks.now()),
     exit: (status) => process.exit(status),
@@ -58,6 +62,16 @@ async function main(argv: readonly string[]): Promise<void> {
   if (status !== undefined) log.warn('guard.restarted', { restarts, status });
   // The state directory stays locked until the process exits.
   process.on('exit', () => lock.release());
+}
+
+/**
+ * Keeps a guard on a copy of another machine's disk from voting. A guard that restarts during a boot does not compare
+ * the hardware again, because it must go on enforcing the leases of its predecessor.
+ */
+function disarmIfCopied(stateDir: string, bootId: string, log: Log): void {
+  const machine = readMachine(dirname(stateDir));
+  if (machine?.isDuplicate !== true && hasRunInBoot(stateDir, bootId)) return;
+  if (needsQuarantine(machine) && disarmGuard(stateDir)) log.warn('guard.quarantined', {});
 }
 
 /** Writes the PID file. It is only for users and scripts, so a full disk must not prevent the guard from starting. */

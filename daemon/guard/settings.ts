@@ -30,7 +30,7 @@ export const usage = `trellis guard: Run the guard process, which holds and enfo
   --no-realtime           Do not use real-time scheduling
   --version               Print the version and exit
 
-Environment: TRELLIS_BOOT_ID_PATH.`;
+Environment: TRELLIS_BOOT_ID_PATH, TRELLIS_HARDWARE_ROOT.`;
 
 /** Parses the guard's arguments. Throws USAGE if they are invalid. */
 export function readSettings(argv: readonly string[]): Settings | 'help' | 'version' {

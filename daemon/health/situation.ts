@@ -53,7 +53,7 @@ import {
   withFailoverBlockers,
 } from '../operations/services/displayed-status.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { backgroundWork, pluginChecks, problemsOf } from './checks.ts';
+import { backgroundWork, pluginChecks, problemsOf, hostNotes } from './checks.ts';
 import type { ObjectRef, Problem } from './problem.ts';
 import type { BackgroundWork } from '../operations/operation-hooks.ts';
 
@@ -161,7 +161,7 @@ export function situationOf(
     world,
     around.quorum,
   );
-  const hosts = hostRows(node);
+  const hosts = hostRows(node).map((row) => ({ ...row, ...hostNotes(node, row.id, nowWallMs) }));
   const alerts = alertsNow(node, leases, { nowWallMs, services: problemsIn(services) });
   return {
     ...around,

@@ -158,6 +158,7 @@ function hostOf(node: NodeApi, row: HostRow, seen: Situation): LiveHost {
     meta,
     ...(row.engineFault === undefined ? {} : { engineFault: row.engineFault }),
     ...(drained === undefined ? {} : { drain: drainOf(drained) }),
+    ...(row.notes === undefined ? {} : { notes: row.notes }),
   };
 }
 

@@ -4,7 +4,7 @@
  */
 import type { ConflictRow } from '../operations/history/history-answers.ts';
 import type { EventRow } from '../operations/overview/overview-answers.ts';
-import type { HostState, LeftWork } from '../operations/hosts/host-answers.ts';
+import type { HostState, LeftWork, HostNote } from '../operations/hosts/host-answers.ts';
 import type { ChangeAnswer } from '../operations/services/rollout-answers.ts';
 import type { InstanceRow, ServiceRow } from '../operations/services/service-answers.ts';
 import type { LeaseRow } from '../operations/leases/lease-answers.ts';
@@ -115,6 +115,8 @@ export interface LiveHost {
   readonly meta: Readonly<Record<string, string>>;
   /** Set when the host's container engine is not available (`absent`) or not responding (`hung`). */
   readonly engineFault?: 'absent' | 'hung';
+  /** Conditions that an operator should know about, such as a quarantine. */
+  readonly notes?: readonly HostNote[];
   /**
    * The progress of moving services off this host, if an operator has drained it and it is reachable. Older releases
    * omit this field.

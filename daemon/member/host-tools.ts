@@ -11,10 +11,12 @@ import { installCommand } from '../../plugins/shared/packages.ts';
 import { tryProgram } from '../../plugins/shared/try-program.ts';
 import { isInContainer } from '../../plugins/shared/container.ts';
 import { keysFilesIn } from '../trust/recovery.ts';
+import type { MachineControl } from './machine-control.ts';
 
 export function createHostTools(options: {
   readonly stateDir: string;
   readonly runDir: string;
+  readonly machine: MachineControl;
   life(): MemberLifecycle | null;
   audit(): AuditLog;
 }): HostTools {
@@ -24,6 +26,7 @@ export function createHostTools(options: {
     return life.workload;
   };
   return {
+    machine: options.machine,
     removeMember: async (session, target, reason) => {
       const life = options.life();
       if (life === null) throw new ClusterError('NOT_INITIALISED');

@@ -27,6 +27,8 @@ import { alertReminder } from '../health/alerts/alert-rows.ts';
 import type { Api } from '../api/create-api.ts';
 import { localAddresses, reachableAt } from '../net/local-addresses.ts';
 import { addressPort } from '../net/format-address.ts';
+import type { MachineControl } from './machine-control.ts';
+import { exitGuard } from '../exclusive/leave.ts';
 
 /** The settings with which the daemon was started. */
 export interface DaemonSettings extends MemberSettings {
@@ -41,6 +43,7 @@ export interface MemberLifecycleOptions extends MemberState {
   readonly api: Pick<Api, 'openHttps' | 'closeHttps' | 'setCertificate'>;
   /** Runs the operations that other hosts request from this one. */
   readonly bus: Bus;
+  readonly machine: MachineControl;
   readonly onJoinAttempt: (attempt: JoinAttempt) => void;
 }
 
@@ -95,6 +98,7 @@ export class MemberLifecycle {
     this.workload = new Workload({
       member,
       store,
+      machine: options.machine,
       blobs: this.blobs,
       leases,
       clock,
@@ -162,6 +166,14 @@ export class MemberLifecycle {
       this.#options.settings.log.warn('logout.failed', { error: String(error) });
     }
     return toldPeers;
+  }
+
+  /** Stops everything, including the guard, without releasing leases or telling other hosts. */
+  async abandon(): Promise<void> {
+    await this.closeHttps();
+    await this.workload.stop();
+    await exitGuard(this.leases.link, this.#options.settings.log);
+    await this.stop();
   }
 
   async closeHttps(): Promise<void> {

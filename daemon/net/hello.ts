@@ -13,7 +13,7 @@ export interface Hello {
   readonly clusterId: ClusterId;
   readonly min: number;
   readonly max: number;
-  /** A random value that changes each time the sender starts. It distinguishes a restart from a second connection. */
+  /** A value that changes each time the sender starts. It distinguishes a restart from a second connection. */
   readonly run: string;
 }
 

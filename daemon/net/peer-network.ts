@@ -33,7 +33,13 @@ import {
   type StreamHandler,
   type StreamPurpose,
 } from './rpc.ts';
-import { acceptSession, HandshakeError, openSession, type SessionOptions } from './session.ts';
+import {
+  acceptSession,
+  HandshakeError,
+  openSession,
+  type SessionOptions,
+  type Session,
+} from './session.ts';
 import { abortConnection } from './abort-connection.ts';
 import { noiseWithCoalescedWrites } from './coalesced-writes.ts';
 import type { Config } from '../config.ts';
@@ -82,6 +88,8 @@ export function createNetwork(options: NetworkOptions): PeerNetwork {
 
 export class PeerNetwork implements Network {
   readonly self: NodeId;
+  /** Identifies this start of the daemon. Run IDs sort by their start time. */
+  readonly run: string;
   readonly blobs: BlobPeers;
   readonly #options: NetworkOptions;
   readonly #limits: NetworkLimits;
@@ -103,13 +111,15 @@ export class PeerNetwork implements Network {
   #stopWatching: () => void = () => {};
   #onFrame: (from: NodeId, frame: Uint8Array) => void = () => {};
   #onPeer: (peer: NodeId, isConnected: boolean) => void = () => {};
+  #onSession: (peer: NodeId, run: string) => void = () => {};
 
   constructor(options: NetworkOptions) {
     this.#options = options;
     this.#limits = { ...defaultLimits, ...options.limits };
     this.self = hex(keyPairFromSeed(options.seed).publicKey) as NodeId;
     const { clusterId, random } = options;
-    this.#hello = { clusterId, min: protocolMin, max: protocolMax, run: hex(random.bytes(8)) };
+    this.run = Date.now().toString(16).padStart(12, '0') + hex(random.bytes(8));
+    this.#hello = { clusterId, min: protocolMin, max: protocolMax, run: this.run };
     this.#admission = new ConnectionAdmission({
       limits: this.#limits,
       counters: this.#counters,
@@ -215,6 +225,11 @@ export class PeerNetwork implements Network {
     this.#onPeer = handle;
   }
 
+  /** Sets the single handler that learns the peer's run ID from every completed handshake. */
+  onSession(handle: (peer: NodeId, run: string) => void): void {
+    this.#onSession = handle;
+  }
+
   connected(): readonly NodeId[] {
     return [...this.#links].flatMap(([node, link]) => (link.session === null ? [] : [node]));
   }
@@ -283,6 +298,11 @@ export class PeerNetwork implements Network {
   port(): number {
     if (this.#port === 0) this.#port = portOf(this.listening()[0] ?? '');
     return this.#port;
+  }
+
+  /** Returns the IP address at the other end of each connection to a node. */
+  remoteAddresses(node: NodeId): readonly string[] {
+    return this.#connectionsOf(node).map(({ remoteAddr }) => hostOf(remoteAddr));
   }
 
   counters(): NetworkCounters {
@@ -409,7 +429,7 @@ export class PeerNetwork implements Network {
   async #dialControl(node: NodeId): Promise<void> {
     const open = async (connection: Connection, signal: AbortSignal): Promise<void> => {
       const options = this.#sessionOptions(signal);
-      this.#link(node).add(await openSession(connection, this.#protocol('ctl'), options));
+      this.#adopt(node, await openSession(connection, this.#protocol('ctl'), options));
     };
     await this.#dialer.dial(node, open, () => this.#control(node) === null);
   }
@@ -418,11 +438,16 @@ export class PeerNetwork implements Network {
     const signal = AbortSignal.timeout(this.#limits.handshakeMsMax);
     const options = this.#sessionOptions(signal);
     try {
-      this.#link(node).add(await acceptSession(stream, connection, options));
+      this.#adopt(node, await acceptSession(stream, connection, options));
     } catch (error) {
       this.#refused(node, error);
       abortConnection(connection, 'handshake on the control stream failed');
     }
+  }
+
+  #adopt(node: NodeId, session: Session): void {
+    this.#link(node).add(session);
+    this.#onSession(node, session.run);
   }
 
   /** The frame size limit includes one extra byte for the frame type. */

@@ -10,7 +10,7 @@ export interface Session {
   readonly connection: Connection;
   readonly framed: FramedStream;
   readonly isDialedByUs: boolean;
-  /** A random value that changes each time the peer starts. */
+  /** A value that changes each time the peer starts. */
   readonly run: string;
   readonly openedMs: number;
 }

@@ -52,6 +52,8 @@ export interface BusHost {
    * which manages them.
    */
   leases?(): LeaseApi | null;
+  /** Whether the node is missing because this machine is quarantined. */
+  isQuarantined?(): boolean;
 }
 
 /** Runs operations on other hosts. Implemented in `operations/remote.ts`. */
@@ -113,7 +115,9 @@ export class Bus {
       this.#logAndAudit(operation, call, caller, { outcome: 'ok', startedMs, answer: data });
       return data;
     } catch (error) {
-      const fault = asClusterError(error);
+      let fault = asClusterError(error);
+      if (fault.code === 'NOT_INITIALISED' && this.#options.host.isQuarantined?.() === true)
+        fault = new ClusterError('QUARANTINED');
       this.#logAndAudit(operation, call, caller, { outcome: fault.code, startedMs });
       if (fault.code === 'INTERNAL')
         this.#options.log.error('operation.fault', { operation: nameOf(operation), error });

@@ -8,8 +8,10 @@ import type { EditSession } from '../node-api.ts';
 import type { SeenHead, AuditHead, AuditLine } from './audit/audit-line.ts';
 import type { UnauthenticatedLine } from './audit/unauthenticated-log.ts';
 import type { PluginKey } from '../../plugins/api.ts';
+import type { MachineControl } from '../member/machine-control.ts';
 
 export interface HostTools {
+  readonly machine: MachineControl;
   /**
    * Signs and publishes the removal of a member. The record is on disk when this resolves. Fails with LOGIN_REQUIRED,
    * FORBIDDEN or DISK_FULL.

@@ -9,6 +9,7 @@ import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { HostSettings, HostView, Liveness } from '../../crdt/model.ts';
 import { architecturesOf } from '../../crdt/containers/platforms.ts';
 import type { MemberEntry } from './access/admissions.ts';
+import { isHeld } from '../../crdt/held-hosts.ts';
 
 export interface HostViewSources {
   readonly members: Iterable<MemberEntry>;
@@ -52,13 +53,15 @@ function buildOne(member: MemberEntry, sources: HostViewSources): HostView {
   const inventory = readInventoryFact(sources.fact('inventory', member.node));
   const { architecture, emulated } = inventory;
   const liveness = sources.liveness(member.node);
+  const meta = { ...member.record.meta, ...settings?.meta };
   return {
     id: member.host,
     node: member.node,
     name: settings?.name ?? member.record.name,
     env: member.record.env,
-    roles: effectiveRoles(member.record.roles, settings?.roles ?? {}),
-    meta: { ...member.record.meta, ...settings?.meta },
+    roles: isHeld(meta) ? [] : effectiveRoles(member.record.roles, settings?.roles ?? {}),
+    meta: isHeld(meta) ? { ...meta, voter: 'never' } : meta,
+    joinedAtWallMs: member.record.admittedAt,
     ...(member.record.ownMeta === undefined ? {} : { ownMeta: member.record.ownMeta }),
     liveness: host?.isLeaving === true && liveness !== 'alive' ? 'left' : liveness,
     isDrained: isDrainedNow(settings, host) || host?.isDraining === true,

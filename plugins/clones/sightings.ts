@@ -20,7 +20,13 @@ export const sightingSchema = z.object({
 
 export type Sighting = z.infer<typeof sightingSchema>;
 
-const factSchema = z.object({ machines: z.array(sightingSchema).max(sightingsMax) });
+const factSchema = z.object({
+  machines: z.array(sightingSchema).max(sightingsMax),
+  /** The run IDs of daemons that use the key of a daemon that started earlier and is still running. */
+  duplicates: z.array(line).max(sightingsMax),
+});
+
+type Fact = z.infer<typeof factSchema>;
 
 /** Lists the machines that claim a host's identity and that no operator has confirmed. */
 export function sightingsOf(node: NodeApi, host: HostView): readonly Sighting[] {
@@ -29,7 +35,7 @@ export function sightingsOf(node: NodeApi, host: HostView): readonly Sighting[] 
   const confirmed = node.envView().confirmedMachines?.[host.id];
   const all = facts
     .filter(({ owner }) => node.hosts().some((one) => one.node === owner && isRunning(one)))
-    .flatMap(({ value }) => parsed(value))
+    .flatMap(({ value }) => parsed(value).machines)
     .filter((one) => one.host === host.id && (one.machine !== confirmed || isRunning(host)));
   return [...new Map(all.map((one) => [one.machine, one])).values()];
 }
@@ -38,11 +44,16 @@ export function isRunning({ liveness }: HostView): boolean {
   return liveness === 'alive' || liveness === 'suspect';
 }
 
-const parsedFacts = new WeakMap<object, readonly Sighting[]>();
+export function duplicateRuns(node: NodeApi): readonly string[] {
+  return node.facts(clonesTopic).flatMap(({ value }) => parsed(value).duplicates);
+}
 
-function parsed(value: unknown): readonly Sighting[] {
-  if (typeof value !== 'object' || value === null) return [];
-  const machines = parsedFacts.get(value) ?? factSchema.safeParse(value).data?.machines ?? [];
-  parsedFacts.set(value, machines);
-  return machines;
+const emptyFact: Fact = { machines: [], duplicates: [] };
+const parsedFacts = new WeakMap<object, Fact>();
+
+function parsed(value: unknown): Fact {
+  if (typeof value !== 'object' || value === null) return emptyFact;
+  const fact = parsedFacts.get(value) ?? factSchema.safeParse(value).data ?? emptyFact;
+  parsedFacts.set(value, fact);
+  return fact;
 }

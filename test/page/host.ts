@@ -338,6 +338,12 @@ function toolsOf(
         node.addRecord(createLoginRevocation(roster, one, ending));
       node.addRecord(createRevocation(roster, { subject: 'member', id: member.node }, ending));
     },
+    machine: {
+      isQuarantined: () => false,
+      quarantine: notSimulated,
+      resume: notSimulated,
+      replaceIdentity: notSimulated,
+    },
     rescanInventory: notSimulated,
     missingParts: () => [],
     auditLines: () => [],

@@ -212,6 +212,11 @@ export const clusterCommands = section('cluster', {
       },
       metaFlag,
       {
+        name: 'hold',
+        kind: 'boolean',
+        summary: 'Give the new host no roles, secrets or vote until `trellis host ack`',
+      },
+      {
         name: 'wait',
         kind: 'boolean',
         summary: 'Wait until the new host is ready, and report any problems',

@@ -39,6 +39,7 @@ export function hostDetails(host: HostDetails, { style }: ViewContext): string {
     [
       ['name', host.name],
       ['state', hostState(host, style)],
+      ...(host.notes ?? []).map(({ label, text, todo }) => [label, `${text}; ${todo}`] as const),
       ['frozen', host.frozen ? 'yes (does not acquire leases automatically)' : ''],
       ['id', host.id],
       ['key', host.node],
@@ -112,7 +113,9 @@ function formatRemaining(left: readonly LeftWork[], host: string, style: Style):
 
 function hostState(row: HostRow, style: Style): string {
   const engine = row.engineFault === 'hung' ? style.bad(' (container engine not responding)') : '';
-  return `${state(row.state, style)}${row.spare ? style.dim(' (spare)') : ''}${engine}`;
+  const notes = (row.notes ?? []).map(({ label }) => style.warn(` (${label})`)).join('');
+  const spare = row.spare && notes === '' ? style.dim(' (spare)') : '';
+  return `${state(row.state, style)}${spare}${notes}${engine}`;
 }
 
 function hostCount(row: RoleRow, style: Style): string {

@@ -302,10 +302,13 @@ export class DesiredFile {
   }
 }
 
+export function hasRunInBoot(dir: string, bootId: string): boolean {
+  return readText(join(dir, 'boot-id'))?.trim() === bootId;
+}
+
 /** Returns true if no guard has run since boot, and records that one now has. */
 export function isFirstOfBoot(dir: string, bootId: string): boolean {
-  const path = join(dir, 'boot-id');
-  const isFirst = readText(path)?.trim() !== bootId;
-  if (isFirst) writeFileDurablySync(path, Buffer.from(`${bootId}\n`));
+  const isFirst = !hasRunInBoot(dir, bootId);
+  if (isFirst) writeFileDurablySync(join(dir, 'boot-id'), Buffer.from(`${bootId}\n`));
   return isFirst;
 }

@@ -36,6 +36,8 @@ export function clusterOperations(deps: InviteDeps): readonly Operation[] {
     handle(monitoringCommands.info, (context) => {
       const { host } = lifecycle;
       const cluster = lifecycle.cluster();
+      if (lifecycle.isQuarantined?.() === true)
+        return { isMember: false, trouble: new ClusterError('QUARANTINED').message, ...host };
       if (cluster === null) return { isMember: false, ...host };
       const { node } = cluster;
       const self = node.hosts().find(({ id }) => id === node.self.host);

@@ -29,6 +29,7 @@ import { clusterCommands } from '../../cli/commands/cluster.ts';
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { reportedAttempts, progressTopic, type HostAttempt } from '../../trust/join-progress.ts';
 import { onlyMatch } from '../only-match.ts';
+import { heldKey, heldLevel } from '../../../crdt/held-hosts.ts';
 
 /** Maximum number of peers listed in a join command. The new host tries them in order. */
 const commandPeersMax = 5;
@@ -118,6 +119,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
         });
       }
       const roles = rolesToGive(node, given.roles);
+      const meta = given.hold ? withHold(node, given.meta) : given.meta;
       const { session, sign } = signerOf(cluster, context, 'inviting a host');
       const made = createInvite({
         clusterId: node.clusterId,
@@ -129,7 +131,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
         ttlMs: given.ttlMs,
         nowWallMs: context.clock.wallMs(),
         ...(given.hostName === undefined ? {} : { hostName: given.hostName }),
-        ...(Object.keys(given.meta).length === 0 ? {} : { meta: given.meta }),
+        ...(Object.keys(meta).length === 0 ? {} : { meta }),
         isProven: levelOfEnv(node) >= provenInvitesLevel,
       });
       publish(cluster, made.record);
@@ -152,6 +154,14 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
         ...(notes.length === 0 ? {} : { notes }),
       };
     },
+  });
+}
+
+function withHold(node: NodeApi, meta: Record<string, string>): Record<string, string> {
+  if (levelOfEnv(node) >= heldLevel) return { ...meta, [heldKey]: 'yes' };
+  throw new ClusterError('CONFLICT', {
+    reason: `--hold needs feature level ${heldLevel}, because older releases would give the host its roles`,
+    todo: `upgrade every host, then run \`trellis env set level ${heldLevel}\``,
   });
 }
 

@@ -14,6 +14,8 @@ import type { OperationContext } from '../operation.ts';
 export interface Lifecycle {
   /** The cluster that this daemon belongs to. Null before `init` or `join`, and after `leave`. */
   cluster(): ClusterAccess | null;
+  /** Whether this machine has a member's state but is quarantined. `cluster` then returns null. */
+  isQuarantined?(): boolean;
   /** Details of this daemon, available even before it joins a cluster. */
   readonly host: { readonly version: string; readonly stateDir: string; readonly socket: string };
   /**

@@ -31,6 +31,17 @@ export interface HostRow {
   readonly isSelf: boolean;
   /** Set when the container engine is not available (`absent`) or not responding (`hung`). */
   readonly engineFault?: 'absent' | 'hung';
+  /** Conditions that an operator should know about, such as a quarantine. Omitted if there are none. */
+  readonly notes?: readonly HostNote[];
+}
+
+export interface HostNote {
+  /** A word or two that is shown next to the host's state. */
+  readonly label: string;
+  readonly text: string;
+  readonly todo: string;
+  /** Set if `host ack` ends the condition: the label of the web UI's button for it. */
+  readonly ack?: string;
 }
 
 export interface HostDetails extends HostRow {

@@ -21,7 +21,7 @@ import { votersOf, forceCommand, lostMajority, type LostMajority } from '../envi
 import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
-import { hostNotes, withNotes } from '../../health/checks.ts';
+import { hostNotes } from '../../health/checks.ts';
 
 const metaValueCharsMax = 256;
 

@@ -50,6 +50,17 @@ export function undrain(host: string): Action {
   };
 }
 
+export function acknowledgeNote(host: string, word: string): Action {
+  return {
+    title: `${word}: ${host}`,
+    call: 'host/ack',
+    params: { host },
+    isToldInLines: true,
+    word,
+    done: `Acknowledged ${host}`,
+  };
+}
+
 export function addRole(host: string, role: string): Action {
   return {
     title: `Add the role ${role} to ${host}`,

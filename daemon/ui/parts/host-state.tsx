@@ -12,6 +12,9 @@ export function HostBadge({ host }: { readonly host: LiveHost }) {
   return (
     <>
       <Badge tone={isHung ? 'warn' : toneOfHost(state)} label={statusLabel(state)} />
+      {host.notes?.map(({ label }) => (
+        <Badge key={label} tone="warn" label={statusLabel(label)} />
+      ))}
       {isHung && <small>Container engine is not responding</small>}
       {silentSince !== null && (
         <small>

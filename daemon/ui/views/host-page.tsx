@@ -13,6 +13,7 @@ import {
   reconnect,
   addRole,
   removeRole,
+  acknowledgeNote,
 } from '../actions/host-actions.ts';
 import { useInstancesOf } from '../data/live.ts';
 import { missingPermission } from '../data/permissions.ts';
@@ -28,10 +29,12 @@ import { Load } from '../parts/load.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
 import { OperatorButton } from '../parts/operator-button.tsx';
 import { Reason } from '../parts/reason.tsx';
-import { shortenCause } from '../parts/sentence.ts';
+import { shortenCause, sentence } from '../parts/sentence.ts';
 import { StatusIcon } from '../parts/status-icon.tsx';
-import { isDrained } from '../parts/tone.ts';
+import { isDrained, statusLabel } from '../parts/tone.ts';
 import { at, go, route, setQuery } from '../route.ts';
+import type { HostNote } from '../../operations/hosts/host-answers.ts';
+import { MessageText } from '../parts/message-text.tsx';
 
 const instanceColumns = ['Instance', 'Status', 'Details', 'Image', 'Since'];
 const drainColumns = ['Instance', 'Status', 'Details'];
@@ -106,11 +109,31 @@ function HostDetails({ host }: { readonly host: LiveHost }) {
           </p>
         )}
       </section>
+      {host.notes?.map((note) => (
+        <Note key={note.label} name={name} note={note} />
+      ))}
       {host.drain !== undefined && <Drained name={name} drain={host.drain} />}
       <Instances host={host} />
       {dialog === 'reconnect' && <HostAddress name={name} />}
       {dialog === 'roles' && <HostRoles host={host} />}
     </>
+  );
+}
+
+function Note({ name, note }: { readonly name: string; readonly note: HostNote }) {
+  const { label, text, todo, ack } = note;
+  return (
+    <section class="card about" aria-label={statusLabel(label)}>
+      <h2>{statusLabel(label)}</h2>
+      <p>
+        <MessageText text={`${sentence(text)} ${sentence(todo)}`} />
+      </p>
+      {ack !== undefined && (
+        <div class="buttons">
+          <ActionButton of={acknowledgeNote(name, ack)} />
+        </div>
+      )}
+    </section>
   );
 }
 

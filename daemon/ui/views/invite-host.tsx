@@ -5,7 +5,7 @@ import { formatInviteProgress } from '../../operations/cluster/format-invite-pro
 import type { InvitedHost, InviteRow } from '../../operations/cluster/invite-answers.ts';
 import type { RoleRow } from '../../operations/hosts/host-answers.ts';
 import { Warning } from '../actions/warning.tsx';
-import { Field } from '../add/field.tsx';
+import { Field, Check } from '../add/field.tsx';
 import { useAnswer } from '../data/answer.ts';
 import { call } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
@@ -54,12 +54,15 @@ export function InviteHost() {
 function InviteForm({ onMade }: { readonly onMade: (invitation: Invitation) => void }) {
   const roles = draft('invite.roles');
   const uses = draft('invite.uses', '1');
+  const isHeld = useSignal(false);
   const { problem, isBusy, attempt } = useRequest();
   const { answer } = useAnswer<readonly RoleRow[]>('role/ls', {});
   const known = (answer.value ?? []).filter(({ exists }) => exists).map(({ name }) => name);
   const make = async (): Promise<void> => {
     const given = { roles: roles.value.split(/[\s,]+/).filter(Boolean), uses: Number(uses.value) };
-    onMade(await call<Invitation>('invite/create', given));
+    onMade(
+      await call<Invitation>('invite/create', isHeld.value ? { ...given, hold: true } : given),
+    );
   };
   return (
     <form class="card form" onSubmit={submitting(() => attempt(make))}>
@@ -78,6 +81,11 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: Invitation) => v
         Number of hosts
         <input type="number" min="1" max="1000" required {...bound(uses)} />
       </label>
+      <Check
+        word="Hold the host without roles or secrets until an operator accepts it"
+        isOn={isHeld.value}
+        onChange={(isOn) => (isHeld.value = isOn)}
+      />
       <Problem text={problem.value} />
       <div class="buttons">
         <OperatorButton type="submit" class="main" disabled={isBusy.value}>

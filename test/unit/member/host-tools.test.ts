@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { createHostTools } from '../../../daemon/member/host-tools.ts';
 import type { MemberLifecycle } from '../../../daemon/member/lifecycle.ts';
 import { storageDriver } from '../../../plugins/storage-api.ts';
+import type { MachineControl } from '../../../daemon/member/machine-control.ts';
 
 test('while plugins are starting, the daemon reports that it is starting rather than a plugin failure', async () => {
   const life = { workload: { isStarted: false } } as unknown as MemberLifecycle;
@@ -11,6 +12,7 @@ test('while plugins are starting, the daemon reports that it is starting rather 
   const tools = createHostTools({
     stateDir: '/nowhere',
     runDir: '/nowhere',
+    machine: {} as MachineControl,
     life: () => life,
     audit,
   });

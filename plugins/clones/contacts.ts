@@ -1,0 +1,34 @@
+/** The members that this host reports to if it is quarantined, in which case it does not load the cluster's state. */
+import { join } from 'node:path';
+import { z } from 'zod';
+import { jsonOrNull } from '../../daemon/guard/json.ts';
+import type { LocalMember } from '../../daemon/member/local-member.ts';
+import { LatestFile } from '../../daemon/store/latest-file.ts';
+import type { Store } from '../../daemon/store/open-store.ts';
+import { clonesTopic } from './sightings.ts';
+
+const peersMax = 16;
+
+export interface Contacts {
+  readonly caPem: string;
+  /** The 'address:port' of each member's HTTPS API. */
+  readonly peers: readonly string[];
+}
+
+export function contactsFile(store: Pick<Store, 'pluginDir'>): LatestFile {
+  return new LatestFile(join(store.pluginDir(clonesTopic), 'contacts.json'));
+}
+
+export function contactsOf({ node, addresses, caPem }: LocalMember): Contacts {
+  const peers = node
+    .hosts()
+    .filter(({ id, env }) => id !== node.self.host && env === node.env)
+    .slice(0, peersMax)
+    .flatMap((host) => addresses.apiOf(host.node) ?? []);
+  return { caPem, peers };
+}
+
+export function readContacts(file: LatestFile): Contacts {
+  const schema = z.object({ caPem: z.string(), peers: z.array(z.string()) });
+  return schema.safeParse(jsonOrNull(file.read())).data ?? { caPem: '', peers: [] };
+}

@@ -1,0 +1,29 @@
+/** Finds machines that were started from a copy of a member's disk, and keeps them out of the cluster. */
+import { definePlugin } from '../../daemon/plugin.ts';
+import { cloneOperations } from './operations.ts';
+import { renewRandomPool } from './random-pool.ts';
+import { startReporting } from './reporter.ts';
+import { clonesTopic } from './sightings.ts';
+import { Witness, witnessKey } from './witness.ts';
+
+export default definePlugin({
+  operations: cloneOperations,
+  onStart: ({ state }, log) => renewRandomPool(state, log),
+  whileQuarantined: startReporting,
+  host: (context) => {
+    const witness = new Witness(context);
+    return {
+      services: { [witnessKey]: witness },
+      background: witness,
+      plugin: {
+        name: clonesTopic,
+        start: () =>
+          Promise.resolve({
+            reconcile: () => Promise.resolve({ changes: [], failures: [] }),
+            stop: () => Promise.resolve(),
+            purge: () => Promise.resolve(),
+          }),
+      },
+    };
+  },
+});

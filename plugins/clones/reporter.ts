@@ -1,0 +1,63 @@
+/** What a quarantined machine does: it reports to a member until an operator decides what it is. */
+import { randomBytes } from 'node:crypto';
+import { hex } from '../../crdt/ids.ts';
+import { reasonOf } from '../../daemon/errors.ts';
+import { stopContainers } from '../../daemon/exclusive/stop-containers.ts';
+import type { QuarantineContext } from '../../daemon/plugin.ts';
+import { formatHardware, readHardware } from '../../daemon/store/hardware.ts';
+import { needsQuarantine, readMachine } from '../../daemon/store/machine-file.ts';
+import { postToPeer } from '../../daemon/trust/join-client.ts';
+import { contactsFile, readContacts } from './contacts.ts';
+import { reportBytes, reportEveryMs, type ReportAnswer } from './protocol.ts';
+
+/** Containers are stopped again at this interval, because the engine may start them late in the boot. */
+const stopEveryMs = 30_000;
+const answerMsMax = 5_000;
+
+/** Starts reporting, and returns a function that stops it. */
+export function startReporting({ store, clock, log, machine }: QuarantineContext): () => void {
+  const { hostId: host, keyPair } = store.identity;
+  const { caPem, peers } = readContacts(contactsFile(store));
+  const hardware = readHardware();
+  const report = {
+    host,
+    machine: randomBytes(8).toString('hex'),
+    hardware: formatHardware(hardware),
+    recorded: formatHardware(readMachine(store.stateDir)?.hardware ?? hardware),
+  };
+  const body = { ...report, signature: hex(keyPair.sign(reportBytes(report))) };
+  let failures = 0;
+  let stoppedAtMs = -Infinity;
+  let isOver = false;
+
+  async function send(): Promise<Partial<ReportAnswer>> {
+    const peer = peers[failures % peers.length];
+    if (peer === undefined) return {};
+    try {
+      const options = { caPem, signal: AbortSignal.timeout(answerMsMax) };
+      return (await postToPeer(options, peer, '/api/v1/machine/report', body)) as ReportAnswer;
+    } catch (error) {
+      const level = failures++ < peers.length ? 'warn' : 'debug';
+      log[level]('quarantine.report-failed', { peer, reason: reasonOf(error) });
+      return {};
+    }
+  }
+
+  async function round(): Promise<void> {
+    const { isConfirmed, isOriginalRunning } = await send();
+    if (isOver) return;
+    // The hardware is read again, because cloud-init or a network driver may have been late.
+    if (isConfirmed === true || !needsQuarantine(readMachine(store.stateDir)))
+      return machine.resume();
+    timer = clock.setTimer(reportEveryMs, () => void round());
+    if (isOriginalRunning !== true || clock.monotonicMs() - stoppedAtMs < stopEveryMs) return;
+    stoppedAtMs = clock.monotonicMs();
+    await stopContainers(log, host);
+  }
+
+  let timer = clock.setTimer(0, () => void round());
+  return () => {
+    isOver = true;
+    timer.cancel();
+  };
+}

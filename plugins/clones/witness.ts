@@ -1,0 +1,114 @@
+/** A member's part: it publishes the copies that it sees, and quarantines itself if it is named as one. */
+import { unhex } from '../../crdt/ids.ts';
+import { firstLevel } from '../../crdt/levels.ts';
+import { systemCrypto } from '../../daemon/crypto.ts';
+import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import type { HostContext } from '../../daemon/plugin.ts';
+import type { Timer } from '../../daemon/ports.ts';
+import type { LatestFile } from '../../daemon/store/latest-file.ts';
+import { updateMachine } from '../../daemon/store/machine-file.ts';
+import type { PluginKey } from '../api.ts';
+import { contactsFile, contactsOf } from './contacts.ts';
+import { Duplicates } from './duplicates.ts';
+import { reportBytes, reportEveryMs, type Report, type ReportAnswer } from './protocol.ts';
+import { clonesLevel } from './schema.ts';
+import { clonesTopic, duplicateRuns, isRunning, sightingsMax, type Sighting } from './sightings.ts';
+
+export const witnessKey: PluginKey<Witness> = 'clones/witness';
+
+const forgetAfterMs = 4 * reportEveryMs;
+
+export class Witness {
+  readonly #context: HostContext;
+  readonly #contacts: LatestFile;
+  readonly #sightings = new Map<string, { readonly sighting: Sighting; readonly expiry: Timer }>();
+  #duplicates: readonly string[] = [];
+  #isEnforced: boolean | null = null;
+  #seenHosts: unknown = null;
+  #stopListening: () => void = () => {};
+
+  constructor(context: HostContext) {
+    this.#context = context;
+    this.#contacts = contactsFile(context.store);
+  }
+
+  start(): void {
+    const { node, network } = this.#context.member;
+    const duplicates = new Duplicates();
+    network.onSession((peer, run) => {
+      const later = duplicates.note(peer, run);
+      if (later === null || this.#isEnforced !== true || this.#duplicates.includes(later)) return;
+      this.#context.log.warn('clone.detected', { node: peer, run: later });
+      this.#duplicates = [...this.#duplicates, later].slice(-sightingsMax);
+      this.#publish();
+    });
+    this.#contacts.read();
+    this.#stopListening = node.onChange(() => this.#look());
+    this.#look();
+  }
+
+  stop(): void {
+    this.#stopListening();
+    this.#context.member.network.onSession(() => {});
+    for (const { expiry } of this.#sightings.values()) expiry.cancel();
+  }
+
+  /** Answers a quarantined machine. Throws JOIN_REFUSED unless the report is signed by a member's key. */
+  receive(report: Report, signature: string, address: string): ReportAnswer {
+    const { member, clock } = this.#context;
+    const { node } = member;
+    const host = node.hosts().find(({ id, env }) => id === report.host && env === node.env);
+    const [key, signed] = [unhex(host?.node ?? ''), unhex(signature)];
+    if (!host || !key || !signed || !systemCrypto.verify(key, reportBytes(report), signed)) {
+      const reason = 'the report is not from a member of this environment';
+      throw new ClusterError('JOIN_REFUSED', { reason, todo: 'run `trellis host reid`' });
+    }
+    // A machine whose daemon has restarted replaces its earlier report.
+    const id = `${report.host} ${address} ${report.hardware}`;
+    const known = this.#sightings.get(id);
+    known?.expiry.cancel();
+    if (known !== undefined || this.#sightings.size < sightingsMax) {
+      const expiry = clock.setTimer(forgetAfterMs, () => this.#forget(id));
+      this.#sightings.set(id, { sighting: { ...report, address }, expiry });
+    }
+    const isOriginalRunning = isRunning(host);
+    const isConfirmed =
+      !isOriginalRunning && node.envView().confirmedMachines?.[host.id] === report.machine;
+    if (isConfirmed) this.#forget(id);
+    else this.#publish();
+    return { isOriginalRunning, isConfirmed };
+  }
+
+  #forget(id: string): void {
+    this.#sightings.get(id)?.expiry.cancel();
+    this.#sightings.delete(id);
+    this.#publish();
+  }
+
+  #publish(): void {
+    const machines = [...this.#sightings.values()].map(({ sighting }) => sighting);
+    this.#context.member.node.publishFact(clonesTopic, { machines, duplicates: this.#duplicates });
+  }
+
+  #look(): void {
+    const { member, store, log, machine } = this.#context;
+    const { node, network } = member;
+    const isEnforced = (node.envView().needs ?? firstLevel) >= clonesLevel;
+    if (isEnforced !== this.#isEnforced) {
+      this.#isEnforced = isEnforced;
+      try {
+        updateMachine(store.stateDir, { isEnforced });
+      } catch (error) {
+        log.warn('machine.not-recorded', { error: reasonOf(error) });
+      }
+    }
+    if (!isEnforced) return;
+    if (node.hosts() !== this.#seenHosts) {
+      this.#seenHosts = node.hosts();
+      this.#contacts.keep(JSON.stringify(contactsOf(member)), log);
+    }
+    if (!duplicateRuns(node).includes(network.run)) return;
+    this.#stopListening();
+    void this.#contacts.settled().then(() => machine.quarantine());
+  }
+}
