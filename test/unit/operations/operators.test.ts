@@ -65,6 +65,7 @@ async function call<T>(
       storage: new Map(),
       roles: new Map(),
       secrets: new Map(),
+      accounts: new Map(),
     }),
   };
   const access = {
