@@ -10,6 +10,7 @@
 import { FileErrors, errorsMax, type FileError } from '../file/file-tree.ts';
 import type { ComposeWarning } from './warnings.ts';
 import { replaceVariables, unsetVariableMessage, type Variables } from './variables.ts';
+import { isSecretName } from './secrets/guess.ts';
 
 export interface EnvLine {
   readonly name: string;
@@ -62,7 +63,10 @@ export function readEnvText(
     }
     const [head, name = '', sign = ''] = (isRaw ? rawAssignment : assignment).exec(line) ?? [];
     if (head === undefined) {
-      errors.add(place, '', `${JSON.stringify(line.trim().slice(0, 40))} is not NAME=value`);
+      // The line may be the rest of a key that was not put in quotes.
+      const isHidden = isSecretName(found.at(-1)?.name ?? '') || isSecretName(line.slice(0, 40));
+      const shown = isHidden ? 'the line' : JSON.stringify(line.trim().slice(0, 40));
+      errors.add(place, '', `${shown} is not NAME=value`);
       continue;
     }
     if (sign.trim() === '') {
@@ -84,7 +88,7 @@ export function readEnvText(
     else {
       value = quoted.quote === "'" ? withQuotes(quoted.text) : replaced(unescaped(quoted.text));
       at = quoted.lastLine;
-      const fault = quoteError(quoted, place.line);
+      const fault = quoteError(quoted, place.line, name);
       if (fault !== null) errors.add({ line: at + 1, column: 1 }, name, `${name}: ${fault}`);
     }
     if (!Object.hasOwn(caller, name)) visible[name] = value;
@@ -131,11 +135,12 @@ function endOfQuote(line: string, quote: string): number {
 const shownCharsMax = 40;
 
 /** Returns the syntax error in a quoted value that starts on `line`, or null if there is none. */
-function quoteError({ quote, after, lastLine }: Quoted, line: number): string | null {
+function quoteError({ quote, after, lastLine }: Quoted, line: number, name: string): string | null {
   if (after === null) return 'the quote is not closed';
   if (after === '' || after.startsWith('#')) return null;
   const begun = lastLine + 1 === line ? '' : ` of the value that starts on line ${line}`;
-  return `unexpected ${JSON.stringify(after.slice(0, shownCharsMax))} after the closing quote${begun}; escape a quote inside the value as \\${quote}`;
+  const shown = isSecretName(name) ? 'text' : JSON.stringify(after.slice(0, shownCharsMax));
+  return `unexpected ${shown} after the closing quote${begun}; escape a quote inside the value as \\${quote}`;
 }
 
 /** Unescapes a single-quoted value, in which a backslash is only special before a single quote. */

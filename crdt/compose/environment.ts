@@ -58,7 +58,12 @@ function fromFile(
   const path = node.kind === 'scalar' ? node.text : of('path');
   const text = path === '' ? null : project.files.text(path);
   if (text === null) {
-    if (of('required') !== 'false') service.error(node, field, `${path}: no such file`);
+    const { vault } = project;
+    const isKept = field === 'env_file' && vault?.options.keepFrom?.[service.service] !== undefined;
+    if (isKept) vault.withoutEnvFile.add(service.name);
+    if (of('required') === 'false') return [];
+    if (isKept) service.warn(node, field, `${path} is missing, so the applied variables are kept`);
+    else service.error(node, field, `${path}: no such file`);
     return [];
   }
   const errors = new FileErrors(path);

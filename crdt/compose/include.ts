@@ -74,7 +74,7 @@ function variablesOf(item: FileNode, base: string, loading: Loading): Variables 
     warnings.push(...read.warnings);
     variables = read.ok;
   }
-  return variables;
+  return loading.mark?.(variables) ?? variables;
 }
 
 /** Adds all declarations of an included project to this project. */

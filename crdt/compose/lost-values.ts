@@ -52,6 +52,8 @@ const otherForms = [
 export function filesWithout(files: ProjectFiles): ProjectFiles {
   return {
     text: (path) => files.text(path),
+    bytes: (path) => files.bytes?.(path) ?? null,
+    rights: (path) => files.rights?.(path) ?? null,
     inside: (path) => files.inside(path),
     kind: (path) => (placeholderPattern.test(path) ? 'missing' : files.kind(path)),
     pack: (path, rights) => files.pack(path, rights),

@@ -33,6 +33,8 @@ export interface Loading {
    * 'services.db'.
    */
   readonly owners: Map<string, Variables>;
+  /** Replaces the secret variables of an included project with markers; see `secrets/markers.ts`. */
+  readonly mark?: (variables: Variables) => Variables;
 }
 
 /** Returns the variables that apply at a path such as 'services.db', including those of an included project. */

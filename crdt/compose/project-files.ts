@@ -2,6 +2,8 @@
 export interface ProjectFiles {
   /** Returns the contents of a file, or null if it does not exist. */
   text(path: string): string | null;
+  /** Returns the exact contents of a file, or null if it cannot be read. */
+  bytes?(path: string): Uint8Array | null;
   /**
    * Converts an absolute path inside the project directory to a relative one such as './data'. Returns null for paths
    * outside it.

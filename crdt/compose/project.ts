@@ -18,7 +18,7 @@ import { readVolumes } from './top-volumes.ts';
 
 export function projectOf(
   top: ReadonlyMap<string, MapEntry>,
-  found: {
+  found: Pick<Project, 'vault' | 'markedConfigs'> & {
     readonly name: string;
     readonly loading: Loading;
     /** Maps the name of each service in the Compose file to its cluster-wide name. */
@@ -28,7 +28,7 @@ export function projectOf(
     readonly imageChecks: ReadonlyMap<string, boolean>;
   },
 ): Project {
-  const { name, loading, services, active, idle, imageChecks } = found;
+  const { name, loading, services, active, idle, imageChecks, vault, markedConfigs } = found;
   const containers = new Map(
     active.flatMap(({ key, value }) => {
       const container = textIn(value, 'container_name');
@@ -61,6 +61,8 @@ export function projectOf(
     networks: readNetworks(name, top.get('networks'), loading),
     secrets: readDeclaredFiles('secrets', top.get('secrets'), loading),
     configs: readDeclaredFiles('configs', top.get('configs'), loading),
+    vault,
+    markedConfigs,
     bound: new Set(),
     missing: new Set(),
     builds: [],

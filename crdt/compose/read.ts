@@ -29,6 +29,15 @@ import { readReplication, replicationKeys } from './replication.ts';
 import type { Variables } from './variables.ts';
 import { volumePart } from './volumes.ts';
 import { withWriters } from './written-files.ts';
+import {
+  checkOtherFields,
+  loadMarked,
+  projectSecrets,
+  type MarkedFiles,
+} from './secrets/marked-files.ts';
+import type { SecretOptions, SecretValues } from './secrets/project-secrets.ts';
+import { withReferences } from './secrets/references.ts';
+import { withExternalSecrets } from './secrets/uses.ts';
 
 export interface ComposeInput extends ComposeText {
   /** Override files, merged over the first file in order. */
@@ -55,6 +64,8 @@ export interface ComposeInput extends ComposeText {
   readonly mayMove: boolean;
   /** Whether each image defines a health check. Omitted if the images have not been inspected. */
   readonly imageChecks?: ReadonlyMap<string, boolean>;
+  /** Omitted if the cluster cannot store secrets, in which case all values stay in the converted file. */
+  readonly secrets?: SecretOptions | undefined;
 }
 
 export interface ComposeVolume {
@@ -72,6 +83,8 @@ export interface ComposeProject {
   readonly isNamed: boolean;
   /** The generated desired-state file, as JSON. */
   readonly text: string;
+  /** The secrets that `text` declares, and the names from `--secret` and `--plain` that the project has. */
+  readonly secrets: { readonly values: SecretValues; readonly matched: ReadonlySet<string> };
   readonly warnings: readonly ComposeWarning[];
   /**
    * Suggested `trellis site add` commands that replace the routes which the Compose file defines for another reverse
@@ -107,7 +120,12 @@ export interface ComposeProject {
 /** The converted project, or its errors. `unset` lists warnings about unset variables, which may have caused the errors. */
 type ComposeResult =
   | { readonly ok: ComposeProject }
-  | { readonly errors: readonly FileError[]; readonly unset: readonly ComposeWarning[] };
+  | {
+      readonly errors: readonly FileError[];
+      readonly unset: readonly ComposeWarning[];
+      /** The project's name, if the file could be parsed. */
+      readonly name?: string;
+    };
 
 const topFields = {
   known: ['version', 'name', 'services', 'volumes', 'networks', 'secrets', 'configs', extensionKey],
@@ -118,28 +136,20 @@ const topFields = {
 
 export function readCompose(input: ComposeInput): ComposeResult {
   const errors = new FileErrors(input.fileName);
-  const warnings: ComposeWarning[] = [];
-  const { files, variables, base = '', more = [] } = input;
-  const loading: Loading = {
-    files,
-    errors,
-    warnings,
-    variables,
-    base,
-    unset: new Set(),
-    expansion: { chars: 0, warned: new Set() },
-    trail: [],
-    owners: new Map(),
-  };
-  const tree = loadFiles([input, ...more], loading);
-  const reported = [...warnings];
-  const refused = (found: readonly FileError[] = errors.sorted()): ComposeResult => ({
-    errors: found,
-    unset: reported,
-  });
-  if (tree === null) return refused();
+  const texts = [input, ...(input.more ?? [])];
+  const vault = projectSecrets(texts, input.secrets, errors);
+  const loading = loadingOf(input, errors, vault?.withStored(input.variables) ?? input.variables);
+  const tree = loadFiles(texts, loading);
+  const unset = [...loading.warnings];
+  if (tree === null) return { errors: errors.sorted(), unset };
+  const marked = vault && loadMarked(texts, loading, vault);
   const top = fieldsOf(tree, '', errors, topFields);
   const name = projectName(input, top?.get('name'), errors);
+  const refused = (found: readonly FileError[] = errors.sorted()): ComposeResult => ({
+    errors: masked(found, vault),
+    unset,
+    name,
+  });
   if (top === null) return refused();
   const all = top.get('services')?.value;
   if (all?.kind !== 'map') {
@@ -150,14 +160,17 @@ export function readCompose(input: ComposeInput): ComposeResult {
   const idle = all.entries.filter((entry) => !active.includes(entry));
   const services = namesIn(active, name, errors);
   const { imageChecks = new Map() } = input;
-  const project = projectOf(top, { name, loading, services, active, idle, imageChecks });
-  const copies = active.map((entry) => readService(project, entry, active));
-  checkNameCollisions(active, copies, errors);
-  checkDependencyCycles(active, project);
-  const named = withWriters(waitingForAll(copies));
+  const markedConfigs = marked?.configs ?? new Set();
+  const found = { name, loading, services, active, idle, imageChecks, vault, markedConfigs };
+  const project = projectOf(top, found);
+  const named = readServices(project, active, marked);
   const settings = storageSettings(top.get(extensionKey), errors);
-  const text = JSON.stringify(desiredFile(input, { name, named, ...settings }), null, 1);
-  const parsed = parseDesiredFile(text, input.fileName);
+  const secrets = vault?.values ?? new Map();
+  const text = JSON.stringify(desiredFile(input, { name, named, secrets, ...settings }), null, 1);
+  const parsed = parseDesiredFile(
+    vault === null ? text : withExternalSecrets(text),
+    input.fileName,
+  );
   const later = 'errors' in parsed ? mapErrorsToCompose(parsed.errors, project, active) : [];
   if (errors.count > 0) return refused(withLater(errors, later));
   if (later.length > 0) return refused(later);
@@ -170,9 +183,10 @@ export function readCompose(input: ComposeInput): ComposeResult {
     ok: {
       name,
       text,
-      warnings,
+      secrets: { values: secrets, matched: vault?.matched ?? new Set() },
+      warnings: masked(loading.warnings, vault),
       volumes,
-      siteHints: project.siteHints,
+      siteHints: masked(project.siteHints, vault),
       isNamed: explicitName(input, top.get('name')) !== undefined,
       unset: [...loading.unset],
       unpassed: [...project.unpassed],
@@ -184,6 +198,45 @@ export function readCompose(input: ComposeInput): ComposeResult {
       inFile: (found) => mapErrorsToCompose(found, project, active),
     },
   };
+}
+
+function loadingOf(
+  { files, base = '' }: ComposeInput,
+  errors: FileErrors,
+  variables: Variables,
+): Loading {
+  return {
+    files,
+    errors,
+    warnings: [],
+    variables,
+    base,
+    unset: new Set(),
+    expansion: { chars: 0, warned: new Set() },
+    trail: [],
+    owners: new Map(),
+  };
+}
+
+function readServices(
+  project: Project,
+  active: readonly MapEntry[],
+  marked: MarkedFiles | null,
+): readonly Named[] {
+  project.vault?.begin(project.name, project.secrets);
+  const read = active.map((entry) => readService(project, entry, active));
+  checkNameCollisions(active, read, project.errors);
+  checkDependencyCycles(active, project);
+  if (marked !== null) checkOtherFields(project, marked);
+  const copies = marked === null ? read : withReferences(project, marked, active, read);
+  return withWriters(waitingForAll(copies));
+}
+
+function masked<T extends { readonly message: string }>(
+  all: readonly T[],
+  vault: Project['vault'],
+): readonly T[] {
+  return vault === null ? all : all.map((one) => ({ ...one, message: vault.mask(one.message) }));
 }
 
 /** Adds the validation errors of the generated file, except those on a line that already has an error. */
@@ -200,12 +253,14 @@ function desiredFile(
   project: {
     readonly name: string;
     readonly named: readonly Named[];
+    readonly secrets: SecretValues;
     /** False if the project's data should not be replicated. */
     readonly copied: boolean;
     readonly replication: Readonly<Record<string, unknown>>;
   },
 ): Record<string, unknown> {
   const { name, named, copied, replication } = project;
+  const secrets = [...project.secrets.keys()].toSorted().map((secret) => [secret, {}] as const);
   const storage = {
     role,
     path: `${projectsDir}/${name}`,
@@ -217,6 +272,7 @@ function desiredFile(
     apiVersion: 'trellis/v1',
     services: Object.fromEntries(named.map(([service, fields]) => [service, { role, ...fields }])),
     storage: { [name]: storage },
+    ...(secrets.length > 0 && { secrets: Object.fromEntries(secrets) }),
   };
 }
 
@@ -255,7 +311,7 @@ function storageSettings(
 ): { readonly copied: boolean; readonly replication: Record<string, unknown> } {
   if (entry === undefined) return { copied: true, replication: {} };
   const fields = fieldsOf(entry.value, extensionKey, errors, {
-    known: ['copies', 'paths', ...replicationKeys],
+    known: ['copies', 'paths', 'secrets', ...replicationKeys],
   });
   const copies = textIn(entry.value, 'copies');
   if (copies !== undefined && copies !== '0')

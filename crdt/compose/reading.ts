@@ -11,6 +11,7 @@ import type { DeclaredVolume } from './top-volumes.ts';
 import type { Variables } from './variables.ts';
 import { warnAt, type ComposeWarning } from './warnings.ts';
 import { variablesAt, type Loading } from './parse-file.ts';
+import type { ProjectSecrets } from './secrets/project-secrets.ts';
 
 /** The source of a service's health check. `image` means the image's check, which may not exist. */
 export type HealthCheck = 'own' | 'image' | 'none';
@@ -52,6 +53,10 @@ export interface Project extends Loading {
   readonly networks: ReadonlyMap<string, DeclaredNetwork>;
   readonly secrets: ReadonlyMap<string, DeclaredFile>;
   readonly configs: ReadonlyMap<string, DeclaredFile>;
+  /** Collects the secrets to store, or null if the cluster cannot store any. */
+  readonly vault: ProjectSecrets | null;
+  /** The configs whose contents include a secret variable. */
+  readonly markedConfigs: ReadonlySet<string>;
   /** Host paths and devices that pin the project to one host. */
   readonly bound: Set<string>;
   /**

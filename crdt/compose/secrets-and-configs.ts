@@ -1,6 +1,6 @@
 /**
- * Reads a service's `secrets` and `configs`. Trellis copies these files to the hosts that run the service, and mounts
- * them at `/run/secrets/NAME` and `/NAME` unless a target is given.
+ * Reads a service's `secrets` and `configs`. They are mounted at `/run/secrets/NAME` and `/NAME` unless a target is
+ * given. Those that are not stored as secrets are uploaded like other local files.
  */
 import { join, type FileNode } from '../file/file-tree.ts';
 import { entryOf, itemsOf, scalarText, nodeAt, textIn } from './nodes.ts';
@@ -9,26 +9,23 @@ import { unlessEmpty, type DesiredFields, type ServiceReading } from './reading.
 import type { PackError, FilePermissions } from './project-files.ts';
 import { modeOf } from './file-modes.ts';
 import type { DeclaredFile } from './top-files.ts';
+import { readableByAll, secretMountOf, type WantedFile } from './secrets/mounts.ts';
+import type { SecretMount } from '../files/secrets.ts';
+import { compareText } from '../codec.ts';
 
 const directories = { secrets: '/run/secrets', configs: '' } as const;
 type Section = keyof typeof directories;
 
-interface Wanted {
-  readonly at: FileNode;
-  readonly name: string;
-  readonly target: string;
-  readonly rights: FilePermissions;
-}
-
-/** The file mode that Docker gives secrets and configs when the Compose file sets none. */
-const readableByAll = 0o444;
-
 export function carriedFilesOf(service: ServiceReading): DesiredFields {
+  const mounts = new Map<string, SecretMount>();
   const carries = (['secrets', 'configs'] as const).flatMap((section) =>
     itemsOf(service.node(section)).flatMap((item): [string, string][] => {
       const wanted = wantedFile(service, section, item);
-      const hash = wanted === null ? null : packed(service, section, wanted);
-      return wanted === null || hash === null ? [] : [[wanted.target, hash]];
+      if (wanted === null) return [];
+      const mount = secretMountOf(service, wanted);
+      if (mount !== null) mounts.set(wanted.target, mount);
+      const hash = mount === null ? packed(service, section, wanted) : null;
+      return hash === null ? [] : [[wanted.target, hash]];
     }),
   );
   const all = { ...exportedIn(service, 'carries'), ...Object.fromEntries(carries) };
@@ -36,6 +33,7 @@ export function carriedFilesOf(service: ServiceReading): DesiredFields {
   return {
     carries: unlessEmpty(all),
     keeps: unlessEmpty(keeps),
+    secrets: unlessEmpty([...mounts.values()].toSorted((a, b) => compareText(a.secret, b.secret))),
   };
 }
 
@@ -55,7 +53,7 @@ function exportedIn(
 }
 
 /** Parses one entry of `secrets` or `configs`. Returns null after reporting an error. */
-function wantedFile(service: ServiceReading, section: Section, item: FileNode): Wanted | null {
+function wantedFile(service: ServiceReading, section: Section, item: FileNode): WantedFile | null {
   const known = ['source', 'target', 'uid', 'gid', 'mode'];
   if (item.kind === 'map') service.fieldsIn(item, section, known);
   const of = (key: string): string | undefined => textIn(item, key);
@@ -79,14 +77,14 @@ function wantedFile(service: ServiceReading, section: Section, item: FileNode): 
     else rights[key] = value;
   }
   const target = place.startsWith('/') ? place : `${directories[section]}/${place}`;
-  return { at: item, name, target, rights };
+  return { at: item, section, name, target, rights };
 }
 
 /** Archives a secret or config for upload to the cluster. Returns its hash, or null after reporting an error. */
 function packed(
   service: ServiceReading,
   section: Section,
-  { at, name, rights }: Wanted,
+  { at, name, rights }: WantedFile,
 ): string | null {
   const declared = service.project[section].get(name);
   if (declared === undefined) {

@@ -3,7 +3,7 @@
  * contents are uploaded separately and referenced by hash, so they never appear in the desired state or in output.
  */
 import { join, type MapEntry, type Place } from '../file/file-tree.ts';
-import { scalarText } from './nodes.ts';
+import { scalarText, textIn } from './nodes.ts';
 import { readDeclarations, nonEmptyEntry } from './top.ts';
 import type { Variables } from './variables.ts';
 import { variablesAt, type Loading } from './parse-file.ts';
@@ -15,6 +15,8 @@ export interface DeclaredFile {
     | { readonly text: string }
     /** The reason why the contents are unavailable, and what to do about it. */
     | { readonly fault: string };
+  /** For `external: true`, the name of the secret in the cluster. */
+  readonly external?: string;
 }
 
 /** Fields that only Docker Swarm uses to produce the contents. */
@@ -31,7 +33,17 @@ export function readDeclaredFiles(
   return readDeclarations(section, entry, { errors, known }, (fields, { key, at }, path) => ({
     at,
     from: sourceOf(fields, key, path, variablesAt(loading, path)),
+    ...externalOf(fields, key),
   }));
+}
+
+function externalOf(
+  fields: ReadonlyMap<string, MapEntry>,
+  key: string,
+): Pick<DeclaredFile, 'external'> {
+  const entry = nonEmptyEntry(fields, 'external');
+  if (entry === undefined) return {};
+  return { external: scalarText(fields.get('name')?.value) ?? textIn(entry.value, 'name') ?? key };
 }
 
 function sourceOf(

@@ -27,8 +27,11 @@ export function originOf(value: LeafValue): ProjectOrigin | null {
 
 export const profilesPointer = '/profiles';
 
-/** Parses a project's profiles. Returns an empty list if they are unset or in a format from a later release. */
-export function profilesOf(value: LeafValue): readonly string[] {
+/** The `--secret` and `--plain` flags that a project remembers, as a list such as ['plain API_KEY']. */
+export const secretChoicesPointer = '/secretChoices';
+
+/** Parses a project's profiles or choices. Returns an empty list if they are unset or in a format from a later release. */
+export function namesIn(value: LeafValue): readonly string[] {
   const all: readonly unknown[] = Array.isArray(value) ? value : [];
   return all.filter((name) => typeof name === 'string');
 }

@@ -31,9 +31,20 @@ export async function desiredInput(
   run: Run,
   options: { isNeeded: boolean },
 ): Promise<DesiredInput> {
-  const { file, moreFiles, ...given } = run.params;
+  const { file, moreFiles, secret, plain: readable, keepSecrets, ...given } = run.params;
   const { project, role, empty, build, profile, envFile, strict, ...params } = given;
-  const composeFlags = { project, role, empty, build, profile, 'env-file': envFile, strict };
+  const composeFlags = {
+    project,
+    role,
+    empty,
+    build,
+    profile,
+    'env-file': envFile,
+    strict,
+    secret,
+    plain: readable,
+    'keep-secrets': keepSecrets,
+  };
   if (typeof file !== 'string' && !options.isNeeded) return plain(params);
   const command = run.command.words.join(' ');
   const found = typeof file === 'string' ? named(file) : defaultComposeFile(run);

@@ -40,6 +40,8 @@ export interface ProjectInput {
   readonly warning?: string;
   /** The profiles to enable. Defaults to those that the project already has. */
   readonly profiles?: readonly string[];
+  /** The `--secret` and `--plain` choices to remember. Omitted if they are unchanged. */
+  readonly secretChoices?: readonly string[];
 }
 
 /** The parts of a desired-state file that clients read. */

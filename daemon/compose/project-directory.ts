@@ -60,6 +60,14 @@ export function projectDirectory(directory: string): ProjectDirectory {
         throw new ClusterError('INVALID', { reason: `cannot read ${name}: ${reasonOf(error)}` });
       }
     },
+    bytes: (name) => {
+      try {
+        return readFileSync(at(name));
+      } catch {
+        // Packing the file fails too, and reports the reason.
+        return null;
+      }
+    },
     inside: (name) => {
       const below = path.relative(directory, name);
       return below === '..' || below.startsWith('../') ? null : `./${below}`;

@@ -29,6 +29,8 @@ export interface ProjectTexts {
   /** The base directory for paths in the files, relative to the project directory. */
   readonly base: string;
   readonly variables: Variables;
+  /** The env files that the variables were read from. */
+  readonly envFiles: readonly ComposeText[];
   readonly warnings: readonly ComposeWarning[];
   /** Syntax errors in the env files. */
   readonly errors: readonly FileError[];
@@ -74,7 +76,16 @@ function textsOf(
   { own, read }: { own: readonly ComposeText[]; read: ReturnType<typeof readAllVariables> },
 ): ProjectTexts {
   const { ok: variables, warnings, errors } = read;
-  return { first, more, base, variables, warnings, errors, hasEnvFile: own.length > 0 };
+  return {
+    first,
+    more,
+    base,
+    variables,
+    envFiles: own,
+    warnings,
+    errors,
+    hasEnvFile: own.length > 0,
+  };
 }
 
 function envIn(files: ProjectFiles, base: string): readonly ComposeText[] {

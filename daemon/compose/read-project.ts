@@ -39,13 +39,18 @@ import type { Params } from '../cli/client.ts';
 import type { ProjectSalt } from './salt.ts';
 import { projectTexts, type ComposeFile, type ProjectTexts } from './project-texts.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
+import { refuseLost, type Trial } from './lost-variables.ts';
+import { changedChoices, secretNotes, secretOptions, secretsParam } from './project-secrets.ts';
+import { readAllVariables } from '../../crdt/compose/env-text.ts';
+import type { SecretOptions } from '../../crdt/compose/secrets/project-secrets.ts';
+import type { DiffAnswer } from '../operations/desired/desired-answers.ts';
 
 /** The name of the role that is created and assigned to every host if no roles exist yet. */
 const firstRole = 'main';
 
 /** The client that submits a Compose file, either the CLI or the web UI, with the inputs that only it has. */
 export interface ComposeClient {
-  /** The user's `project`, `role`, `beginOn`, `empty`, `profile`, `strict` and `env` parameters. */
+  /** The user's `project`, `role`, `beginOn`, `empty`, `profile`, `strict`, `secret`, `plain`, `keepSecrets` and `env`. */
   readonly params: Params;
   /**
    * True for a real apply. False for a preview, which prints the errors that would stop `apply` as notes instead of
@@ -82,10 +87,12 @@ export async function readProject(
   const requested = requestedProfiles(client, texts.variables);
   // The file is read twice: first to get the project name for querying the cluster, and then with the cluster's
   // response.
+  const keepFrom = await reader.keepSecrets();
   const named = reader.first(requested ?? []);
   const { name } = named;
   const info = await fetchProjectInfo(client, named);
   await adoptSalt(client, name, info);
+  reader.secrets = secretOptions(client.params, name, info, keepFrom);
   const role = chooseRole(info, textParam(client, 'role'));
   const stay = info.project === null ? noFailoverReason(info, role) : null;
   const previous = info.project?.profiles ?? [];
@@ -97,38 +104,27 @@ export async function readProject(
   };
   const made = reader.whole(reading);
   const known = withoutNewLimits(made.text, info.level);
-  const isCompared = mayMiss(made) || made.bound.length > 0 || hasWritableMounts(known.text);
-  const applied = info.project === null || !isCompared ? {} : await appliedAs(client, name);
-  await refuseLost(made, applied, reader, reading);
+  const applied = isCompared(made, known.text, info) ? await appliedAs(client, name) : {};
+  await reader.refuseLost(made, applied, reading);
   const begun = await withInitialContents({ name, text: known.text }, applied, files);
   const desired = JSON.parse(begun.text) as Desired;
   const services = Object.keys(desired.services ?? {});
   const { project, refusal } = client.placeOf(info, made, services);
   const { first, notes } = chooseStart(client, info, { made, desired, role, refusal });
-  const uses = {
-    name,
-    role,
-    applied,
-    parts: made.bound,
-    missing: made.missing,
-    said: textParam(client, 'beginOn') ?? first,
-  };
+  const said = textParam(client, 'beginOn') ?? first;
+  const uses = { name, role, applied, parts: made.bound, missing: made.missing, said };
   const bound = choosePinnedHost(await withPathChecks(client, info, uses), uses);
+  const profiles = isSameValue(previous, reading.profiles) ? {} : { profiles: reading.profiles };
   return {
     params: {
       source: name,
       fileName: file.fileName,
       text: bound === null ? begun.text : pinToHost(begun.text, name, bound.host),
-      ...(role === null ? { firstRole } : {}),
-      ...(first === null ? {} : { beginOn: first }),
-      // `--init-on` only applies to a new project, so do not send it for an existing one. A note tells the user where
-      // that project stays.
-      ...(info.project === null ? {} : { beginOn: undefined }),
+      ...secretsParam(made),
+      ...startParams(info, role, first),
     },
     images: { ...made.images, ...file },
-    project: isSameValue(previous, reading.profiles)
-      ? project
-      : { ...project, profiles: reading.profiles },
+    project: { ...project, ...profiles, ...changedChoices(client.params, made, info) },
     directories: bound?.toMake ?? [],
     notes: [
       ...[project.warning ?? []].flat(),
@@ -136,6 +132,7 @@ export async function readProject(
       ...(requested === undefined && previous.length > 0 ? [profileNote(previous)] : []),
       ...(await reader.notesOn(made)),
       ...known.notes,
+      ...secretNotes(made, info, applied, keepFrom !== undefined),
       ...(stay === null ? [] : [stay]),
       ...notes,
       ...(bound?.notes ?? []).concat(isUnpinShown(client, info, stay) ? unpinNotes(uses) : []),
@@ -144,6 +141,25 @@ export async function readProject(
     ],
     inFile: (error) => errorInFile(error, file.fileName, made),
   };
+}
+
+function startParams(info: ProjectGround, role: string | null, first: string | null): Params {
+  return {
+    ...(role === null ? { firstRole } : {}),
+    ...(first === null ? {} : { beginOn: first }),
+    // `--init-on` only applies to a new project, so do not send it for an existing one. A note tells the user where
+    // that project stays.
+    ...(info.project === null ? {} : { beginOn: undefined }),
+  };
+}
+
+/** Whether the project as it was last applied is needed to check or complete the new version. */
+function isCompared(made: ComposeProject, text: string, info: ProjectGround): boolean {
+  const { unset, unpassed, bound, secrets } = made;
+  const stored = Object.keys(info.secrets ?? {});
+  const reasons =
+    unset.length + unpassed.length + bound.length + secrets.values.size + stored.length;
+  return info.project !== null && (reasons > 0 || hasWritableMounts(text));
 }
 
 /**
@@ -207,6 +223,8 @@ type ReadingAs = Pick<ComposeInput, 'role' | 'mayMove' | 'profiles' | 'imageChec
 /** Converts the same Compose files repeatedly with different options. */
 class Reader {
   readonly client: ComposeClient;
+  /** Until the cluster has been asked, assume that it can store secrets. */
+  secrets: SecretOptions | undefined = { secret: [], plain: [], stored: {} };
   readonly #texts: ProjectTexts;
   readonly #file: FilePlace;
 
@@ -216,12 +234,15 @@ class Reader {
     this.#file = file;
   }
 
-  /** Converts the Compose files to desired state. `tried` can override variables and local files for a trial conversion. */
-  made(
-    as: ReadingAs,
-    tried: { variables?: Variables; files?: ProjectFiles } = {},
-  ): ReturnType<typeof readCompose> {
-    const { first, more: others, base, variables } = this.#texts;
+  /** Converts the Compose files to desired state. */
+  made(as: ReadingAs, tried: Trial = {}): ReturnType<typeof readCompose> {
+    const { first, more: others, base, variables, envFiles } = this.#texts;
+    const secrets = this.secrets && {
+      ...this.secrets,
+      plain: [...this.secrets.plain, ...(tried.plain ?? [])],
+      variablesWith: (overrides: Variables) =>
+        readAllVariables(envFiles, { ...this.client.variables, ...overrides }).ok,
+    };
     const path = base === '' ? this.#file.directory : base;
     return readCompose({
       ...first,
@@ -232,6 +253,39 @@ class Reader {
       files: tried.files ?? this.client.files,
       variables: { ...variables, ...tried.variables },
       projectName: textParam(this.client, 'project'),
+      secrets,
+    });
+  }
+
+  /**
+   * With `--keep-secrets`, fetches what the project has stored, because the files may be invalid without those values.
+   * Returns the applied services.
+   */
+  async keepSecrets(): Promise<SecretOptions['keepFrom']> {
+    const { client } = this;
+    if (client.params['keepSecrets'] !== true) return undefined;
+    const made = this.made({ role: firstRole, mayMove: true, profiles: [] });
+    const project = 'ok' in made ? made.ok.name : made.name;
+    if (project === undefined) return undefined;
+    const info = await client.call('project/ground', { ...envOf(client), project });
+    const { services = {} } = await appliedAs(client, project);
+    this.secrets = secretOptions(client.params, project, info as ProjectGround, services);
+    return services;
+  }
+
+  refuseLost(made: ComposeProject, applied: Desired, as: ReadingAs): Promise<void> {
+    const { client } = this;
+    return refuseLost({
+      made,
+      applied,
+      files: client.files,
+      variables: this.#texts.variables,
+      read: (trial) => {
+        const tried = this.made(as, trial);
+        return 'ok' in tried ? tried.ok : null;
+      },
+      diff: (params) =>
+        client.call('desired/diff', { ...envOf(client), ...params }) as Promise<DiffAnswer>,
     });
   }
 
@@ -465,31 +519,4 @@ async function withInitialContents(
         `${beside} has changed locally, but the project keeps using its own copy in ${projectsDir}/${name}/${part}: mount it with \`:ro\` to follow the local directory, or edit the copy`,
     );
   return { text: kept.text, notes };
-}
-
-function mayMiss({ unset, unpassed }: ComposeProject): boolean {
-  return unset.length + unpassed.length > 0;
-}
-
-/** Throws CONFLICT if variables that had values at the last apply are no longer set. */
-async function refuseLost(
-  made: ComposeProject,
-  { services }: Desired,
-  reader: Reader,
-  as: ReadingAs,
-): Promise<void> {
-  if (!mayMiss(made) || services === undefined) return;
-  const { filesWithout, lostValues } = await import('../../crdt/compose/lost-values.ts');
-  const files = filesWithout(reader.client.files);
-  const unset = [...new Set([...made.unset, ...made.unpassed])];
-  const readWith = (variables: Variables): string | null => {
-    const tried = reader.made(as, { variables, files });
-    return 'errors' in tried ? null : tried.ok.text;
-  };
-  const lost = lostValues({ unset, services, readWith });
-  if (lost.length === 0) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `variables that had a value when ${made.name} was last applied are not set: ${lost.join(', ')}`,
-    todo: `set ${lost.length === 1 ? 'it' : 'them'} in .env; write \`${lost[0]}=\` there if the value should be empty`,
-  });
 }

@@ -35,6 +35,7 @@ const compose = [
   'compose-hosts',
   'compose-ports',
   'compose-projects',
+  'compose-secrets',
   'guides',
 ];
 const commands = [

@@ -92,6 +92,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   voters: 240,
   compose: 220,
   'compose-ports': 40,
+  'compose-secrets': 120,
   'compose-hosts': 150,
   'storage-snapshots': 200,
   'rollout-compose': 200,

@@ -14,6 +14,9 @@ export interface ExportContext {
   /** Top-level declarations by name. */
   readonly volumes: Map<string, DesiredFields | null>;
   readonly networks: Map<string, DesiredFields>;
+  /** The secret that each external secret and each variable stands for. */
+  readonly secrets: Map<string, string>;
+  readonly variables: Map<string, string>;
 }
 
 export function volumesIn(service: Service, context: ExportContext): readonly unknown[] {

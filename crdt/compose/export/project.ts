@@ -20,6 +20,8 @@ export interface Exported {
   readonly storage: Storage | undefined;
 }
 
+const secretsComment = `Secrets are not included. Trellis uses the stored values for external secrets, and for the variables under \`${extensionKey}.secrets\` that are not set.`;
+
 export function composeText(exported: Exported): string {
   const { project, services, storage } = exported;
   const keys = keysOf(exported);
@@ -28,6 +30,8 @@ export function composeText(exported: Exported): string {
     keyOf: (name) => keys.get(name) ?? name,
     volumes: new Map(),
     networks: new Map(),
+    secrets: new Map(),
+    variables: new Map(),
   };
   const written = services.flatMap((service) => {
     if (isReplica(service, services)) return [];
@@ -43,13 +47,18 @@ export function composeText(exported: Exported): string {
     copies: isCopied ? undefined : 0,
     ...printReplication(storage),
     paths: scopes.length === 0 ? undefined : Object.fromEntries(scopes),
+    secrets: unlessEmpty(Object.fromEntries(context.variables)),
   });
+  const secrets = [...context.secrets].map(
+    ([key, name]) => [key, { external: true, name }] as const,
+  );
   const file = withoutUndefined({
     name: project,
     [extensionKey]: unlessEmpty(own),
     services: Object.fromEntries(written),
     networks: unlessEmpty(Object.fromEntries(declared)),
     volumes: unlessEmpty(Object.fromEntries(context.volumes)),
+    secrets: unlessEmpty(Object.fromEntries(secrets)),
   });
   // Quote strings by YAML 1.1 rules, because Docker Compose reads an unquoted `1_000` as a number and `2024-01-01` as a
   // date.
@@ -59,7 +68,10 @@ export function composeText(exported: Exported): string {
     lineWidth: 0,
     nullStr: '',
   });
-  const comments = commentsOn(exported, readBack(text, exported));
+  const comments = [
+    ...commentsOn(exported, readBack(text, exported)),
+    ...(secrets.length + context.variables.size === 0 ? [] : [secretsComment]),
+  ];
   return `${comments.map((line) => `# ${line}\n`).join('')}${text}`;
 }
 
@@ -109,6 +121,7 @@ function readBack(text: string, { project, storage }: Exported): ReturnType<type
       packText: () => placeholderBlob,
     },
     variables: {},
+    secrets: { secret: [], plain: ['*'], stored: {} },
     profiles: ['*'],
     projectName: project,
     role: storage?.role ?? 'main',

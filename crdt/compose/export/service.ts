@@ -1,10 +1,11 @@
 /** Converts a service to Compose syntax. This is the inverse of `fields.ts`. */
 import { bracketed, isHostAddress } from '../../addresses/host-address.ts';
-import { parseTemplate } from '../../file/templates.ts';
+import { parseTemplate, renderSecrets } from '../../file/templates.ts';
 import type { HealthCheck, Service, ServicePort } from '../../objects.ts';
 import { extensionKey } from '../parse-file.ts';
 import { networksIn, volumesIn, escapeDollars, type ExportContext } from './data.ts';
 import { unlessEmpty, withoutUndefined, type DesiredFields } from '../reading.ts';
+import { secretMountsIn, variableFor } from './secrets.ts';
 
 /**
  * Converts a Trellis service to its definition in a Compose file. `copies` is the number of replicas that run together
@@ -16,12 +17,14 @@ export function composeService(
   copies: number,
 ): DesiredFields {
   const { command, entrypoint, env, resources, stopGraceMs } = service;
+  const escaped = (text: string): string => escapeTemplate(text, context);
   return withoutUndefined({
     image: escapeDollars(service.image),
     entrypoint:
       entrypoint?.length === 1 && entrypoint[0] === '' ? [] : entrypoint?.map(escapeDollars),
-    command: unlessEmpty(command.map(escapeTemplate)),
-    environment: mapped(env, escapeTemplate),
+    command: unlessEmpty(command.map(escaped)),
+    environment: mapped(env, escaped),
+    secrets: unlessEmpty(secretMountsIn(service, context)),
     ...portsIn(service),
     volumes: unlessEmpty(volumesIn(service, context)),
     ...networksIn(service, context),
@@ -31,7 +34,7 @@ export function composeService(
       (name) => context.keyOf(name),
     ),
     restart: composeRestartPolicy(service.restart),
-    healthcheck: healthIn(service),
+    healthcheck: healthIn(service, context),
     ...settingsIn(service, context),
     cpus: resources.cpu,
     mem_limit: resources.memoryBytes,
@@ -50,14 +53,18 @@ function mapped<T, U>(
 }
 
 /**
- * Escapes text for a Compose file. Compose has no equivalent of Trellis `{{…}}` references, so they are written
- * literally, and the export lists the field as one it could not express.
+ * Escapes text for a Compose file, in which a secret becomes a variable. Compose has no equivalent of the other `{{…}}`
+ * references, so they are written literally, and the export lists the field as one it could not express.
  */
-function escapeTemplate(text: string): string {
-  const parts = parseTemplate(text).parts.map((part) =>
-    typeof part !== 'string' && part.kind === 'braces' ? '{{' : part,
-  );
-  return escapeDollars(parts.every((part) => typeof part === 'string') ? parts.join('') : text);
+function escapeTemplate(text: string, context: ExportContext): string {
+  const { parts } = parseTemplate(text);
+  if (parts.some((part) => typeof part !== 'string' && !['braces', 'secret'].includes(part.kind)))
+    return escapeDollars(text);
+  const escaped = parts.map((part) => {
+    if (typeof part === 'string') return escapeDollars(part);
+    return part.kind === 'secret' ? variableFor(part.name, context) : '{{';
+  });
+  return escaped.join('');
 }
 
 const conditions: Readonly<Record<string, string>> = {
@@ -76,11 +83,14 @@ function seconds(ms: number): string {
   return ms % 1_000 === 0 ? `${ms / 1_000}s` : `${ms}ms`;
 }
 
-function healthIn({ health, imageHealth }: Service): DesiredFields | undefined {
+function healthIn(
+  { health, imageHealth }: Service,
+  context: ExportContext,
+): DesiredFields | undefined {
   if (imageHealth === false) return { disable: true };
   if (health?.kind !== 'exec') return undefined;
   return {
-    test: testIn(health),
+    test: testIn(health, context),
     interval: seconds(health.intervalMs),
     timeout: seconds(health.timeoutMs),
     retries: health.retries,
@@ -88,10 +98,12 @@ function healthIn({ health, imageHealth }: Service): DesiredFields | undefined {
   };
 }
 
-function testIn({ command = [] }: HealthCheck): readonly string[] {
+function testIn({ command = [] }: HealthCheck, context: ExportContext): readonly string[] {
+  const escaped = (word: string): string =>
+    renderSecrets(escapeDollars(word), (name) => variableFor(name, context));
   const [shell, flag, script, ...rest] = command;
   const isShell = shell === '/bin/sh' && flag === '-c' && script !== undefined && rest.length === 0;
-  return isShell ? ['CMD-SHELL', escapeDollars(script)] : ['CMD', ...command.map(escapeDollars)];
+  return isShell ? ['CMD-SHELL', escaped(script)] : ['CMD', ...command.map(escaped)];
 }
 
 /** Exports published ports as `ports` and cluster-internal ports as `expose`. */

@@ -94,6 +94,26 @@ const projectFlags = [
     complete: 'role',
     only: 'cli',
   },
+  {
+    name: 'secret',
+    kind: 'strings',
+    value: 'NAME',
+    summary: 'Store this Compose variable as a secret, now and in later runs',
+    only: 'cli',
+  },
+  {
+    name: 'plain',
+    kind: 'strings',
+    value: 'NAME',
+    summary: 'Keep this Compose variable readable although it looks secret, now and in later runs',
+    only: 'cli',
+  },
+  {
+    name: 'keep-secrets',
+    kind: 'boolean',
+    summary: "Keep the stored values of the Compose project's secrets that are missing here",
+    only: 'cli',
+  },
 ] as const;
 const sourceFlag = {
   name: 'source',
@@ -192,6 +212,7 @@ export const desiredCommands = section('desired state', {
       'trellis apply -f site.yaml',
       'trellis apply -f compose.yaml --wait',
       'trellis apply -f compose.yaml -f production.yaml --profile backup',
+      'trellis apply -f compose.yaml --secret LICENSE --plain CACHE_SALT',
       'trellis apply -f site.yaml --dry-run',
       'trellis apply -f site.yaml --wait --timeout 60s',
     ],

@@ -39,6 +39,7 @@ async function applyInput(run: Run, input: DesiredInput): Promise<void> {
     ...file,
     ...(directory === null ? {} : { directory }),
     ...(project?.profiles === undefined ? {} : { profiles: project.profiles }),
+    ...(project?.secretChoices === undefined ? {} : { secretChoices: project.secretChoices }),
   };
   if (plain['dryRun'] === true) return await previewFile(run, input, plain);
   const isOthers = project?.isOthers === true;
@@ -76,15 +77,16 @@ async function withImages(run: Run, input: DesiredInput, params: Params): Promis
 }
 
 /** Lists the objects that would be added or changed, such as 'change service shop-db'. */
-function changedObjects({ changes = [] }: Partial<ApplyAnswer>): string[] {
+function changedObjects({ changes = [], secrets = [] }: Partial<ApplyAnswer>): string[] {
   const isNew = (object: string): boolean =>
     changes.some(({ path, from }) => from === null && path === `${object}/role`);
   const objects = changes
     .filter(({ path }) => !path.endsWith('/deleted'))
     .map(({ path }) => path.split('/').slice(0, 2).join('/'));
-  return [...new Set(objects)].map(
+  const lines = [...new Set(objects)].map(
     (object) => `${isNew(object) ? 'add' : 'change'} ${object.replace(/s?\//, ' ')}`,
   );
+  return [...lines, ...secrets.map((name) => `set secret ${name}`)];
 }
 
 /**

@@ -13,5 +13,5 @@ export async function run(run: Run): Promise<number> {
   const { firstRole: _role, beginOn: _host, ...file } = input.params;
   const data = (await callWithFile(run, input, file)) as DiffAnswer;
   show(run, data);
-  return data.changes.length > 0 ? 1 : 0;
+  return data.changes.length > 0 || data.secrets !== undefined ? 1 : 0;
 }

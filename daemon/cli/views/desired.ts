@@ -5,8 +5,8 @@ import type {
   FieldChange,
 } from '../../operations/desired/desired-answers.ts';
 import type { ConflictRow } from '../../operations/history/history-answers.ts';
-import type { PlanAnswer, AdviceAnswer } from '../../operations/edit-answers.ts';
-import { inFileSyntax } from '../../operations/history/format-change.ts';
+import type { PlanAnswer, AdviceAnswer, PendingApproval } from '../../operations/edit-answers.ts';
+import { inFileSyntax, formatUndoChange } from '../../operations/history/format-change.ts';
 import { value, when } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import {
@@ -31,6 +31,8 @@ export function applyReport(data: ApplyAnswer, { style, params }: ViewContext): 
       `created role ${data.madeRole.name} and assigned it to ${data.madeRole.hosts.join(', ')}`,
     );
   for (const name of data.pruned) lines.push(style.bad(`- ${name}`));
+  for (const name of data.secrets ?? [])
+    lines.push(data.dryRun ? `secret ${name} would get a new value` : `stored secret ${name}`);
   for (const image of data.pushed)
     lines.push(
       data.dryRun
@@ -53,8 +55,10 @@ export function applyReport(data: ApplyAnswer, { style, params }: ViewContext): 
 }
 
 export function diffReport(data: DiffAnswer, { style, params }: ViewContext): string {
+  const secrets = (data.secrets ?? []).map((name) => style.warn(`~ secrets/${name}: new value`));
+  const lines = [...changeLines(data, style), ...secrets];
   return [
-    ...(data.changes.length === 0 ? ['no differences'] : changeLines(data, style)),
+    ...(lines.length === 0 ? ['no differences'] : lines),
     ...foreignLines(data.foreign, style),
     ...noteLines({ absent: data.absent }, style, applyCommand({ ...params, prune: true })),
   ].join('\n');
@@ -66,7 +70,8 @@ export function planReport(data: PlanAnswer, { style, params }: ViewContext): st
   lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
   lines.push(...adviceLines(data));
   if (data.unplaceable.length > 0) lines.push(unplaceableHint(params));
-  if (data.steps.length === 0 && data.isQuiet !== true)
+  if (data.approval !== undefined) lines.push(...approvalLines(data.approval, style));
+  else if (data.steps.length === 0 && data.isQuiet !== true)
     lines.push(data.unplaceable.length > 0 ? 'nothing to apply' : 'nothing to do');
   else if (typeof params['without'] === 'string')
     lines.push('', `Nothing was changed: ${params['without']} is still in the cluster.`);
@@ -74,6 +79,33 @@ export function planReport(data: PlanAnswer, { style, params }: ViewContext): st
     lines.push('', `Run \`${applyCommand(params)}\` to apply this plan.`);
   else lines.push('', `Run \`trellis plan apply ${data.id}\` to apply this plan.`);
   return lines.join('\n');
+}
+
+function approvalLines(
+  { id, signedBy, approvers, changes, more }: PendingApproval,
+  style: Style,
+): string[] {
+  const groups = Map.groupBy(changes, ({ operator }) => operator);
+  const who =
+    signedBy.length === 0
+      ? 'Two operators must each run'
+      : `Signed by ${listed(signedBy)}. To deploy it, ${approvers.join(' or ') || 'a second operator'} must run`;
+  return [
+    ...[...groups].flatMap(([operator, own]) => [
+      '',
+      style.warn(`Changes by ${operator} that await approval:`),
+      // A line break in a value must not look like the end of that value.
+      ...own.map((change) => `  ${formatUndoChange(change).replaceAll('\n', '\\n')}`),
+    ]),
+    ...(more === 0 ? [] : [`  and ${more} more: see \`trellis history --values\``]),
+    '',
+    `${who} \`trellis plan approve ${id}\`.`,
+    `To revert these changes, run \`trellis plan withdraw ${id}\`.`,
+  ];
+}
+
+export function planApproved({ steps }: PlanAnswer, { params }: ViewContext): string {
+  return `approved and applied plan ${String(params['id'])} (${count(steps.length, 'step')})`;
 }
 
 export function planSpread(data: PlanAnswer, { style, params }: ViewContext): string {
@@ -156,11 +188,12 @@ function flagsOf(params: Readonly<Record<string, unknown>>): string {
       const value = params[name];
       return typeof value === 'string' ? [`--${name} ${shellQuote(value)}`] : [];
     }),
-    ...['profile', 'envFile'].flatMap((name) =>
+    ...['profile', 'envFile', 'secret', 'plain'].flatMap((name) =>
       ((params[name] ?? []) as readonly string[]).map(
         (value) => `--${name === 'envFile' ? 'env-file' : name} ${shellQuote(value)}`,
       ),
     ),
+    ...(params['keepSecrets'] === true ? ['--keep-secrets'] : []),
     ...(prune === true ? ['--prune'] : []),
     ...(overwrite === true ? ['--overwrite'] : []),
   ];

@@ -17,11 +17,11 @@ import { pullPoliciesParam } from '../images/apply-images.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { overlay } from '../planning/plan-after.ts';
 import { portWarnings } from '../services/port-warnings.ts';
-import { commit, propose } from '../planning/planning.ts';
+import { commit, propose, awaitsApproval } from '../planning/planning.ts';
 import { waitForServices, watchMsDefault } from '../services/waiting.ts';
 import { changeIsMade } from '../wire.ts';
 import { sourcesOf, parse, type FileParams } from './compare-file.ts';
-import { apply, planFile } from './run-apply.ts';
+import { apply, planFile, prepare } from './run-apply.ts';
 import { valueParam } from './file-edits.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
@@ -31,6 +31,8 @@ import { zoneOffset } from '../../time-zones.ts';
 import { exclusiveServices } from '../hosts/host-rows.ts';
 import { drainedHosts, isHeldUp, waitingMoves } from '../hosts/remaining-instances.ts';
 import { adviceToSpread } from '../planning/advice.ts';
+import { describePending, pendingOf } from '../planning/approval.ts';
+import { subjectsOf } from '../history/subjects.ts';
 
 const namedFilesMax = 2_000;
 
@@ -56,22 +58,23 @@ const fileShape = {
   text: textParam,
   fileName: z.string().min(1).max(200).default('file'),
   sent: sentParam,
+  secrets: z
+    .record(z.string().max(200), z.base64())
+    .optional()
+    .describe('The values of secrets in base64, by name. Unchanged values restart nothing.'),
 };
 
 const planShape = {
   ...fileShape,
   /** Environment-specific values, by name. */
   set: z.record(z.string().max(128), valueParam).default({}),
-  secrets: z
-    .record(z.string().max(200), z.base64())
-    .optional()
-    .describe('The values of secrets in base64, by name. Unchanged values restart nothing.'),
   looks: pullPoliciesParam,
   firstRole: nameSchema.optional(),
 };
 
 const directoryCharsMax = 4_096;
 const profilesMax = 100;
+const choicesMax = 200;
 
 export const applyOperations: readonly Operation[] = [
   handle(desiredCommands.apply, {
@@ -80,6 +83,10 @@ export const applyOperations: readonly Operation[] = [
       was: textParam.optional(),
       directory: z.string().min(1).max(directoryCharsMax).optional(),
       profiles: z.array(z.string().min(1).max(200)).max(profilesMax).optional(),
+      secretChoices: z
+        .array(z.string().regex(/^(secret|plain) [^\s=]{1,200}$/))
+        .max(choicesMax)
+        .optional(),
     },
     run: apply,
   }),
@@ -100,9 +107,13 @@ export const applyOperations: readonly Operation[] = [
         throw new ClusterError('USAGE', { reason, command: 'plan' });
       }
       if (text === undefined) {
+        // Only this call is asynchronous, so that the steps and the changes to approve describe the same state.
+        const subjects = awaitsApproval(node) ? await subjectsOf(node) : null;
         const storage = [...node.envView().storage.values()];
         const plan = withSpaceWarnings(node, storage, presentPlan(node, context.clock.wallMs()));
-        return { ...plan, ...replicationNotes(node, storage) };
+        const approval =
+          subjects && describePending(context, subjects, pendingOf(node, node.planInputs()));
+        return { ...plan, ...replicationNotes(node, storage), ...(approval && { approval }) };
       }
       return await planFile(context, { ...given, text });
     },
@@ -119,6 +130,7 @@ async function diff(
   const view = node.envView();
   const reader = overlay(node.reader(envDoc(node)), view, []);
   const summary = diffFile({ file, ...sourcesOf(node, given), current: { view, reader } });
+  const { report } = await prepare(context, file, { ...given, overwrite: false, dryRun: true });
   const deleted = namesOf(summary, 'delete');
   const shown = given.prune ? summary : summary.filter(({ kind }) => kind !== 'delete');
   return {
@@ -127,6 +139,7 @@ async function diff(
     // Without `prune`, `apply` would not delete these objects, so they are not listed as changes.
     absent: given.prune ? [] : deleted,
     foreign: foreignFields(summary),
+    ...report,
   };
 }
 
@@ -149,12 +162,20 @@ async function applyPlan(
     });
   }
   if (proposal.isNews) await commit(context, proposal);
-  if (!given.wait && given.watchMs === undefined) return proposal.answer;
+  await waitForPlan(context, given);
+  return proposal.answer;
+}
+
+/** Waits until the services of a plan that was just committed are healthy, if the caller asked for that. */
+export async function waitForPlan(
+  context: OperationContext,
+  given: ParamsOf<(typeof desiredCommands)['plan apply']>,
+): Promise<void> {
+  if (!given.wait && given.watchMs === undefined) return;
   context.progress(changeIsMade);
   const { timeoutMs, watchMs = watchMsDefault } = given;
   await waitForServices(context, { services: null, timeoutMs, watchMs });
   for (const warning of await portWarnings(context, null)) context.progress(`warning: ${warning}`);
-  return proposal.answer;
 }
 
 /** Returns the plan for the current state, with the active plan's pending moves and recommendations. */

@@ -63,6 +63,8 @@ export interface FileParams {
   readonly directory?: string | undefined;
   /** The Compose profiles to enable for the project. If omitted, the profiles are unchanged. */
   readonly profiles?: readonly string[] | undefined;
+  /** The `--secret` and `--plain` flags for the project to remember. If omitted, they are unchanged. */
+  readonly secretChoices?: readonly string[] | undefined;
 }
 
 /**
@@ -95,10 +97,10 @@ export function compare(
   const role = firstRole(node, given.firstRole, newId);
   const own = setPuts(node, compared.edit.puts, given.set);
   const wanted = [...(role?.puts ?? []), ...compared.edit.puts, ...own, ...(given.extraPuts ?? [])];
-  const { directory, profiles } = given;
+  const { directory, profiles, secretChoices } = given;
   const changed = { puts: wanted, after: viewAfter(node, wanted) };
-  const isProject = directory !== undefined || profiles !== undefined;
-  const origin = isProject ? originPuts(node, { source, directory, profiles }, changed) : [];
+  const isProject = (directory ?? profiles ?? secretChoices) !== undefined;
+  const origin = isProject ? originPuts(node, { ...given, source }, changed) : [];
   const puts = origin.length === 0 ? wanted : [...wanted, ...origin];
   const result = { ...compared, edit: { ...compared.edit, puts } };
   // Reject an oversized configuration change now, because computing a plan for it would be slow.

@@ -30,9 +30,13 @@ export interface ApplyAnswer extends ApplyNotes {
   readonly held?: readonly string[];
   /** Fields that the file omits but that keep their values. */
   readonly foreign: readonly ForeignFields[];
+  /** The secrets that got a new value, or with `dryRun` would get one. Omitted if there are none. */
+  readonly secrets?: readonly string[];
 }
 
 export interface DiffAnswer {
+  /** The secrets that would get a new value. Omitted if there are none. */
+  readonly secrets?: readonly string[];
   readonly changes: readonly FieldChange[];
   /** Number of changes omitted because the list is too long. */
   readonly more: number;

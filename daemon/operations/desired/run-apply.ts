@@ -78,7 +78,7 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   const file = await parse(context, node, given);
   const was = await parseOriginalText(context, node, given);
   const before = node.envView();
-  const { params, write } = await prepare(context, file, given);
+  const { params, write, report } = await prepare(context, file, given);
   const compared = compare(context, params, file, was);
   const { result } = compared;
   await yieldToEventLoop();
@@ -99,7 +99,8 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   });
   const filterPlan = relevantPlanFilter(node, file, bound);
   const proposed = given.noPlan ? null : filterPlan(proposal.answer);
-  const answer = previewAnswer(node, given, { file, compared, found, images, proposed });
+  const preview = previewAnswer(node, given, { file, compared, found, images, proposed });
+  const answer = { ...preview, ...report };
   if (given.dryRun) return answer;
   refuseOtherPlan(given.seenPlan, proposal);
   if (given.noPush) refuseUnpushed(found);
@@ -140,18 +141,24 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
 }
 
 /** Adds the fields that plugins write with a file to the parameters. `write` stores the data that they refer to. */
-async function prepare(
+export async function prepare(
   context: OperationContext,
   file: DesiredFile,
   given: FileParams & ApplyValues,
-): Promise<{ readonly params: FileParams; readonly write: () => Promise<unknown> }> {
+): Promise<{
+  readonly params: FileParams;
+  readonly report: Pick<ApplyAnswer, 'secrets'>;
+  readonly write: () => Promise<unknown>;
+}> {
   const all = await Promise.all(
     operationHooks.flatMap((hooks) => hooks.prepareApply?.(context, file, given) ?? []),
   );
   const parts = all.filter((part) => part !== null);
   const extraPuts = [...(given.extraPuts ?? []), ...parts.flatMap(({ puts }) => puts)];
+  const changed = parts.flatMap(({ secrets = [] }) => secrets.filter(({ isChanged }) => isChanged));
   return {
     params: { ...given, extraPuts },
+    report: changed.length === 0 ? {} : { secrets: changed.map(({ name }) => name).toSorted() },
     write: () => Promise.all(parts.map((part) => part.write())),
   };
 }

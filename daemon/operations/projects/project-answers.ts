@@ -20,6 +20,8 @@ export interface ProjectGround {
     };
     /** The enabled Compose profiles. Services without a profile are always included. Omitted if there are none. */
     readonly profiles?: readonly string[];
+    /** The remembered `--secret` and `--plain` flags, such as 'plain API_KEY'. Omitted if there are none. */
+    readonly secretChoices?: readonly string[];
     /** The image of each service without its tag, keyed by the service's name in the file. Omitted by older releases. */
     readonly images?: Readonly<Record<string, string>>;
     /** Whether files were uploaded to the cluster with the project. Omitted by older releases. */
@@ -27,6 +29,8 @@ export interface ProjectGround {
     /** The host that holds the project's lease. Omitted if the project has no lease or no host holds it. */
     readonly runsOn?: string;
   } | null;
+  /** The source of each secret that has a value and whose name starts with the project's. Omitted if there are none. */
+  readonly secrets?: Readonly<Record<string, string>>;
   readonly roles: readonly { readonly name: string; readonly hosts: readonly string[] }[];
   readonly hosts: readonly {
     readonly name: string;

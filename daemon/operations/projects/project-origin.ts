@@ -9,8 +9,9 @@ import {
   originLeaf,
   originOf,
   originPointer,
-  profilesOf,
+  namesIn,
   profilesPointer,
+  secretChoicesPointer,
 } from '../../../crdt/file/project-origin.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -30,17 +31,19 @@ export function originPuts(
     readonly source: string;
     readonly directory?: string | undefined;
     readonly profiles?: readonly string[] | undefined;
+    readonly secretChoices?: readonly string[] | undefined;
   },
   { after, puts }: { readonly after: EnvView; readonly puts: readonly LeafPut[] },
 ): readonly LeafPut[] {
   const storage = after.storage.get(project.source);
   if (storage === undefined) return [];
   const reader = overlay(node.reader(envDoc(node)), node.envView(), puts);
-  const { directory, profiles } = project;
+  const { directory, profiles, secretChoices } = project;
   const origin = directory === undefined ? null : originLeaf({ host: node.self.host, directory });
   const wanted: readonly (readonly [pointer: string, value: LeafValue | undefined])[] = [
     [originPointer, origin ?? undefined],
     [profilesPointer, profiles?.length === 0 ? null : profiles],
+    [secretChoicesPointer, secretChoices?.length === 0 ? null : secretChoices],
   ];
   return wanted.flatMap(([pointer, value]) => {
     if (value === undefined || equalLeaves(reader.leaf(storage.id, pointer), value)) return [];
@@ -53,11 +56,16 @@ export function originPuts(
 export function originRow(
   node: NodeApi,
   storage: Storage,
-): Pick<NonNullable<ProjectGround['project']>, 'origin' | 'profiles' | 'images'> {
+): Pick<NonNullable<ProjectGround['project']>, 'origin' | 'profiles' | 'secretChoices' | 'images'> {
   const { id } = storage;
   const reader = node.reader(envDoc(node));
-  const profiles = profilesOf(reader.leaf(id, profilesPointer));
-  const kept = { images: imagesOf(node, storage), ...(profiles.length === 0 ? {} : { profiles }) };
+  const profiles = namesIn(reader.leaf(id, profilesPointer));
+  const secretChoices = namesIn(reader.leaf(id, secretChoicesPointer));
+  const kept = {
+    images: imagesOf(node, storage),
+    ...(profiles.length === 0 ? {} : { profiles }),
+    ...(secretChoices.length === 0 ? {} : { secretChoices }),
+  };
   const origin = originOf(reader.leaf(id, originPointer));
   if (origin === null) return kept;
   const { host, directory } = origin;

@@ -69,6 +69,7 @@ export const projectOperations: readonly Operation[] = [
                 ...originRow(node, storage),
                 ...holderRow(node, storage),
               },
+        ...secretsRow(node, given.project),
         roles: roleRows(node).map(({ name, hosts: carriers }) => ({ name, hosts: carriers })),
         hosts: hosts.map((host) => ({
           name: host.name,
@@ -89,6 +90,13 @@ export const projectOperations: readonly Operation[] = [
     },
   }),
 ];
+
+function secretsRow(node: NodeApi, project: string): Pick<ProjectGround, 'secrets'> {
+  const secrets = [...node.envView().secrets.values()]
+    .filter(({ name, version }) => name.startsWith(`${project}.`) && version !== undefined)
+    .map(({ name, source }) => [name, source] as const);
+  return secrets.length === 0 ? {} : { secrets: Object.fromEntries(secrets) };
+}
 
 function lacksRow(
   lacks: readonly string[] | undefined,

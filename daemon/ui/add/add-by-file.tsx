@@ -145,7 +145,7 @@ function ComposeChoices({ refusal }: { readonly refusal: ApplyError | null }) {
   }, [refusal]);
   return (
     <details ref={element} open={isNeeded.current}>
-      <summary>Options: project, role, initial host</summary>
+      <summary>Options: project, role, initial host, secrets</summary>
       <div class="fields below">
         <Field
           label="Project"
@@ -174,8 +174,32 @@ function ComposeChoices({ refusal }: { readonly refusal: ApplyError | null }) {
           isOn={isEmpty.value !== ''}
           onChange={(isOn) => (isEmpty.value = isOn ? 'yes' : '')}
         />
+        <SecretChoices />
       </div>
     </details>
+  );
+}
+
+function SecretChoices() {
+  const { secret, plain, keepsSecrets } = fields();
+  return (
+    <>
+      <Field
+        label="Store as secrets"
+        hint="Names of variables to store as secrets, in addition to those that look like passwords"
+        text={secret}
+      />
+      <Field
+        label="Keep readable"
+        hint="Names of variables that only look like passwords"
+        text={plain}
+      />
+      <Check
+        word="Keep stored secrets if their values are missing here"
+        isOn={keepsSecrets.value !== ''}
+        onChange={(isOn) => (keepsSecrets.value = isOn ? 'yes' : '')}
+      />
+    </>
   );
 }
 

@@ -7,6 +7,9 @@ const fields: readonly (readonly [RegExp, string])[] = [
   [/`?--role(?: ROLE)?`?/g, '“Role”'],
   [/`?--(?:init|begin)-on(?: [A-Za-z0-9-]+)?`?/g, '“Initial host”'],
   [/`?--empty`?/g, '“Start empty”'],
+  [/`?--secret\b(?: NAME)?`?/g, '“Store as secrets”'],
+  [/`--plain [^`]+`|--plain/g, '“Keep readable”'],
+  [/`?--keep-secrets`?/g, '“Keep stored secrets”'],
   [/`?--overwrite`?/g, '“Overwrite changes”'],
   [/`?--prune`?/g, '“Remove missing objects”'],
 ];

@@ -50,6 +50,10 @@ export class ExtraFiles implements ProjectFiles {
     return bytes === undefined ? null : decodeLeniently(bytes);
   }
 
+  bytes(path: string): Uint8Array | null {
+    return this.#files.get(plain(path)) ?? null;
+  }
+
   /** Always returns null, because the browser does not know the Compose file's location on a host. */
   inside(): null {
     return null;

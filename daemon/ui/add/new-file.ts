@@ -31,8 +31,9 @@ export const notes = signal<readonly string[]>([]);
 export const problem = signal<string | null>(null);
 
 export function fields() {
+  const secret = draft(`${begin}secret`, '', withoutSecrets);
   return {
-    text: draft(`${begin}text`, '', withoutSecrets),
+    text: draft(`${begin}text`, '', (text) => withoutSecrets(text, namesIn(secret.value))),
     /** The file name, or '' for pasted text. */
     fileName: draft(`${begin}name`),
     source: draft(`${begin}source`),
@@ -40,7 +41,15 @@ export function fields() {
     role: draft(`${begin}role`),
     beginOn: draft(`${begin}begin on`),
     isEmpty: draft(`${begin}is empty`),
+    /** The names to store as secrets, and those to keep readable. */
+    secret,
+    plain: draft(`${begin}plain`, '', withoutSecrets),
+    keepsSecrets: draft(`${begin}keeps secrets`),
   };
+}
+
+function namesIn(text: string): readonly string[] {
+  return text.split(/[\s,]+/).filter((name) => name !== '');
 }
 
 export function forget(): void {
@@ -70,11 +79,17 @@ function sourceNow(): string {
 }
 
 function choicesNow(): Choices {
-  const { project, role, beginOn, isEmpty } = fields();
+  const { project, role, beginOn, isEmpty, secret, plain, keepsSecrets } = fields();
   const entered = Object.entries({ project, role, beginOn })
     .map(([name, { value }]) => [name, value.trim()] as const)
     .filter(([, text]) => text !== '');
-  return { ...Object.fromEntries(entered), ...(isEmpty.value === '' ? {} : { empty: true }) };
+  return {
+    ...Object.fromEntries(entered),
+    ...(isEmpty.value === '' ? {} : { empty: true }),
+    ...(keepsSecrets.value === '' ? {} : { keepSecrets: true }),
+    secret: namesIn(secret.value),
+    plain: namesIn(plain.value),
+  };
 }
 
 export function fileNow(): UploadedFile {

@@ -133,15 +133,15 @@ function PlanPreview({ looked, look }: PlanPreviewProps) {
   );
 }
 
-function hasNoChanges({ changes, more, pruned, plan, madeRole }: ApplyAnswer): boolean {
-  const steps = plan?.steps.length ?? 0;
+function hasNoChanges({ changes, more, pruned, plan, madeRole, secrets }: ApplyAnswer): boolean {
+  const steps = (plan?.steps.length ?? 0) + (secrets?.length ?? 0);
   return changes.length + more + pruned.length + steps === 0 && madeRole === undefined;
 }
 
 /** Returns the label of the Apply button. It counts changed fields if the plan has no steps. */
-function applyLabel({ plan, changes, more }: ApplyAnswer): string {
+function applyLabel({ plan, changes, more, secrets = [] }: ApplyAnswer): string {
   if (plan !== null && plan.steps.length > 0) return `Apply ${formatStepCount(plan)}`;
-  return `Apply ${count(changes.length + more, 'change')}`;
+  return `Apply ${count(changes.length + more + secrets.length, 'change')}`;
 }
 
 /** Shows warnings about parts of the file that cannot be applied as written. */
@@ -207,6 +207,7 @@ function notesOf(answer: ApplyAnswer): readonly string[] {
     ...(madeRole === undefined
       ? []
       : [`Role ${madeRole.name} will be created and assigned to ${madeRole.hosts.join(', ')}`]),
+    ...(answer.secrets ?? []).map((name) => `Secret ${name} will get a new value`),
     ...unused.map(({ path, service, instead }) =>
       service === undefined
         ? `${path} will no longer be used; its files are not deleted`

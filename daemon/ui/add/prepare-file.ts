@@ -30,6 +30,9 @@ export interface Choices {
   readonly role?: string;
   readonly beginOn?: string;
   readonly empty?: boolean;
+  readonly secret?: readonly string[];
+  readonly plain?: readonly string[];
+  readonly keepSecrets?: boolean;
 }
 
 /**
@@ -45,7 +48,8 @@ export async function prepareEditedFile(
   text: string,
 ): Promise<PreparedFile> {
   const file = { fileName: 'compose.yaml', beside: [], source: '', choices: { project } };
-  const before = await prepareFile({ ...file, text: was });
+  // The original text must convert to exactly what is applied, even if that includes readable passwords.
+  const before = await prepareFile({ ...file, text: was, choices: { project, plain: ['*'] } });
   const after = await prepareFile({ ...file, text });
   const known = new Set(before.notes);
   return {
@@ -74,10 +78,11 @@ export async function prepareFile(given: UploadedFile): Promise<PreparedFile> {
   };
   const file = { text, fileName, directory: '', isPipe: true, isChosen: true };
   const { params: read, project, notes, inFile, images } = await readProject(bringer, file);
-  const profiles = project?.profiles;
+  const { profiles, secretChoices } = project ?? {};
   const params = {
     ...read,
     ...(profiles === undefined ? {} : { profiles }),
+    ...(secretChoices === undefined ? {} : { secretChoices }),
     ...(images === undefined ? {} : await checkImages(images)),
   };
   const send = async (onProgress: (text: string) => void): Promise<void> => {

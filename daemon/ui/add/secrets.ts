@@ -1,9 +1,12 @@
+import { isSecretName, replacePasswords } from '../../../crdt/compose/secrets/guess.ts';
+
 /**
  * The placeholder that replaces secrets in saved form input, which is stored in the browser and passed in URLs. A value
  * is replaced if its name suggests a secret. Text that still contains the placeholder cannot be applied.
  */
 export const notKept = '<not-kept>';
 
+/** Matches more names than `isSecretName`, because a wrong guess only means typing a value again. */
 const secretName =
   /pass|pwd|secret|token|credential|private|cookie|salt|dsn|[a-z_.-]key$|(^|[_.-])(?:auth|jwt|psk|pw)([_.-]|$)/i;
 /** Matches a reference to a value defined elsewhere, such as `${DB_PASSWORD}` or `{{…}}`. */
@@ -14,20 +17,22 @@ interface Span {
   readonly to: number;
 }
 
-export function withoutSecrets(text: string): string {
+/** `named` lists more names whose values are secret. */
+export function withoutSecrets(text: string, named: readonly string[] = []): string {
   // Remove PEM private keys first. Other secrets are found by their variable name, which the lines of a key do not
   // have.
   const plain = text.replaceAll(
     /(-----BEGIN [A-Z ]*PRIVATE KEY-----)[\s\S]*?(-----END [A-Z ]*PRIVATE KEY-----|$)/g,
     `$1${notKept}$2`,
   );
-  const addresses = plain.replaceAll(
+  const passwords = replacePasswords(plain, (value) => (reference.test(value) ? value : notKept));
+  const addresses = passwords.replaceAll(
     /(:\/\/[^\s:/@]*:)([^\s/]+)(?=@)/g,
     (whole, head: string, value: string) => (reference.test(value) ? whole : head + notKept),
   );
   let kept = '';
   let at = 0;
-  for (const { from, to } of secretsIn(addresses)) {
+  for (const { from, to } of secretsIn(addresses, named)) {
     if (from < at) continue;
     kept += addresses.slice(at, from) + notKept;
     at = to;
@@ -68,10 +73,21 @@ const flagValue =
   /(?<![\w-])--?([A-Za-z][\w-]*)(?:["']?,)?["']?\s+(?:-\s+)?("(?!-)(?:[^"\\]|\\.)*"|'(?!-)[^']*'|[^\s"',-][^\s"',]*)/g;
 
 /** Returns the positions of the secrets in the text, in order. */
-function secretsIn(text: string): readonly Span[] {
+function secretsIn(text: string, names: readonly string[]): readonly Span[] {
+  // The `content` of an entry in a Compose file's top-level `secrets` section is a value, whatever the entry's name.
+  const section = /^secrets:.*(?:\n(?:[ \t#].*|\r?))*/m.exec(text);
+  const isContent = (name: string, at: number): boolean =>
+    name === 'content' &&
+    section !== null &&
+    at > section.index &&
+    at < section.index + section[0].length;
+  const isSecret = (name: string): boolean =>
+    secretName.test(name) ||
+    isSecretName(name) ||
+    names.some((one) => `.${one}`.endsWith(`.${name}`));
   const named = [...text.matchAll(namedValue)].flatMap(
     ({ 0: whole, 1: name = '', 2: sign = '', index }) => {
-      if (!secretName.test(name)) return [];
+      if (!isSecret(name) && !isContent(name, index)) return [];
       const from = index + whole.length;
       const begin = index + whole.indexOf(name);
       return [{ from, to: endOfValue(text, { from, index: begin, isPair: sign === '=' }) }];

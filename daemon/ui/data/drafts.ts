@@ -2,7 +2,7 @@
  * Saves form input on every keystroke, so that it survives a reload, an expired session or a switch to another host.
  * Secrets are never saved.
  */
-import { signal, type Signal } from '@preact/signals';
+import { effect, signal, type Signal } from '@preact/signals';
 import { saveToStorage as keepText } from './browser-storage.ts';
 
 const prefix = 'trellis.draft.';
@@ -23,7 +23,9 @@ export function draft(
   const found = known.get(name);
   if (found !== undefined) return found;
   const made = signal(sessionStorage.getItem(prefix + name) ?? initial);
-  made.subscribe((text) => {
+  // An effect also runs again when a signal that `keep` reads has changed.
+  effect(() => {
+    const text = made.value;
     if (text === initial) sessionStorage.removeItem(prefix + name);
     else keepText(sessionStorage, prefix + name, keep(text));
   });

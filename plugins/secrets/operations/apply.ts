@@ -6,6 +6,7 @@ import { objectIds } from '../../../daemon/operations/object-ids.ts';
 import type { ApplyValues } from '../../../daemon/operations/operation-hooks.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { decodeValue, prepareValues, type NewValue, type PreparedValues } from './new-values.ts';
+import { warningMark } from '../../../daemon/operations/wire.ts';
 
 export async function prepareApply(
   context: OperationContext,
@@ -39,6 +40,13 @@ export async function prepareApply(
     };
     return { secret, value };
   });
+  const isKnown = values.some(
+    ({ secret, value }) => secret.version !== undefined && value !== null,
+  );
+  if (isKnown && (context.caller.session === null || context.isViewer === true))
+    context.progress(
+      `${warningMark}changed values of secrets are not shown: run \`trellis login\` as an operator to compare them`,
+    );
   // Treating unknown values as new would restart services although nothing has changed.
   return await prepareValues(context, values, dryRun ? 'skip' : 'fail');
 }

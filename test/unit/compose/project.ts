@@ -20,6 +20,7 @@ export function read(text: string, more: Partial<ComposeInput> & { beside?: Besi
     mayMove: true,
     files: {
       text: (path) => beside[path] ?? null,
+      bytes: (path) => Buffer.from(beside[path] ?? '', 'latin1'),
       inside: (path) => (path.startsWith('/home/shop/') ? path.replace('/home/shop', '.') : null),
       kind: (path) => {
         if (Object.hasOwn(beside, `${path}/`)) return 'directory';
@@ -52,6 +53,7 @@ export function read(text: string, more: Partial<ComposeInput> & { beside?: Besi
       storage: undefined,
       builds: [],
       looks: {},
+      secrets: {} as Record<string, string | null>,
     };
   const file = JSON.parse(made.ok.text) as {
     services: Record<string, Record<string, unknown>>;
@@ -73,6 +75,12 @@ export function read(text: string, more: Partial<ComposeInput> & { beside?: Besi
     packed,
     builds: made.ok.images.builds,
     looks: Object.fromEntries(made.ok.images.looks),
+    secrets: Object.fromEntries(
+      [...made.ok.secrets.values].map(([name, bytes]) => [
+        name,
+        bytes && Buffer.from(bytes).toString('latin1'),
+      ]),
+    ),
   };
 }
 

@@ -23,6 +23,15 @@ test('keeps secrets in memory but never stores or exports them', () => {
   expect(JSON.stringify(sessionStorage)).not.toContain('hunter2');
 });
 
+test('removes a value from the stored draft as soon as the user names it as a secret', () => {
+  const names = draft('names');
+  const text = draft('text', '', (typed) => withoutSecrets(typed, [names.value]));
+  text.value = 'LICENSE: hunter2';
+  expect(exportDrafts().text).toContain('hunter2');
+  names.value = 'LICENSE';
+  expect(exportDrafts().text).not.toContain('hunter2');
+});
+
 test('exports a draft to another host, and removes it when it is discarded', () => {
   draft('new.name').value = 'mail';
   const left = exportDrafts().text;

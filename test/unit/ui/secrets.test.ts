@@ -56,6 +56,12 @@ test('restores the secrets on unchanged lines from the original text', () => {
   expect(restoreSecrets(typed, was)).toBe(`env:\n  A: 2\n  TOKEN: abc\n  NEW_TOKEN: ${x}\n`);
 });
 
+test("removes the contents of a Compose file's secrets, but not of its configs", () => {
+  const text = (value: string): string =>
+    `secrets:\n  pin:\n    content: ${value}\nconfigs:\n  ini:\n    content: a\nURL: db://u:${value}@db\n`;
+  expect(withoutSecrets(text('a/b'))).toBe(text(x));
+});
+
 // A quadratic implementation would exceed the test timeout on this input.
 test('processes a large file in linear time', () => {
   const key = 'f'.repeat(2_000_000);

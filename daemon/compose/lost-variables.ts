@@ -1,0 +1,89 @@
+/** Refuses to apply a Compose project if variables that had a value at the last apply are no longer set. */
+import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
+import type { ComposeProject } from '../../crdt/compose/read.ts';
+import { withoutProject } from '../../crdt/compose/secrets/project-secrets.ts';
+import { secretsUsedBy } from '../../crdt/compose/secrets/uses.ts';
+import type { Variables } from '../../crdt/compose/variables.ts';
+import type { Params } from '../cli/client.ts';
+import { ClusterError } from '../errors.ts';
+import type { DiffAnswer } from '../operations/desired/desired-answers.ts';
+import type { Desired } from './file-input.ts';
+import { secretsParam } from './project-secrets.ts';
+
+/** What a trial conversion overrides. */
+export interface Trial {
+  readonly variables?: Variables;
+  readonly files?: ProjectFiles;
+  /** More names to treat as if they were given with `--plain`. */
+  readonly plain?: readonly string[];
+}
+
+interface Checking {
+  readonly made: ComposeProject;
+  readonly applied: Desired;
+  readonly files: ProjectFiles;
+  readonly variables: Variables;
+  /** Converts the project again. Returns null if the result is invalid. */
+  read(trial: Trial): ComposeProject | null;
+  diff(params: Params): Promise<DiffAnswer>;
+}
+
+/** Throws CONFLICT. */
+export async function refuseLost(checking: Checking): Promise<void> {
+  const { made, applied, variables } = checking;
+  const { services } = applied;
+  const used = secretsUsedBy(services);
+  // A variable with a default is not reported as unset, but its default must not replace a stored secret.
+  const dropped = used
+    .filter((name) => name.startsWith(`${made.name}.`) && !made.secrets.values.has(name))
+    .map(withoutProject)
+    .filter((name) => /^\w+$/.test(name) && !Object.hasOwn(variables, name))
+    .filter((name) => !made.secrets.matched.has(name));
+  const unset = [...new Set([...made.unset, ...made.unpassed, ...dropped])];
+  if (unset.length === 0 || services === undefined) return;
+  const { filesWithout, lostValues } = await import('../../crdt/compose/lost-values.ts');
+  const files = filesWithout(checking.files);
+  // The placeholders for unset variables must stay visible, and so must all values if the applied ones are.
+  const plain = used.length === 0 ? ['*'] : unset;
+  const readWith = (tried: Variables): string | null =>
+    checking.read({ variables: tried, files, plain })?.text ?? null;
+  const lost = lostValues({ unset, services, readWith });
+  if (lost.length > 0)
+    throw lostError(
+      `variables that had a value when ${made.name} was last applied are not set`,
+      lost,
+      used.length > 0,
+    );
+  await refusePartlyLost({ ...checking, files }, used);
+}
+
+/** Handles a secret such as `Bearer ${KEY}`, whose reference looks the same with and without the variable. */
+async function refusePartlyLost(checking: Checking, used: readonly string[]): Promise<void> {
+  const { made, files } = checking;
+  const { values } = made.secrets;
+  if (made.unset.length === 0 || !used.some((name) => values.get(name) != null)) return;
+  const secrets = Object.fromEntries([...values.keys()].map((name) => [name, {}]));
+  const text = JSON.stringify({ apiVersion: 'trellis/v1', secrets });
+  const answer = await checking.diff({ source: made.name, text, ...secretsParam(made) });
+  const changed = (answer.secrets ?? []).filter((name) => used.includes(name));
+  const affected = new Set<string>();
+  const lost = (changed.length === 0 ? [] : made.unset).filter((variable) => {
+    const tried = checking.read({ variables: { [variable]: 'x' }, files })?.secrets.values;
+    const names = changed.filter(
+      (name) => tried?.has(name) === true && tried.get(name)?.length !== values.get(name)?.length,
+    );
+    for (const name of names) affected.add(name);
+    return names.length > 0;
+  });
+  if (lost.length === 0) return;
+  const reason = `the value of secret ${[...affected].join(', ')} would change, and uses variables that are not set`;
+  throw lostError(reason, lost, false);
+}
+
+function lostError(reason: string, lost: readonly string[], canKeep: boolean): ClusterError {
+  const keep = canKeep ? ', or keep the stored values of secrets with --keep-secrets' : '';
+  return new ClusterError('CONFLICT', {
+    reason: `${reason}: ${lost.join(', ')}`,
+    todo: `set ${lost.length === 1 ? 'it' : 'them'} in .env${keep}; write \`${lost[0]}=\` there if the value should be empty`,
+  });
+}
