@@ -1,5 +1,10 @@
 /** Prepares a value that an operator has entered. The CLI and the web UI share it, so that both store the same bytes. */
 
+const utf16Marks: Readonly<Record<string, string>> = {
+  '255,254': 'utf-16le',
+  '254,255': 'utf-16be',
+};
+
 /**
  * Removes what `echo` and editors add to a single line, and describes each change. Text with several lines is
  * unchanged, because formats such as SSH keys need their final line feed.
@@ -10,7 +15,7 @@ export function cleanValue(given: Uint8Array): {
   /** Set if the value starts or ends with a space, which may be a mistake. */
   readonly isPadded: boolean;
 } {
-  const encoding = { '255,254': 'utf-16le', '254,255': 'utf-16be' }[`${given[0]},${given[1]}`];
+  const encoding = utf16Marks[given.subarray(0, 2).join()];
   const text = new TextDecoder(encoding, { ignoreBOM: true }).decode(given);
   // The decoder turns bytes that are not text into U+FFFD.
   const [, mark, line, end] = /^(\uFEFF?)([^\r\n\0\uFFFD]*)((?:\r?\n)*)$/.exec(text) ?? [];

@@ -116,6 +116,25 @@ describe('on hosts', () => {
     expect(fs.readdirSync(dirname(path))).toEqual([]);
   });
 
+  test('waits for a secret without failing or confirming the plan, unless it has no value', async () => {
+    const path = join(directory, 'motd');
+    const [published, missing]: [unknown[], string[]] = [[], ['key']];
+    const secrets = { missing: () => missing, contentOf: () => Buffer.from('value') };
+    context = { ...context, secrets: secrets as never, publish: (fact) => published.push(fact) };
+    const running = await filesPlugin().start(context);
+    const follow = async (version: string) => {
+      const file = fileOf(version, { content: { secrets: [{ name: 'key', version }] } });
+      const view = { hostFiles: [{ ...file, path }], hostFilesPlan: version || 'first' };
+      await running.reconcile(view as never, new AbortController().signal);
+      return published.at(-1);
+    };
+    expect(await follow('')).toMatchObject({ faults: [{ todo: 'run `trellis secret put key`' }] });
+    expect(await follow('v1')).toMatchObject({ plan: '', faults: [] });
+    missing.pop();
+    expect(await follow('v1')).toMatchObject({ plan: 'v1', faults: [] });
+    expect(read(path)).toBe('value');
+  });
+
   test('neither overwrites nor removes a file that Trellis does not manage', async () => {
     const path = join(directory, 'motd');
     fs.writeFileSync(path, 'theirs');
