@@ -56,9 +56,10 @@ test.each([
   [
     ['history', ''],
     'undo',
-    ['service', 'host', 'role', 'storage', 'site', 'value', 'file', 'image', 'setting'],
+    ['service', 'host', 'role', 'storage', 'site', 'value', 'file', 'secret', 'image', 'setting'],
   ],
   [['history', 'image', ''], null, 'image'],
+  [['secret', 'put', ''], null, 'secret'],
   [['history', 'setting', ''], null, ['voters', 'frozen', 'autoApply', 'needs', 'window']],
   [['history', 'service', 'mail', ''], null, null],
   [['history', 'undo', ''], null, 'edit'],

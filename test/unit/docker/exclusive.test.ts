@@ -282,6 +282,7 @@ function unpreparedReason(
       view: () => view as DesiredView,
       seen: (instance) =>
         instance === db.instance ? { ...container('created'), isRunning: false } : null,
+      missingSecrets: () => [],
       faultOf: () => fault,
       failingMs: () => 0,
       onGates: () => undefined,
@@ -314,6 +315,7 @@ test('may postpone creating standby containers, but not those that this host mus
   const control = exclusive.control({
     view: () => ({ instances: [db] }) as unknown as DesiredView,
     seen: () => null,
+    missingSecrets: () => [],
     faultOf: () => null,
     failingMs: () => 0,
     onGates: () => undefined,
@@ -366,6 +368,7 @@ test('treats the other containers as ready after one has failed to be created fo
         view: () => ({ instances }) as unknown as DesiredView,
         seen: (instance) =>
           instance === db.instance ? { ...container('created'), isRunning: false } : null,
+        missingSecrets: () => [],
         faultOf: () => null,
         failingMs: (instance) =>
           typeof failingMs === 'number' ? failingMs : (failingMs[instance] ?? 0),

@@ -166,7 +166,7 @@ storage:
 
   test.each([
     ['FILE_INVALID', 'services: { site: { rolle: web, image: x, role: web } }', 'rolle'],
-    ['NOT_SUPPORTED', 'secrets: { data: {} }', 'line 3'],
+    ['NOT_SUPPORTED', 'storage: { data: { role: web, driver: external, path: /srv/x } }', 'line 3'],
     ['NOT_SUPPORTED', 'services: { db: { role: web, image: x, config: {} } }', 'config'],
   ])('fails with %s, names the field or line, and changes nothing', async (code, text, words) => {
     const before = heads();
@@ -220,9 +220,9 @@ storage:
   });
 
   test('names all unsupported fields at once', async () => {
-    const refused = apply(file('demo/site:1', '    config: {}\n    secrets: {}\n'));
+    const refused = apply(file('demo/site:1', '    config: {}\n    storage: {}\n'));
     await expect(refused).rejects.toThrow(
-      /^config inside a service, secrets is not supported yet; remove it from line 11, 12 of site.yaml/,
+      /^config inside a service, storage \(use follows\) is not supported yet; remove it from line 11, 12 of site.yaml/,
     );
   });
 

@@ -334,7 +334,7 @@ test.each(
     ],
     [withFile('{ template: "{{ .Name }} {{ title }}" }'), 'line 2: files.one.template'],
     [withFile('{ template: "{% include \'/etc/passwd\' %}" }'), 'there is no tag "include"'],
-    [withFile('{ template: "{{ secret.a }}" }'), 'NOT_SUPPORTED'],
+    [withFile('{ template: "{{ secret.a }}" }'), 'there is no secret named a'],
     [
       withFile('{ template: "{{ host.meta.dc }}" }'),
       'for h1, at template line 1: variable host.meta.dc is not defined',
@@ -359,7 +359,7 @@ test.each(
     [withFile('{ content: a }', ', reload: KILL'), 'must be HUP'],
     [withFile('{ content: a }').replace('file: one', 'file: onne'), 'did you mean one?'],
     [withFile('{ content: a }', ', env: { A: "{{config.b}}" }'), 'there is no value named b'],
-    ['config: { a: { secret: true, default: b } }', 'NOT_SUPPORTED'],
+    ['config: { a: { secret: true, default: b } }', 'is secret and cannot have a default'],
     ['config: { a: { default: 1 }, a.b: { default: 2 } }', 'cannot both exist'],
   ].map(([text = '', words = '']) => ({ text, words })),
 )('rejects an invalid file or value with the cause: $words', async ({ text, words }) => {

@@ -29,11 +29,15 @@ const internal = new Set([
   'lock/prepare',
   'operator/redeem',
   'project/ground',
+  'secret/compare',
+  'secret/store',
   'storage/look',
 ]);
 /** Flags that the CLI handles itself and does not send to the daemon. */
 const clientFlags = new Set([
   'file put --exact',
+  'secret put --exact',
+  'secret import --prefix',
   'passphrase-file',
   'new-passphrase-file',
   'key-file',
@@ -103,7 +107,7 @@ test('every flag and positional argument of a command is a parameter of its oper
     const given = [
       'env',
       ...flags.map((flag) => flag.param ?? camelCase(flag.name)),
-      ...(command.positionals ?? []).map((positional) => positional.param),
+      ...(command.positionals ?? []).flatMap(({ param, only }) => (only === 'cli' ? [] : param)),
     ];
     for (const param of given) expect(shape, command.words.join(' ')).toContain(param);
     const summary = command.summary.length;

@@ -113,17 +113,13 @@ services:
   });
 
   test('rejects each field that is not supported yet', () => {
-    const text = `${service(`    secrets: [ db ]
-    config: { a: b }
+    const text = `${service(`    config: { a: b }
     resources: { disk: 1Gi, network: 10Mbit }
     placement: { policy: least-load }
-    env: { B: "{{secret.db}}", C: "{{secret db}}" }
-`)}storage: { data: { role: web, driver: external, path: /srv/x } }\nsecrets: {}\n`;
+`)}storage: { data: { role: web, driver: external, path: /srv/x } }\n`;
     const errors = errorsOf(text);
     expect(errors.every((error) => error.includes('NOT_SUPPORTED'))).toBe(true);
-    expect(errors.map((error) => Number(error.split(' ')[0]))).toEqual([
-      6, 7, 8, 8, 9, 10, 10, 11, 12,
-    ]);
+    expect(errors.map((error) => Number(error.split(' ')[0]))).toEqual([6, 7, 7, 8, 9]);
   });
 
   test('parses exclusive services and storage', () => {

@@ -70,6 +70,7 @@ const prerequisites: Readonly<Record<string, string>> = {
   'services.placement': 'exclusive: true',
   'services.subnets': 'networks: { shop: [] }',
   'files.path': 'role: web',
+  'secrets.perHost': 'generate: 32',
   'files.role': 'path: /etc/one',
 };
 const needed: Readonly<Record<string, string>> = {
@@ -79,6 +80,7 @@ const needed: Readonly<Record<string, string>> = {
   ports: 'name: http, container: 80',
   dependsOn: 'service: db',
   'services.files': 'file: shop.ini, mount: /etc/shop.ini',
+  'services.secrets': 'secret: db-password',
   variants: 'when: { dc: west }',
 };
 
@@ -103,9 +105,9 @@ function mapWith(
 function fileWith(field: FieldReference): string {
   const [section = '', ...names] = field.path.split('.');
   const above = names.length === 1 ? section : (names[0] ?? '');
-  let value = mapWith(field.path.startsWith('services.files.') ? 'services.files' : above, field);
+  let value = mapWith(/^services\.(files|secrets)(?=\.)/.exec(field.path)?.[0] ?? above, field);
   if (names.length > 1) {
-    const isList = ['ports', 'dependsOn', 'files', 'variants'].includes(above);
+    const isList = ['ports', 'dependsOn', 'files', 'secrets', 'variants'].includes(above);
     const example = `${above}: ${isList ? `[${value}]` : value}`;
     value = mapWith(section, { name: above, example });
   }
@@ -116,6 +118,7 @@ services: { db: { role: web, image: demo/db:1, ports: [{ name: sql, container: 5
 storage: { ${section === 'storage' ? `one: ${value}` : others} }
 config: { ${section === 'config' ? `one: ${value}` : ''} }
 files: { shop.ini: ${section === 'files' ? value : '{ content: text }'} }
+secrets: { db-password: ${section === 'secrets' ? value : '{}'} }
 `;
 }
 
