@@ -85,9 +85,9 @@ export async function readProject(
   const file = { fileName: texts.first.fileName, directory: given.directory };
   const reader = new Reader(client, texts, file);
   const requested = requestedProfiles(client, texts.variables);
+  const keepFrom = await reader.keepSecrets();
   // The file is read twice: first to get the project name for querying the cluster, and then with the cluster's
   // response.
-  const keepFrom = await reader.keepSecrets();
   const named = reader.first(requested ?? []);
   const { name } = named;
   const info = await fetchProjectInfo(client, named);

@@ -83,7 +83,7 @@ function secretsIn(text: string, names: readonly string[]): readonly Span[] {
     at < section.index + section[0].length;
   const isSecret = (name: string): boolean =>
     secretName.test(name) ||
-    isSecretName(name) ||
+    (name !== 'key' && isSecretName(name)) ||
     names.some((one) => `.${one}`.endsWith(`.${name}`));
   const named = [...text.matchAll(namedValue)].flatMap(
     ({ 0: whole, 1: name = '', 2: sign = '', index }) => {
