@@ -3,7 +3,6 @@ import { ClusterError } from '../errors.ts';
 
 /** Command names that are reserved but not implemented yet. */
 export const reservedCommands: readonly string[] = [
-  'host ack',
   'recommend',
   'service move',
   'service split',

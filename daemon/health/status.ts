@@ -13,6 +13,8 @@ import { runText } from '../operations/services/health-classes.ts';
 import { monitoringCommands as commands } from '../cli/commands/monitoring.ts';
 import { handle } from '../operations/handle.ts';
 import { keyOf, type Problem } from './problem.ts';
+import { isAdvisory } from './checks.ts';
+import { awaitsApproval } from '../operations/planning/planning.ts';
 
 export const statusOperations: readonly Operation[] = [
   // `all` and `redundancy` affect only the CLI's text output. The response is always complete.
@@ -110,7 +112,9 @@ export function differencesIn(seen: Situation): readonly Difference[] {
   const services = seen.services.map(({ row }) => row);
   // A lost quorum matters only if there are exclusive services that need it.
   const lacksQuorum = seen.exclusive.length > 0 && quorum.mode !== 'none' && !quorum.hasQuorum;
-  const stalePlan = 'the configuration has changed since the last plan: see `trellis plan`';
+  const stalePlan = awaitsApproval(seen.world.node)
+    ? "saved changes await a second operator's approval: see `trellis plan`"
+    : 'the configuration has changed since the last plan: see `trellis plan`';
   return [
     ...services
       .filter((row) => !isServiceHealthy(row))
@@ -140,6 +144,7 @@ export function differencesIn(seen: Situation): readonly Difference[] {
     // acknowledged.
     ...seen.alerts
       .filter((alert) => alert.acknowledged === null && alert.kind !== serviceAlertKind)
+      .filter(({ kind }) => !isAdvisory(kind))
       .map(({ id, text, todo }) => about('alert', id, `alert ${id}: ${text}; ${todo}`)),
     ...(seen.planIsStale ? [about('plan', env, stalePlan)] : []),
   ];

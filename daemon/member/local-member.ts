@@ -89,6 +89,7 @@ export class LocalMember {
   readonly sessionWatch: SessionWatch;
   readonly addresses: PeerAddresses;
   readonly ownFact: LocalHostFact;
+  readonly bootId = readBootId();
   /** The cluster's CA certificate in PEM format. */
   readonly caPem: string;
   readonly #options: LocalMemberOptions;
@@ -110,7 +111,7 @@ export class LocalMember {
       knownOf: (ended) => this.node.replica.knownOf(ended),
     });
     this.node.start();
-    const bootId = readBootId();
+    const { bootId } = this;
     this.ownFact = this.#createHostFact(bootId);
     const authority = this.#authority();
     this.sessionWatch = new SessionWatch({ clock, isOver: (session) => this.#isOver(session) });

@@ -70,7 +70,7 @@ export const monitoringCommands = section('looking', {
   status: command({
     summary: 'Compare the cluster with its desired state',
     about:
-      'Exits with code 1 if anything is wrong: missing instances, dead hosts, conflicts, configuration problems, exclusive services without a lease holder, or unacknowledged alerts.',
+      'Exits with code 1 if anything is wrong: missing instances, dead hosts, conflicts, configuration problems, exclusive services without a lease holder, or unacknowledged alerts other than a plain reboot.',
     ...reads,
     flags: [
       {

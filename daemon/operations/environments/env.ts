@@ -6,16 +6,9 @@ import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
-import {
-  formatWindows,
-  unknownZoneMessage,
-  parseWindows,
-  zonesOf,
-} from '../../../crdt/window-text.ts';
 import { ClusterError } from '../../errors.ts';
 import { majorityOf } from '../../lease/model.ts';
 import type { RemovedHost, NodeApi } from '../../node-api.ts';
-import { isTimeZone } from '../../time-zones.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { findHost, idPrefixCharsMin, runOn } from '../find-host.ts';
 import { nodeOf } from '../member-access.ts';
@@ -31,12 +24,15 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { envMembers } from '../../exclusive/members.ts';
+import { approvalSetting } from '../planning/approval-commands.ts';
+import { parseWindowSetting } from './window-setting.ts';
 
 const coreKeys = ['voters', 'frozen', 'auto-apply', 'level', 'window'] as const;
-const pluginSettings = new Map(
-  operationHooks.flatMap((hooks) => Object.entries(hooks.settings ?? {})),
-);
-const keys = [...coreKeys, ...pluginSettings.keys()];
+const otherSettings = new Map([
+  ['approval', approvalSetting],
+  ...operationHooks.flatMap((hooks) => Object.entries(hooks.settings ?? {})),
+]);
+const keys = [...coreKeys, ...otherSettings.keys()];
 const valueWordsMax = 200;
 
 const setParams = {
@@ -88,7 +84,7 @@ function envDetails(world: LeaseWorld): EnvDetails {
   const names = quorum.voters.map(({ host }) => host);
   const lost = lostMajority(world, null);
   const settings = Object.fromEntries(
-    [...pluginSettings].flatMap(([key, setting]) => {
+    [...otherSettings].flatMap(([key, setting]) => {
       const value = setting.show(view);
       return value === undefined ? [] : [[key, value]];
     }),
@@ -121,7 +117,7 @@ async function set(
     throw new ClusterError('INVALID', {
       reason: `${key} requires a value: see \`trellis help env set\``,
     });
-  const setting = pluginSettings.get(key);
+  const setting = otherSettings.get(key);
   if (setting !== undefined) return setting.set(context, given, value);
   const message = `environment ${node.env}: ${key} ${value.join(' ')}`;
   const { put, warnings = [] } = putOf(node, key as (typeof coreKeys)[number], value);
@@ -176,18 +172,6 @@ function putOf(
     case 'window':
       return { put: put('window', parseWindowSetting(value.join(' '))) };
   }
-}
-
-/** Parses and normalizes a maintenance window. Returns null for 'off'. */
-function parseWindowSetting(text: string): string | null {
-  if (text === 'off') return null;
-  const spans = parseWindows(text);
-  const unknownZone = zonesOf(text).find((zone) => !isTimeZone(zone));
-  if ('fault' in spans)
-    throw new ClusterError('INVALID', { reason: `window ${spans.fault}; use 'off' for no window` });
-  if (unknownZone !== undefined)
-    throw new ClusterError('INVALID', { reason: unknownZoneMessage(unknownZone) });
-  return formatWindows(spans);
 }
 
 function oneOf(key: string, value: readonly string[], choices: readonly string[]): string {

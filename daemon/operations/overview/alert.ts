@@ -16,6 +16,7 @@ import { handle, type ParamsOf } from '../handle.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { onlyMatch } from '../only-match.ts';
+import { operationHooks } from '../../../plugins/generated/hooks.ts';
 
 const messageCharsMax = 200;
 
@@ -73,6 +74,7 @@ async function acknowledge(
       value: [Math.max(at, newestMs), session.operator, ...hashes],
     }));
   const acknowledged = chosen.map(({ id }) => id);
+  puts.push(...operationHooks.flatMap((hooks) => hooks.acknowledge?.(context, acknowledged) ?? []));
   if (puts.length === 0) return { hash: null, changed: 0, acknowledged };
   const message = `acknowledge ${acknowledged.join(', ')}`.slice(0, messageCharsMax);
   return { ...(await editDocument(context, { message, puts })), acknowledged };

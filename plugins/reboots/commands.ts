@@ -1,0 +1,24 @@
+/** The command that acknowledges a host's reboots and alarms. */
+import { command, section, typed } from '../../daemon/cli/command.ts';
+import { changes, editFlags, hostArg } from '../../daemon/cli/flags.ts';
+import { editedText } from '../../daemon/cli/views/parts.ts';
+import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+
+export default section('hosts', {
+  'host ack': command({
+    summary: "Acknowledge a host's reboots, and let it receive secrets again",
+    about:
+      'Resets the count of unexpected reboots and enables a disabled host. After a refused boot or a change of hardware, it accepts the machine that now uses ' +
+      "the host's key, so first make sure that the machine is yours. It also accepts a host that joined with `invite --hold`.",
+    ...changes,
+    positionals: [hostArg],
+    flags: editFlags,
+    examples: ['trellis host ack h2', 'trellis host ack h2 --dry-run'],
+    answer: typed<EditAnswer>(),
+    view: (data, { style, params }) => {
+      const { plan = [], hash } = data;
+      if (plan.length === 0) return `nothing to acknowledge for ${String(params['host'])}`;
+      return [...plan, ...(hash === null ? [] : [editedText(data, style)])].join('\n');
+    },
+  }),
+});

@@ -1,0 +1,42 @@
+/** Reports reboots, and adds `env set release` and `env set reboots`. */
+import { ClusterError } from '../../daemon/errors.ts';
+import { parseWindowSetting } from '../../daemon/operations/environments/window-setting.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import { acknowledgeAlerts } from './acknowledge.ts';
+import { hostNotes, rebootChecks } from './problems.ts';
+import { releasePointer, windowPointer } from './schema.ts';
+
+function setter(
+  key: string,
+  pointer: string,
+  parse: (text: string) => string | null,
+): EnvSetting['set'] {
+  return (context, options, words) => {
+    const text = words.join(' ');
+    const message = `environment ${nodeOf(context, options).env}: ${key} ${text}`;
+    const puts = [{ object: 'settings' as const, pointer, value: parse(text) }];
+    return editAndPlan(context, { ...options, noPlan: true }, { message, puts });
+  };
+}
+
+function parseRelease(text: string): string | null {
+  if (text === 'once' || text === 'ask') return text;
+  if (text === 'auto') return null;
+  const reason = `release must be auto, once or ask, not ${JSON.stringify(text)}`;
+  throw new ClusterError('INVALID', { reason });
+}
+
+export default defineHooks({
+  checks: rebootChecks,
+  hostNotes,
+  acknowledge: acknowledgeAlerts,
+  settings: {
+    release: { set: setter('release', releasePointer, parseRelease), show: (view) => view.release },
+    reboots: {
+      set: setter('reboots', windowPointer, parseWindowSetting),
+      show: (view) => view.rebootWindow,
+    },
+  },
+});

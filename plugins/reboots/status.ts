@@ -1,0 +1,124 @@
+/** Derives each host's reboots and alarms from the configuration and the ledgers that the witnesses publish. */
+import { z } from 'zod';
+import { firstLevel } from '../../crdt/levels.ts';
+import { memoized } from '../../crdt/memoized.ts';
+import type { EnvView, HostView } from '../../crdt/model.ts';
+import type { PlanInputs } from '../../crdt/plan.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { secretsOfHost } from '../../daemon/plan/files/host-secrets.ts';
+import { ackSchema, entriesSchema, noAck } from './protocol/records.ts';
+import { standingOf, type Policy, type Report, type Standing } from './protocol/rules.ts';
+import { rebootsLevel } from './schema.ts';
+
+export const bootsTopic = 'boots';
+
+const factSchema = z.object({
+  v: z.literal(1),
+  /** The publishing host's current boot key, even if that was refused. */
+  key: z.string(),
+  entries: entriesSchema,
+});
+
+export type BootsFact = z.infer<typeof factSchema>;
+
+/**
+ * - `off`: the environment's feature level is too low.
+ * - `local`: there are no secrets, so each host only reports its own reboots.
+ * - `observed`: the voters record boots, but accept all of them.
+ * - `enforced`: secrets are released only to a boot that a quorum has accepted.
+ */
+export type Mode = 'off' | 'local' | 'observed' | 'enforced';
+
+export interface BootStatus extends Standing {
+  readonly host: HostView;
+  readonly policy: Policy;
+  readonly reports: readonly (Report & { readonly witness: string })[];
+  readonly currentKey: string | null;
+}
+
+const isVolatile = (secret: { readonly isVolatile?: boolean }): boolean =>
+  secret.isVolatile === true;
+const declaresVolatile = memoized((view: EnvView) => [...view.secrets.values()].some(isVolatile));
+const plansVolatile = memoized((inputs: PlanInputs) => inputs.secrets?.some(isVolatile) === true);
+
+export function modeOf(node: NodeApi): Mode {
+  const [view, inputs] = [node.envView(), node.committedPlan()?.inputs];
+  if ((view.needs ?? firstLevel) < rebootsLevel) return 'off';
+  if (view.secrets.size === 0 && (inputs?.secrets ?? []).length === 0) return 'local';
+  const isWanted =
+    view.release !== undefined ||
+    declaresVolatile(view) ||
+    (inputs !== undefined && plansVolatile(inputs));
+  // A single host has nobody to ask, and every reboot already needs an operator's login.
+  return isWanted && envMembers(node).length > 1 ? 'enforced' : 'observed';
+}
+
+const parseFact = memoized((value: object) => factSchema.safeParse(value).data ?? null);
+const parseAck = memoized((leaf: readonly unknown[]) => ackSchema.safeParse(leaf[0]).data ?? noAck);
+
+/** The node replaces its list of hosts after every change, so the list serves as the key of the cache. */
+const known = new WeakMap<object, ReadonlyMap<string, BootStatus>>();
+
+/** Returns the status of the hosts about which some witness has published an entry, by host ID. */
+export function bootStatuses(node: NodeApi): ReadonlyMap<string, BootStatus> {
+  const hosts = node.hosts();
+  const statuses = known.get(hosts) ?? collect(node);
+  known.set(hosts, statuses);
+  return statuses;
+}
+
+export function bootStatus(node: NodeApi, host: HostView): BootStatus {
+  return bootStatuses(node).get(host.id) ?? statusOf(node, host, [], null);
+}
+
+function collect(node: NodeApi): ReadonlyMap<string, BootStatus> {
+  const published = node.facts(bootsTopic);
+  const members = published.length === 0 ? [] : envMembers(node);
+  const ids = new Map(members.map((host) => [host.node, host.id as string]));
+  const facts = new Map(
+    published.flatMap(({ owner, value }) => {
+      const witness = ids.get(owner);
+      const fact = typeof value === 'object' && value !== null ? parseFact(value) : null;
+      return witness === undefined || fact === null ? [] : [[witness, fact] as const];
+    }),
+  );
+  const all = [...facts].flatMap(([witness, { entries }]) =>
+    Object.entries(entries).map(([id, entry]) => ({ id, witness, isOwn: id === witness, entry })),
+  );
+  const byHost = Map.groupBy(all, ({ id }) => id);
+  const mode = modeOf(node);
+  return new Map(
+    members.flatMap((host) => {
+      const reports = byHost.get(host.id);
+      const key = facts.get(host.id)?.key ?? null;
+      return reports === undefined ? [] : [[host.id, statusOf(node, host, reports, key, mode)]];
+    }),
+  );
+}
+
+function statusOf(
+  node: NodeApi,
+  host: HostView,
+  reports: BootStatus['reports'],
+  currentKey: string | null,
+  mode = modeOf(node),
+): BootStatus {
+  const [view, inputs] = [node.envView(), node.committedPlan()?.inputs];
+  const [settings, ack] = [view.hosts.get(host.id), view.rebootAcks?.[host.id]];
+  const policy: Policy = {
+    isEnforced: mode === 'enforced',
+    isAsking: view.release === 'ask',
+    hasVolatileSecrets:
+      mode !== 'local' && inputs !== undefined && secretsOfHost(inputs, host.id).some(isVolatile),
+    drainedBoot: settings?.isDrained === true ? (settings.drain?.boot ?? null) : null,
+    ack: Array.isArray(ack) ? parseAck(ack) : noAck,
+  };
+  return { ...standingOf(reports, policy), host, policy, reports, currentKey };
+}
+
+/** Whether disabled hosts are drained. If many are disabled, a power failure is the likely cause, and none is. */
+export function drainsDisabledHosts(node: NodeApi): boolean {
+  const disabled = [...bootStatuses(node).values()].filter((one) => one.withheld === 'disabled');
+  return disabled.length <= Math.max(1, envMembers(node).length / 3);
+}

@@ -1,0 +1,57 @@
+/** Describes reboots and refused boots to operators. */
+import { count } from '../../crdt/listed.ts';
+import { isoOf } from '../../daemon/operations/format-time.ts';
+import type { Alarm, Reboot } from './protocol/records.ts';
+import type { Standing } from './protocol/rules.ts';
+
+export function formatTime(wallMs: number): string {
+  return `${isoOf(wallMs).slice(0, 19).replace('T', ' ')} UTC`;
+}
+
+export function rebootText({ atMs, isClean }: Reboot): string {
+  return `at ${formatTime(atMs)} ${isClean ? 'after' : 'without'} a clean shutdown`;
+}
+
+export function problemText(name: string, reason: Alarm['reason']): string {
+  return {
+    'second-key': `${name} requested its secrets a second time without rebooting`,
+    'older-boot': `${name} requested its secrets with an outdated boot, so it was restored from a snapshot or runs twice`,
+    'other-network': `${name} rebooted in another network`,
+  }[reason];
+}
+
+/** Explains why a host gets no secrets, and what the operator should do. Returns null if nothing is withheld. */
+export function withheldText(
+  name: string,
+  { withheld, alarm, reboots }: Standing,
+): { readonly text: string; readonly todo: string } | null {
+  const ack = `run \`trellis host ack ${name}\``;
+  const last = reboots.at(-1);
+  if (alarm !== null) {
+    const cause = {
+      'second-key': `/run/trellis was wiped on ${name}`,
+      'older-boot': `you restored ${name} and no other copy is running`,
+      'other-network': `you moved ${name}`,
+    }[alarm.reason];
+    return {
+      text: `${problemText(name, alarm.reason)} (${formatTime(alarm.atMs)}); nothing was released`,
+      todo: `if ${cause}, ${ack}; otherwise run \`trellis host remove ${name} --force\` and reinstall it`,
+    };
+  }
+  if (withheld === 'disabled' && last !== undefined)
+    return {
+      text: `${name} is disabled and gets no secrets after ${count(reboots.length, 'unexpected reboot')}, most recently ${rebootText(last)}`,
+      todo: `${ack} if the cause is known`,
+    };
+  if (withheld === null) return null;
+  return {
+    text: `${name} has rebooted and gets no secrets until an operator approves, because \`release\` is \`ask\``,
+    todo: `${ack} to release them`,
+  };
+}
+
+/** Like `withheldText`, as one sentence. */
+export function refusalText(name: string, standing: Standing): string | null {
+  const words = withheldText(name, standing);
+  return words === null ? null : `${words.text}: ${words.todo}`;
+}
