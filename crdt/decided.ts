@@ -5,6 +5,7 @@
  */
 import { compareText, encode } from './codec.ts';
 import type { Placement, PlanInputs } from './plan.ts';
+import { hex, type Hash } from './ids.ts';
 
 const transientKeys = ['v', 'env', 'hosts', 'files', 'previous', 'voters'] as const;
 type TransientKey = (typeof transientKeys)[number];
@@ -36,6 +37,23 @@ export function lastingChanges({
   return changes.map(
     ({ isBack: _back, refusal: _why, isDone: _done, isNow: _now, ...change }) => change,
   );
+}
+
+/**
+ * Hashes everything that two operators must agree on, including the versions that rollouts may return to. Round and
+ * rollout numbers are left out, because they are assigned when the plan is committed.
+ */
+export function approvalHash(inputs: PlanInputs, sha256: (bytes: Uint8Array) => Uint8Array): Hash {
+  const decided = {
+    ...decidedOf(inputs),
+    changes: (inputs.changes ?? []).map((change) => ({ ...change, number: 0 })),
+    approval: inputs.approval === undefined ? 0 : 1,
+  };
+  const parts = Object.keys(decided)
+    .toSorted(compareText)
+    .map((name) => [name, partsOf(decided, name)])
+    .filter(([, text]) => text !== '');
+  return hex(sha256(encode(parts))) as Hash;
 }
 
 function partsOf(of: DecidedInputs, name: string): string {

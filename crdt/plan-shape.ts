@@ -91,6 +91,7 @@ const inputs = z.looseObject({
   changes: z.array(change).optional(),
   files: z.array(files).optional(),
   lacking: texts.optional(),
+  approval: count.optional(),
   voters: texts.optional(),
   hosts: z.array(host),
   images: z.array(image).optional(),

@@ -76,6 +76,11 @@ export interface PlanInputs extends ObjectLists {
    */
   // Do not reword the messages in `lacking`: hosts on older releases compare their text when they validate a plan.
   readonly lacking?: readonly string[];
+  /**
+   * Set if changing this configuration takes two operators. It is the round in which they approved it (see
+   * `approval.ts`), or 0 while the setting itself awaits approval. Not included in the hash of the plan's inputs.
+   */
+  readonly approval?: number;
 }
 
 export interface ServiceChange {

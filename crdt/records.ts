@@ -213,6 +213,20 @@ export const envelopeSchema = z.looseObject({
   change: anyBytes,
   message: z.string().max(500),
   source: z.string().max(200).optional(),
+  /** See `ApprovalMark`. A mark that this release cannot read is ignored. */
+  approval: z
+    .union([
+      z.object({
+        action: z.literal('request'),
+        decision: z.string().max(64),
+        round: z.number().int().min(1),
+        isOn: z.boolean(),
+      }),
+      z.object({ action: z.literal('approve'), request: z.string().max(64) }),
+      z.object({ action: z.literal('withdraw') }),
+    ])
+    .optional()
+    .catch(undefined),
   /** The author's wall clock time. For display only. */
   at: wallMs,
 });

@@ -12,6 +12,7 @@ import { isWindowText } from './window-text.ts';
 import type { ImageEntry } from './objects.ts';
 import type { PluginSettings } from './plugin-schema.ts';
 import { pluginSchemas } from '../plugins/generated/schema.ts';
+import { approvalPointer } from './approval.ts';
 
 export interface Settings extends PluginSettings {
   /** The settings of each host, sorted by host ID. */
@@ -27,6 +28,7 @@ export interface Settings extends PluginSettings {
   readonly isFrozen: boolean;
   readonly needs?: number;
   readonly window?: string;
+  readonly approval?: 'plans';
 }
 
 const votersMax = 7;
@@ -89,6 +91,7 @@ export function readSettings(leaves: ReadonlyMap<string, LeafValue>): Settings {
     ...(Object.assign({}, ...ofPlugins) as PluginSettings),
     ...(needs === firstLevel ? {} : { needs }),
     ...(window === undefined ? {} : { window }),
+    ...(leaves.get(approvalPointer) === 'plans' && { approval: 'plans' as const }),
   };
   return { hosts, images, numbers, addresses, autoApply, voters, isFrozen, ...more };
 }

@@ -13,6 +13,7 @@ import type { Grants, Holder } from './plan/leases/leases.ts';
 import type { Damage } from './ports.ts';
 import type { ClusterError } from './errors.ts';
 import type { Problem } from './health/problem.ts';
+import type { ApprovalRequest } from '../crdt/approval.ts';
 
 export interface EditReceipt {
   /** The hash that identifies the edit, or null if nothing had to change. */
@@ -162,6 +163,21 @@ export interface CommittedPlan {
   readonly isAccepted: boolean;
 }
 
+/** The state of approval by a second operator in this host's environment. */
+export interface Approvals {
+  /** The round that a new request belongs to. */
+  readonly round: number;
+  /** The requests of that round that are still open, with the edit that carries each and the name of its author. */
+  readonly requests: readonly (ApprovalRequest & {
+    readonly edit: Hash;
+    readonly operator: string;
+  })[];
+  /** The names of the operators who may approve plans, sorted. */
+  readonly operators: readonly string[];
+  /** The edits since the active plan was approved. Each is listed after those that it builds on. */
+  readonly edits: readonly PastEdit[];
+}
+
 /** Which hosts have received an edit or a plan. */
 export interface Propagation {
   readonly hash: Hash;
@@ -186,6 +202,8 @@ export interface HypotheticalCluster {
   readonly view: EnvView;
   /** The host to leave out, or null to keep all members. */
   readonly without: HostId | null;
+  /** Set to plan the configuration of the active plan, leaving out changes that have only been saved. */
+  readonly keepsConfiguration?: boolean;
 }
 
 /** A host that has left the cluster or was removed from it. */
@@ -253,6 +271,7 @@ export interface NodeApi {
   /** Returns the planner's inputs for the current cluster, or for a hypothetical one if `supposed` is given. */
   planInputs(supposed?: HypotheticalCluster): PlanInputs;
   committedPlan(): CommittedPlan | null;
+  approvals(): Approvals;
   /**
    * Whether other hosts create deployment plans with a newer release than this host runs. If so, this host commits no
    * plans automatically, and may be unable to commit any.

@@ -5,7 +5,7 @@
 import type { Container } from '../crdt/document/document.ts';
 import type { ClusterId, HostId, NodeId, SessionId } from '../crdt/ids.ts';
 import { knownLevel } from '../crdt/levels.ts';
-import { AccessProblems } from './health/alerts/access-problems.ts';
+import { AccessProblems, bypassKind } from './health/alerts/access-problems.ts';
 import type { Config } from './config.ts';
 import { storageFilesOf } from './exclusive/storage-facts.ts';
 import { Exclusions } from './member/exclusion.ts';
@@ -32,6 +32,7 @@ import { TickScheduler } from './tick-scheduler.ts';
 import type { SignedBytes } from '../crdt/records.ts';
 import type { DesiredView } from '../plugins/api.ts';
 import { hostNames } from './host-names.ts';
+import { approvalState } from './replication/plans/approvals.ts';
 
 export interface NodeOptions {
   readonly clusterId: ClusterId;
@@ -231,8 +232,11 @@ export class TrellisNode implements NodeApi {
 
   planInputs: NodeApi['planInputs'] = (supposed) => {
     if (supposed === undefined) return this.#planning.inputs();
-    return this.#planning.inputsOf(supposed.view, this.#hostList.viewsIf(supposed));
+    const { view, keepsConfiguration } = supposed;
+    return this.#planning.inputsOf(view, this.#hostList.viewsIf(supposed), keepsConfiguration);
   };
+  approvals: NodeApi['approvals'] = () =>
+    approvalState(this.replica, this.env, this.committedPlan()?.inputs.approval);
   committedPlan: NodeApi['committedPlan'] = () =>
     this.replica.plans.current(this.env)?.committed ?? null;
   isBehind: NodeApi['isBehind'] = () => {
@@ -252,7 +256,10 @@ export class TrellisNode implements NodeApi {
       this.facts(eventsTopic),
       (owner) => this.replica.roster.memberEver(owner)?.host ?? null,
     );
-  emit: NodeApi['emit'] = (event) => this.#eventLog.emit(event);
+  emit: NodeApi['emit'] = (event) => {
+    this.#eventLog.emit(event);
+    if (event.kind === bypassKind) this.#access.noteBypass(event, this.#nowMs());
+  };
   damages: NodeApi['damages'] = () => this.replica.journal.damages();
   onChange: NodeApi['onChange'] = (handle) => this.#turns.onChange(handle);
 

@@ -4,6 +4,7 @@
  * stored.
  */
 import type { ObjectId } from '../ids.ts';
+import type { ApprovalMark } from '../approval.ts';
 
 /** The value of one configuration field. Lists are atomic: two concurrently written lists conflict and are never merged. */
 export type LeafValue = null | boolean | number | string | readonly unknown[];
@@ -36,6 +37,8 @@ export interface Edit {
    * change.
    */
   readonly picks?: readonly string[];
+  /** Set if the edit requests, approves or withdraws a plan. */
+  readonly approval?: ApprovalMark;
 }
 
 /** Reads the fields of the configuration document as of one point in time. An absent field reads as null. */

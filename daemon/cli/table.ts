@@ -17,12 +17,14 @@ import { leaseCommands } from './commands/leases.ts';
 import { monitoringCommands, toolCommands } from './commands/monitoring.ts';
 import { operatorCommands } from './commands/operators.ts';
 import { serviceCommands } from './commands/services.ts';
+import { approvalCommands } from './commands/approval.ts';
 
 export const commands = cliCommands(
   clusterCommands,
   operatorCommands,
   hostCommands,
   desiredCommands,
+  approvalCommands,
   adviceCommands,
   serviceCommands,
   containerCommands,

@@ -41,6 +41,7 @@ import { statusOperations } from '../health/status.ts';
 import type { HostTools } from './tools.ts';
 import { volumeOperations } from './images/volume.ts';
 import { daemonPlugins } from '../../plugins/generated/daemon.ts';
+import { approvalOperations } from './planning/approval-commands.ts';
 
 export interface OperationsDeps extends InviteDeps, OperatorDeps, DisplayDeps {
   readonly tools: HostTools;
@@ -58,6 +59,7 @@ export function allOperations(deps: OperationsDeps): readonly Operation[] {
     ...roleOperations,
     ...applyOperations,
     ...adviceOperations,
+    ...approvalOperations,
     ...projectOperations,
     ...projectServiceOperations,
     ...fileOperations,

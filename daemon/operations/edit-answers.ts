@@ -7,6 +7,7 @@ import type { PlannedService } from '../plan/explain/planned-services.ts';
 import type { Interruption } from '../plan/explain/interruptions.ts';
 import type { ApplyNotes } from './desired/apply-answers.ts';
 import type { Recommendation } from '../plan/explain/advice.ts';
+import type { LeafValue } from '../../crdt/document/leaves.ts';
 
 /** The response of every operation that changes the configuration. */
 export interface EditAnswer {
@@ -48,6 +49,32 @@ export interface PlanAnswer extends Partial<ApplyNotes> {
   readonly interrupts: readonly Interruption[];
   /** A one-line summary for users: how many instances are created or recreated, and which services have downtime. */
   readonly summary: string;
+  /** Set by `plan` if the saved changes need a second operator's approval. */
+  readonly approval?: PendingApproval;
+}
+
+export interface PendingApproval {
+  /** The ID to pass to `plan approve` or `plan withdraw`. */
+  readonly id: string;
+  /** The operators who have signed the plan. If there are none, it needs two approvals. */
+  readonly signedBy: readonly string[];
+  /** The operators who can give the next approval. */
+  readonly approvers: readonly string[];
+  readonly changes: readonly PendingChange[];
+  /** The number of changes left out because the list is too long. */
+  readonly more: number;
+}
+
+/** A field that differs from the active plan, with the operator who changed it and when. */
+export interface PendingChange {
+  readonly object: string;
+  readonly field: string;
+  readonly from: LeafValue;
+  readonly to: LeafValue;
+  /** Set if the values are hidden from a viewer, because they may contain a password. */
+  readonly isHidden?: true;
+  readonly operator: string;
+  readonly at: string;
 }
 
 export interface AdviceAnswer {

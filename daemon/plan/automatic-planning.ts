@@ -57,7 +57,11 @@ export class AutomaticPlanning {
   evaluate(committed: CommittedPlan | null, nowMs: number): void {
     this.dueMs = Number.POSITIVE_INFINITY;
     this.#rebalancing.noteHosts(nowMs);
-    if (committed === null || this.#options.envView().autoApply === 'off') return;
+    if (committed === null) return;
+    const { autoApply, approval } = this.#options.envView();
+    const needsApproval = (committed.inputs.approval ?? approval) !== undefined;
+    // An unapproved plan is always replaced, because hosts that have just joined may be following it.
+    if (autoApply === 'off' && !(needsApproval && this.#options.isRefusing())) return;
     if (this.#options.isBehind()) return;
     // Normally only the holder of the planner lease plans automatically. A host that has rejected a newer plan may do
     // so too, because it alone knows that hosts now follow different plans.
@@ -84,8 +88,12 @@ export class AutomaticPlanning {
       return;
     }
     this.#isDone = true;
-    const decided = isMergePending ? this.#planner.desired() : decidedOf(committed.inputs);
-    const inputs = this.#planner.inputsFor(this.#withoutConflictingRollouts(decided));
+    // Saved changes are never merged into a plan while they need approval.
+    const isMerging = isMergePending && !needsApproval;
+    const decided = isMerging
+      ? this.#withoutConflictingRollouts(this.#planner.desired())
+      : decidedOf(committed.inputs);
+    const inputs = this.#planner.inputsFor(decided);
     // A host merely going down or coming back needs no new plan: plans keep instances assigned to dead hosts, and
     // failover works without one.
     const proposal = { inputs, plan: this.#planner.compute(inputs) };
@@ -97,9 +105,11 @@ export class AutomaticPlanning {
     this.#options.emit({
       kind: 'plan.automatic',
       severity: 'info',
-      text: isMergePending
+      text: isMerging
         ? 'committed a plan that merges concurrent changes by several operators'
-        : 'committed a new plan because hosts changed',
+        : isMergePending
+          ? 'committed the approved configuration again because another plan competed with it'
+          : 'committed a new plan because hosts changed',
       details: { planEpoch: planEpoch ?? 0 },
     });
     // Schedule a retry in case the commit fails, for example on a full disk. A successful commit changes the plan,

@@ -49,6 +49,7 @@ export function decidedInputs(view: EnvView, committed: DecidedInputs | null): D
     images: imagesOf(services, view),
     numbers,
     ...lacking,
+    ...(view.approval === undefined ? {} : { approval: committed?.approval ?? 0 }),
   };
   return withPartsOf<DecidedInputs>(decided, committed);
 }
@@ -62,6 +63,7 @@ const lists = new Set([
   'numbers',
   'images',
   'lacking',
+  'approval',
   ...objectKinds.map((kind) => tableOf(kind).section),
 ]);
 

@@ -216,15 +216,17 @@ export class Planning {
   }
 
   /** Builds plan inputs from the current desired state and hosts, with the committed placements as the starting point. */
-  inputs(): PlanInputs {
-    return this.#withFiles({ ...this.desired(), ...this.#observedInputs() });
+  inputs(decided = this.desired()): PlanInputs {
+    return this.#withFiles({ ...decided, ...this.#observedInputs() });
   }
 
-  /** Builds hypothetical plan inputs for the given desired state and members. */
-  inputsOf(view: EnvView, members: readonly HostView[]): PlanInputs {
+  /** Builds hypothetical plan inputs for the given desired state and members; see `HypotheticalCluster`. */
+  inputsOf(view: EnvView, members: readonly HostView[], keepsConfiguration = false): PlanInputs {
+    const active = keepsConfiguration ? this.#options.committed() : null;
+    const decided = active === null ? undefined : decidedOf(active.inputs);
     const kept = this.kept.among(members);
     const supposed = { envView: () => view, hosts: () => members, kept };
-    return new Planning({ ...this.#options, ...supposed }, this.#rolling).inputs();
+    return new Planning({ ...this.#options, ...supposed }, this.#rolling).inputs(decided);
   }
 
   #withFiles(inputs: PlanInputs): PlanInputs {

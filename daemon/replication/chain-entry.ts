@@ -6,6 +6,7 @@ import type { DecodedChange } from '../../crdt/document/document.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
 import type { Opened, SignedBytes } from '../../crdt/records.ts';
 import type { DocName } from '../node-api.ts';
+import type { ApprovalMark } from '../../crdt/approval.ts';
 
 /**
  * A signed configuration change that this host has accepted. The decoded change is not stored; it is decoded from
@@ -23,6 +24,7 @@ export interface Entry {
   readonly opCount: number;
   readonly message: string;
   readonly source: string | null;
+  readonly approval?: ApprovalMark;
   readonly atWallMs: number;
 }
 
@@ -46,6 +48,7 @@ export function entryOf(opened: Opened<'envelope'>, hash: Hash, index: ChangeInd
     ...index,
     message: record.message,
     source: record.source ?? null,
+    ...(record.approval === undefined ? {} : { approval: record.approval }),
     atWallMs: record.at,
   };
 }

@@ -147,6 +147,7 @@ export class Documents {
       change: made.change,
       message: options.edit.message,
       ...(options.edit.source === undefined ? {} : { source: options.edit.source }),
+      ...(options.edit.approval === undefined ? {} : { approval: options.edit.approval }),
       at: Math.max(0, Math.round(options.wallMs)),
     };
     const signed = seal(record, options.sign);

@@ -35,6 +35,7 @@ import { Sync, type Rumor } from './sync.ts';
 import { Equivocations } from './access/equivocations.ts';
 import type { Message, PushMessage } from './wire.ts';
 import { partitionValid } from './access/revoked-edits.ts';
+import { approvalsIn } from './plans/approvals.ts';
 
 export class Replica {
   readonly roster: Roster;
@@ -293,6 +294,7 @@ export class Replica {
       compute: (inputs) => options.computePlan(inputs),
       desired: (env) => options.desired(env),
       areHosts: (env, hosts) => options.areHosts(env, hosts),
+      approved: (env) => approvalsIn(this, env).at(-1),
       level: options.level,
       levelOf: (env) => levelOfEnv(this.documents, env),
       hasHeads: (heads) => this.documents.hasHeads(heads),

@@ -7,9 +7,10 @@ import { launch, pageOf, settled } from './browser.ts';
 import { changingWorld } from './changing.ts';
 import { hostile, smallWorld } from './small.ts';
 import { squeezed } from './squeezed.ts';
-import { changingViews, views } from './views.ts';
+import { changingViews, views, approvingViews } from './views.ts';
 import type { View } from './views.ts';
 import type { PageWorld } from './world.ts';
+import { approvingWorld } from './approving.ts';
 
 let browser: Browser;
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
@@ -62,6 +63,7 @@ interface Scene {
 describe.each<Scene>([
   { name: 'a cluster with problems', make: smallWorld, shown: views },
   { name: 'a cluster with rollouts', make: changingWorld, shown: changingViews },
+  { name: 'a cluster that requires approval', make: approvingWorld, shown: approvingViews },
 ])('every view of $name', ({ make, shown }) => {
   let world: PageWorld;
   let base: string;

@@ -191,6 +191,10 @@ export const changingViews: readonly View[] = [
   { name: 'secrets', path: 'secrets' },
 ];
 
+export const approvingViews: readonly View[] = [
+  { name: 'approval', path: 'changes', isHostile: true },
+];
+
 /** Connection failure states. They disrupt the cluster, so they must come after all other views. */
 export const failureViews: readonly (View & {
   begin(world: PageWorld, page: Page): Promise<void>;

@@ -5,6 +5,7 @@
  */
 const journeys = ['quick/everyday', 'quick/host-dies', 'quick/partition'];
 const leases = [
+  'clones',
   'exclusive',
   'exclusive-transition',
   'exclusive-changes',
@@ -67,7 +68,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'bootstrap/sample': ['guides', 'quick/readme-tour'],
   'daemon/api': ['hostile', 'web-ui-failures', 'web-ui-first-steps', ...commands],
   'plugins/sites/certificates': ['certificates', 'credentials'],
-  'daemon/cli': commands,
+  'daemon/cli': ['approval', ...commands],
   'crdt/compose': ['bare-debian.guest', ...compose, 'quick/readme-tour'],
   'crdt/privileges': ['privileges', 'files', ...compose],
   'daemon/compose': ['bare-debian.guest', ...compose, 'quick/readme-tour'],
@@ -79,6 +80,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'daemon/lease': [...journeys, ...leases],
   'plugins/sites/host': ['certificates', 'guides', 'site-options', 'sites', 'systemd'],
   'plugins/accounts': ['accounts'],
+  'plugins/clones': ['clones'],
   'plugins/inventory': ['commands'],
   'plugins/names/host': [
     'addresses',

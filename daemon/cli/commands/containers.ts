@@ -129,6 +129,12 @@ const execContextFlags = [
     min: 1,
     max: 4_096,
   },
+  {
+    name: 'override',
+    kind: 'boolean',
+    summary: 'Run although the environment requires approval; this raises an alarm',
+    isOptional: true,
+  },
 ] as const;
 const terminalSize = { kind: 'integer', min: 1, max: 10_000, only: 'api' } as const;
 const execFlags = [

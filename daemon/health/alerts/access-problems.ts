@@ -1,11 +1,15 @@
 /**
- * Tracks access problems that raise alerts: signatures made after a login was revoked, and operators who removed each
- * other.
+ * Tracks access problems that raise alerts: signatures made after a login was revoked, operators who removed each
+ * other, and actions that get around approval by a second operator.
  */
 import type { Roster } from '../../replication/access/roster.ts';
 import type { Problem } from '../problem.ts';
+import type { EventEntry } from '../../node-api.ts';
 
-/** How long the alert stays active after a signature from a revoked login was seen. */
+/** The kind of event, and of the alert that it raises, for an action that gets around a second operator's approval. */
+export const bypassKind = 'approval-bypass';
+
+/** How long an alert stays active after the signature or action that caused it. */
 const rememberedMs = 24 * 3_600_000;
 const subjectsMax = 32;
 
@@ -25,9 +29,19 @@ export class AccessProblems {
       `if ${operator} was working on ${from} while it was disconnected, log in again and repeat the change`,
       `otherwise the login's keys were stolen: ${this.#lockoutCommands(operator, from)}`,
     ].join('; ');
-    this.#late.delete(subject);
-    this.#late.set(subject, {
-      problem: { code: 'late-signature', severity: 'alarm', subject, objects: [], text, todo },
+    this.#remember({ code: 'late-signature', subject, text, todo }, nowMs);
+  }
+
+  /** Records an event of the kind `bypassKind`. Its details must have a `subject`. */
+  noteBypass({ text, details }: Pick<EventEntry, 'text' | 'details'>, nowMs: number): void {
+    const todo = 'check that this was agreed, then acknowledge it with `trellis alert ack`';
+    this.#remember({ code: bypassKind, subject: String(details?.['subject']), text, todo }, nowMs);
+  }
+
+  #remember(found: Omit<Problem, 'severity' | 'objects'>, nowMs: number): void {
+    this.#late.delete(found.subject);
+    this.#late.set(found.subject, {
+      problem: { ...found, severity: 'alarm', objects: [] },
       atMs: nowMs,
     });
     const oldest = this.#late.keys().next();

@@ -25,6 +25,7 @@ const coreRules: Readonly<Record<string, AlertRules>> = {
   // A guard process that has just started has not yet tested whether it can freeze containers through their cgroup.
   'gate-fault': { holdMs: 5_000, isLocal: true },
   'voter-forgot': { isLocal: true },
+  'approval-bypass': { isLocal: true },
   'all-failed': { holdMs: 5_000 },
   'stale-guard-version': { holdMs: 60_000, isLocal: true },
   // A daemon that has just started has not received the versions of the other hosts yet.

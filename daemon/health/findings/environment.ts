@@ -12,6 +12,7 @@ import { votersOf, quorumAdvice } from '../../operations/environments/quorum.ts'
 import { holderOf } from '../../operations/leases/lease-view.ts';
 import { noteKind } from './kinds.ts';
 import { isoOf } from '../../operations/format-time.ts';
+import { awaitsApproval } from '../../operations/planning/planning.ts';
 
 export function voterFindings(seen: Situation, causes: Causes): Draft[] {
   const { quorum, exclusive, env, unheldStorage } = seen;
@@ -101,13 +102,21 @@ export function planFindings(seen: Situation, causes: Causes): Draft[] {
   if (!planIsStale) return [];
   const services = causes.of('plan').map(({ name }) => name);
   const waiting = `${count(steps, 'step is', 'steps are')} waiting to be applied`;
+  const objects = [...objectRefs('plan', [env]), ...objectRefs('service', services)];
+  const common = { kind: 'plan', rank: ranks.plans, subject: 'plan', objects };
+  if (awaitsApproval(seen.world.node))
+    return [
+      {
+        ...common,
+        id: `approval-pending:${env}`,
+        text: "saved changes await a second operator's approval",
+        todo: 'review them with `trellis plan`, then run the `trellis plan approve` command that it prints',
+      },
+    ];
   return [
     {
+      ...common,
       id: `plan-waiting:${env}`,
-      kind: 'plan',
-      rank: ranks.plans,
-      subject: 'plan',
-      objects: [...objectRefs('plan', [env]), ...objectRefs('service', services)],
       text: steps === 0 ? 'the new configuration cannot be placed on any host yet' : waiting,
       todo: 'run `trellis plan` to see the steps and how to apply them',
     },

@@ -57,6 +57,7 @@ const settings: Readonly<Partial<Record<string, (to: LeafValue) => string | null
     `the environment is at feature level ${String(to ?? 1)}: hosts must run a release that supports it`,
   frozen: (to) =>
     `leases are ${to === true ? 'frozen: automatic failover is disabled' : 'no longer frozen'}`,
+  approval: (to) => `plans ${to === null ? 'no longer need' : 'need'} a second operator's approval`,
   autoApply: (to) =>
     to === 'off' ? 'all plans must be applied manually' : 'safe plans are applied automatically',
   window: (to) =>

@@ -74,11 +74,11 @@ function isVisibleChange({ object, pointer, value, before }: PastChange): boolea
 
 /**
  * Whether a field is internal bookkeeping: the name index, port numbers, addresses, or the marker of a resolved
- * conflict.
+ * conflict or of an approval.
  */
 export function isInternal(field: Field): boolean {
   const { object, pointer } = field;
-  const isOwn = object === 'settings' && /^\/(numbers|addresses|exposed)\//.test(pointer);
+  const isOwn = object === 'settings' && /^\/(numbers|addresses|exposed|approvals)\//.test(pointer);
   return object === 'names' || isOwn || isPick(field);
 }
 
@@ -108,7 +108,7 @@ const hidden = '(hidden)';
 /** Matches metadata fields, whose names are chosen by users. */
 const metadata = /^\/(hosts\/[^/]+\/meta|placement\/where)\//;
 const setting =
-  /^\/((hosts|images|exposed|numbers|addresses|acks)\/.*|autoApply|voters|frozen|needs|window)$/s;
+  /^\/((hosts|images|exposed|numbers|addresses|acks)\/.*|approval|autoApply|voters|frozen|needs|window)$/s;
 
 /**
  * Whether the history hides a value. Every viewer of this host can read the history, so like the audit log it hides

@@ -19,6 +19,7 @@ import { activeRollouts, unrecoverableFailure } from '../services/rollout-progre
 import type { RowCache } from '../row-cache.ts';
 import { evaluateInstance, evaluateWaiting, type AwaitedFiles } from '../services/conditions.ts';
 import { awaitedSecrets } from '../services/awaited-secrets.ts';
+import { reportedServices } from '../services/reported-services.ts';
 
 export function hostFactOf(node: NodeApi, host: HostView): HostFact | null {
   return (node.fact('host', host.node)?.value as HostFact | undefined) ?? null;
@@ -152,7 +153,7 @@ interface InstanceFilter {
  */
 export function instanceRows(node: NodeApi, filter: InstanceFilter): InstanceRow[] {
   const exclusive = exclusiveServices(node);
-  const { services } = node.envView();
+  const services = reportedServices(node);
   const { memory } = filter;
   const idle = idleServices(node);
   const turns = rolloutSlots(node);
@@ -199,7 +200,7 @@ function idleServices(node: NodeApi): ReadonlySet<string> {
   const idle = new Set(running.filter(isIdle).map(({ service }) => service));
   if (idle.size === 0) return idle;
   const open = new Set(running.filter((one) => !isIdle(one)).map(({ service }) => service));
-  const { services } = node.envView();
+  const services = reportedServices(node);
   return new Set(
     [...idle].filter((name) => {
       const service = services.get(name);
@@ -243,7 +244,7 @@ function rowsOfHost(
   host: HostView,
   { exclusive, filter, idle, turns }: RowInputs,
 ): readonly InstanceRow[] {
-  const { services } = node.envView();
+  const services = reportedServices(node);
   const { instances, ageMs, atMs } = instancesOf(node, host);
   const closed = closedPorts(node, host);
   return instances.flatMap((fact) => {

@@ -39,6 +39,7 @@ import type {
 import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { runtimeOf } from '../images/image.ts';
+import { isApprovalOn, reportBypass } from '../planning/approval.ts';
 
 /** Maximum number of instances whose output is followed at once. */
 const followedMax = 256;
@@ -383,6 +384,9 @@ async function localExec(
   given: ExecParams,
 ): Promise<ExecAnswer> {
   const { node, runtime, fact } = localInstance(context, instance);
+  if (isApprovalOn(node) && given.override !== true)
+    throw new ClusterError('OVERRIDE_NEEDED', { env: node.env });
+  reportBypass(context, `ran a command in ${instance}`);
   const { io, result } = ioOf(context);
   const session = await runtime.exec(fact.containerId, {
     command: given.cmd,

@@ -24,14 +24,15 @@ const views = new WeakMap<readonly LeafPut[], { before: EnvView; after: EnvView 
 
 /**
  * Returns the planner's inputs after the field writes in `puts`. `without` is a host that is removed as part of the
- * same change.
+ * same change. For `keepsConfiguration`, see `HypotheticalCluster`.
  */
 export function inputsAfter(
   node: NodeApi,
   puts: readonly LeafPut[],
   without: HostId | null = null,
+  keepsConfiguration = false,
 ): PlanInputs {
-  return node.planInputs({ view: viewAfter(node, puts), without });
+  return node.planInputs({ view: viewAfter(node, puts), without, keepsConfiguration });
 }
 
 /**

@@ -7,7 +7,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import { listedIn, objectKinds } from '../../../crdt/kinds/kinds.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import type { Placement, Plan, PlanInputs, PlanStep } from '../../../crdt/plan.ts';
+import type { Placement, Plan, PlanInputs, PlanStep, Planned } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { ClusterError } from '../../errors.ts';
 import type { CommittedPlan, DocName, NodeApi } from '../../node-api.ts';
@@ -43,6 +43,8 @@ import { withDelays, adjustStepsForLeases, leftUnserved } from './live-steps.ts'
 import type { OperationContext } from '../operation.ts';
 import { inputsAfter, viewAfter } from './plan-after.ts';
 import { stepLines } from './format-steps.ts';
+import { isApprovalOn, isFreeze, needsApproval, requestApproval } from './approval.ts';
+import { decidedOf, isSameDecision } from '../../../crdt/decided.ts';
 
 const planIdChars = 12;
 
@@ -175,6 +177,7 @@ function outcomeOf(
 }
 
 function isWorthPlanning(inputs: PlanInputs): boolean {
+  if (inputs.approval !== undefined) return true;
   return objectKinds.some((kind) => kind !== 'role' && listedIn(inputs, kind).length > 0);
 }
 
@@ -187,9 +190,9 @@ function isSameSituation(a: PlanInputs, b: PlanInputs): boolean {
 }
 
 function situationOf(inputs: PlanInputs): readonly unknown[] {
-  const { hosts, numbers, images = [] } = inputs;
+  const { hosts, numbers, images = [], approval = null } = inputs;
   const lasting = hosts.map((host) => ({ ...host, isAlive: undefined }));
-  return [...objectKinds.map((kind) => listedIn(inputs, kind)), lasting, numbers, images];
+  return [...objectKinds.map((kind) => listedIn(inputs, kind)), lasting, numbers, images, approval];
 }
 
 function isSamePlaces(a: readonly Placement[], b: readonly Placement[]): boolean {
@@ -215,6 +218,7 @@ interface Waiting {
   readonly hosts: string;
   readonly inputs: PlanInputs;
   readonly steps: number;
+  readonly awaitsApproval: boolean;
 }
 
 const waiting = new WeakMap<NodeApi, Waiting>();
@@ -242,17 +246,35 @@ export function stepsWaiting(node: NodeApi): number {
     isSameSituation(known.inputs, inputs);
   const isCommitted = committed !== null && isSameSituation(committed.inputs, inputs);
   const steps = isKnown ? known.steps : isCommitted ? 0 : stepCount(node, inputs);
-  waiting.set(node, { view, committed, hosts, inputs, steps });
+  const isUnapproved = steps > 0 && needsApproval(node, inputs);
+  waiting.set(node, { view, committed, hosts, inputs, steps, awaitsApproval: isUnapproved });
   return steps;
+}
+
+/** Whether saved changes await a second operator's approval. Cached like `stepsWaiting`. */
+export function awaitsApproval(node: NodeApi): boolean {
+  return stepsWaiting(node) > 0 && waiting.get(node)?.awaitsApproval === true;
 }
 
 function stepCount(node: NodeApi, inputs: PlanInputs): number {
   const objects = plannedObjects(node.committedPlan()?.inputs ?? null, inputs);
-  return outcomeOf(node, inputs).steps.length + objects.length;
+  const steps = outcomeOf(node, inputs).steps.length + objects.length;
+  // A change needs approval even if it affects no instance.
+  return steps === 0 && needsApproval(node, inputs) ? 1 : steps;
 }
 
-/** Makes a computed plan the active one. Fails with the same errors as `NodeApi.commitPlan`. */
-export function commit(context: OperationContext, proposal: Proposal): Promise<string> {
+/**
+ * Makes a computed plan the active one. Fails with the same errors as `NodeApi.commitPlan`, or with APPROVAL_NEEDED, so
+ * that no command waits for a plan that hosts would not follow.
+ */
+export async function commit(context: OperationContext, proposal: Proposal): Promise<string> {
+  if (needsApproval(nodeOf(context), proposal.inputs))
+    throw await requestApproval(context, proposal.inputs);
+  return await commitApproved(context, proposal);
+}
+
+/** Commits a plan that has been approved or needs no approval. */
+export function commitApproved(context: OperationContext, proposal: Planned): Promise<string> {
   const node = nodeOf(context);
   const session = sessionOf(context, 'committing a plan');
   const { inputs, plan } = proposal;
@@ -272,8 +294,9 @@ export function proposePresent(
   node: NodeApi,
   atOnce: readonly string[] = [],
   moves?: RequestedMoves,
+  keepsConfiguration = false,
 ): Proposal {
-  const present = node.planInputs();
+  const present = keepsConfiguration ? inputsAfter(node, [], null, true) : node.planInputs();
   const inputs = moves?.into(present) ?? present;
   const hurried = replacedAtOnce(inputs, atOnce);
   const proposal = propose(node, hurried, { asked: moves?.reason });
@@ -283,10 +306,10 @@ export function proposePresent(
 /** Plans the current state and commits the plan if it changes anything. */
 async function planAndCommit(
   context: OperationContext,
-  { atOnce, moves }: Pick<EditOptions, 'atOnce' | 'moves'>,
+  { atOnce, moves, keepsConfiguration }: ProposalOptions,
 ): Promise<PlanAnswer> {
   const node = nodeOf(context);
-  const proposal = proposePresent(node, atOnce, moves);
+  const proposal = proposePresent(node, atOnce, moves, keepsConfiguration);
   const answer = withNewWarnings(node, proposal);
   if (proposal.isNews) await commit(context, proposal);
   return answer;
@@ -296,9 +319,9 @@ async function planAndCommit(
 export function proposeAfter(
   node: NodeApi,
   puts: readonly LeafPut[],
-  { without, atOnce = [], moves }: Pick<EditOptions, 'without' | 'atOnce' | 'moves'> = {},
+  { without, atOnce = [], moves, keepsConfiguration }: ProposalOptions = {},
 ): Proposal {
-  const inputs = inputsAfter(node, puts, without);
+  const inputs = inputsAfter(node, puts, without, keepsConfiguration);
   const whatIf = { view: viewAfter(node, puts), asked: moves?.reason };
   return propose(node, replacedAtOnce(moves?.into(inputs) ?? inputs, atOnce), whatIf);
 }
@@ -344,6 +367,28 @@ export interface EditOptions {
   /** Services whose instances are replaced on all hosts at once instead of in a rolling update. */
   readonly atOnce?: readonly string[] | undefined;
   readonly moves?: RequestedMoves | undefined;
+  /** Set if the command is done only once its fields are in the active plan, even if they were saved earlier. */
+  readonly changesPlan?: boolean;
+}
+
+interface ProposalOptions extends Pick<EditOptions, 'without' | 'atOnce' | 'moves'> {
+  readonly keepsConfiguration?: boolean;
+}
+
+/**
+ * Whether an edit that needs no approval, such as a drain, must be planned without the changes that await approval. Call
+ * it before writing the edit.
+ */
+function leavesPendingOut(
+  node: NodeApi,
+  { changesPlan }: Pick<EditOptions, 'changesPlan'>,
+  puts: readonly LeafPut[],
+): boolean {
+  if (changesPlan === true || !(isApprovalOn(node) || node.envView().approval)) return false;
+  return (
+    puts.every((put) => put.object === 'settings' || isFreeze(put)) &&
+    isSameDecision(decidedOf(node.planInputs()), decidedOf(inputsAfter(node, puts)))
+  );
 }
 
 /**
@@ -352,12 +397,13 @@ export interface EditOptions {
  */
 export function refuseUnseen(
   node: NodeApi,
-  options: Pick<EditOptions, 'seenPlan' | 'dryRun' | 'without' | 'moves'>,
+  options: Pick<EditOptions, 'seenPlan' | 'dryRun' | 'without' | 'moves' | 'changesPlan'>,
   puts: readonly LeafPut[],
 ): void {
   const { seenPlan, dryRun, without, moves } = options;
   if (seenPlan === undefined || dryRun === true) return;
-  refuseOtherPlan(seenPlan, proposeAfter(node, puts, { without, moves }));
+  const keepsConfiguration = leavesPendingOut(node, options, puts);
+  refuseOtherPlan(seenPlan, proposeAfter(node, puts, { without, moves, keepsConfiguration }));
 }
 
 /** Throws STALE if the newly computed plan is not the one that the user saw. */
@@ -383,13 +429,14 @@ export async function editAndPlan(
   const before = node.committedPlan()?.plan ?? null;
   const isPlanned = options.noPlan !== true && (doc === undefined || doc === envDoc(node));
   if (isPlanned) refuseUnseen(node, options, edit.puts);
+  const how = { ...options, keepsConfiguration: leavesPendingOut(node, options, edit.puts) };
   const { hash, changed } = dryRun
     ? tryDocument(context, edit, doc)
     : await editDocument(context, edit, doc);
   const plan = (): PlanAnswer | Promise<PlanAnswer> =>
     dryRun
-      ? withNewWarnings(node, proposeAfter(node, edit.puts, options))
-      : planAndCommit(context, options);
+      ? withNewWarnings(node, proposeAfter(node, edit.puts, how))
+      : planAndCommit(context, how);
   const planned = isPlanned ? await plan() : null;
   const words = planned === null ? [] : stepLines(planned, before);
   const answer = {

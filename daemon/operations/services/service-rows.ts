@@ -25,6 +25,7 @@ import {
 } from './conditions.ts';
 import type { ServiceStatus } from './service-status.ts';
 import { envMembers } from '../../exclusive/members.ts';
+import { reportedServices } from './reported-services.ts';
 
 /**
  * Returns the status of every service. Callers that already have the instance rows can pass them. If a cache (`memory`)
@@ -48,7 +49,7 @@ export function serviceStatuses(
   const restored = restoredImages(node);
   // If this host cannot reach a majority of the hosts, it cannot know which exclusive services the others are running.
   const isLargerPart = reachesMajority(node);
-  const statuses = [...node.envView().services.values()]
+  const statuses = [...reportedServices(node).values()]
     .map((service) => {
       const placed = placements.get(service.name) ?? [];
       const isPlanned = planned.has(service.id);

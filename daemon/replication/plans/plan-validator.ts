@@ -2,19 +2,26 @@
  * Decides whether a deployment plan may be adopted. A plan signed by an admin is always accepted, and one signed by
  * another operator is accepted unless it grants root-level access to hosts. A plan that a host created automatically is
  * accepted only if its operator-controlled inputs (services, roles, port numbers) match the previous plan or the
- * current configuration, its host list matches the local one, and this host computes the same placements.
+ * current configuration, its host list matches the local one, and this host computes the same placements. If the
+ * environment requires approval, every plan must pass `isApproved` as well.
  */
 import { encode, equalBytes } from '../../../crdt/codec.ts';
-import { isSameDecision, isSamePlacements, decidedOf } from '../../../crdt/decided.ts';
+import {
+  isSameDecision,
+  isSamePlacements,
+  decidedOf,
+  approvalHash,
+} from '../../../crdt/decided.ts';
 import type { DecidedInputs } from '../../../crdt/decided.ts';
 import { hex, type ClusterId, type Hash, type NodeId, type SessionId } from '../../../crdt/ids.ts';
 import { privilegesLevel } from '../../../crdt/levels.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import type { Plan, PlanHost, PlanInputs, ServiceChange } from '../../../crdt/plan.ts';
+import type { Plan, PlanHost, PlanInputs, ServiceChange, Planned } from '../../../crdt/plan.ts';
 import { newPrivileges } from '../../../crdt/privileges/objects.ts';
 import { openAs, signedBytes, type Opened } from '../../../crdt/records.ts';
 import type { Crypto } from '../../ports.ts';
 import { decidedHash, isHigher, pointerOf, type PointedPlan } from './plan-pointer.ts';
+import type { ApprovalRequest } from '../../../crdt/approval.ts';
 
 export interface PlanValidatorOptions {
   readonly clusterId: ClusterId;
@@ -35,6 +42,8 @@ export interface PlanValidatorOptions {
    * environment.
    */
   areHosts(env: string, hosts: readonly PlanHost[]): boolean;
+  /** Returns the latest request that a second operator has approved, if there is one. */
+  approved(env: string): ApprovalRequest | undefined;
 }
 
 interface ActivePlan extends PointedPlan {
@@ -77,10 +86,45 @@ export class PlanValidator {
   mayDecide(session: SessionId, inputs: PlanInputs, before: PlanInputs | undefined): boolean {
     const options = this.#options;
     const { env } = inputs;
-    if (before === undefined || options.levelOf(env) < privilegesLevel) return true;
-    if (options.isAdmin(session, env)) return true;
-    const granted = [options.desired(env) ?? {}, withPreviousVersions(before)];
+    if (options.levelOf(env) < privilegesLevel || options.isAdmin(session, env)) return true;
+    return this.#addsNoPrivileges(inputs, before);
+  }
+
+  #addsNoPrivileges(inputs: PlanInputs, before: PlanInputs | undefined): boolean {
+    if (before === undefined) return true;
+    const granted = [this.#options.desired(inputs.env) ?? {}, withPreviousVersions(before)];
     return newPrivileges(withPreviousVersions(inputs), ...granted).length === 0;
+  }
+
+  /**
+   * Whether a plan needs no approval or has it, whoever signed the plan. An approved plan keeps the configuration of the
+   * active plan (`before`), or has the one that two operators signed last.
+   *
+   * The active plan says whether approval is required, unless the history has a later approval. That is how new and
+   * long-offline hosts learn that the setting was turned on or off.
+   */
+  isApproved(pointed: PointedPlan, { inputs, plan }: Planned, before?: PlanInputs): boolean {
+    const options = this.#options;
+    const latest = options.approved(inputs.env);
+    const activeRound = before?.approval ?? 0;
+    const isOn =
+      latest !== undefined && latest.round >= activeRound ? latest.isOn : activeRound > 0;
+    if (!isOn && inputs.approval === undefined) return true;
+    // The placements of a host's plan are checked by `isValidHostPlan`.
+    const isPlaced =
+      'host' in pointed.pointer.author ||
+      isSamePlacements(options.compute(inputs).placements, plan.placements);
+    if (!isPlaced) return false;
+    const hashOf = (of: PlanInputs): Hash =>
+      approvalHash(of, (bytes) => options.crypto.sha256(bytes));
+    const decision = hashOf(inputs);
+    if (before !== undefined && before.approval === inputs.approval && hashOf(before) === decision)
+      return keepsFinishedRollouts(inputs, before);
+    return (
+      latest?.decision === decision &&
+      latest.round === inputs.approval &&
+      latest.round >= activeRound
+    );
   }
 
   /** Whether a plan signed by a host may be adopted. `active` is the locally active plan. */
@@ -99,6 +143,8 @@ export class PlanValidator {
       arePreviousVersionsKnown(decided, before);
     const isDecided =
       isMerged ||
+      // `isApproved` has checked the operators' signatures.
+      (inputs.approval !== undefined && this.#addsNoPrivileges(inputs, before)) ||
       (before !== undefined && isSameDecision(decided, decidedOf(before))) ||
       this.#isProven(pointed, inputs, active);
     return isDecided && isSamePlacements(this.#options.compute(inputs).placements, plan.placements);
@@ -129,6 +175,14 @@ export class PlanValidator {
       this.mayDecide(opened.record.session as SessionId, inputs, active?.committed.inputs)
     );
   }
+}
+
+/** Whether every rollout that has succeeded stays finished. Rolling it back would be a new decision. */
+function keepsFinishedRollouts(inputs: PlanInputs, before: PlanInputs): boolean {
+  const finishedIn = ({ changes = [] }: PlanInputs): ReadonlySet<string> =>
+    new Set(changes.flatMap(({ service, isDone, isBack }) => (isDone && !isBack ? service : [])));
+  const finished = finishedIn(inputs);
+  return [...finishedIn(before)].every((service) => finished.has(service));
 }
 
 /**

@@ -365,9 +365,10 @@ export class Plans {
     const inputs = withPartsOf(readInputs, before?.committed.inputs);
     const isFollowed =
       candidate.isFromDisk ||
-      ('session' in pointer.author
-        ? this.#validator.mayDecide(pointer.author.session, inputs, before?.committed.inputs)
-        : this.#validator.isValidHostPlan(candidate, { inputs, plan }, before));
+      (this.#validator.isApproved(candidate, { inputs, plan }, before?.committed.inputs) &&
+        ('session' in pointer.author
+          ? this.#validator.mayDecide(pointer.author.session, inputs, before?.committed.inputs)
+          : this.#validator.isValidHostPlan(candidate, { inputs, plan }, before)));
     if (!isFollowed) return this.#refused.add(candidate, false);
     const committed = { pointer, pointerHash: hash, plan, inputs, isAccepted: true };
     this.#current.set(pointer.env, { signed, hash, pointer, planBytes, inputBytes, committed });

@@ -152,12 +152,15 @@ function confirmLabel({ word }: Action, answer: ActionAnswer | null): string {
   return word ?? (plan === null ? 'Apply' : `Apply ${formatStepCount(plan)}`);
 }
 
-/** Runs a request and stores the message of any API error in `problem`. */
+/** Runs a request and stores the message of any API error in `problem`. A change that awaits approval closes the dialog. */
 async function attempt(work: () => Promise<void>, problem: Signal<string | null>): Promise<void> {
   try {
     await work();
   } catch (error) {
-    if (error instanceof ApiError) problem.value = error.message;
+    if (error instanceof ApiError && error.code === 'APPROVAL_NEEDED') {
+      notice.value = { text: "Saved. The change awaits a second operator's approval.", hash: null };
+      current.value = null;
+    } else if (error instanceof ApiError) problem.value = error.message;
     else if (!(error instanceof DOMException && error.name === 'AbortError')) throw error;
   }
 }

@@ -17,6 +17,7 @@ import { Problem } from './problem.tsx';
 const shellCommand = ['/bin/sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh'];
 /** The maximum amount of output that the terminal may buffer before the stream is paused. */
 const heldBytesMax = 256 << 10;
+const overrideText = 'This environment requires approval. Opening a shell raises an alarm.';
 
 interface ShellProps {
   readonly service: string;
@@ -35,12 +36,20 @@ type ShellState =
 export function Shell({ service, instances, instance, onClose }: ShellProps) {
   const chosen = useSignal(instance);
   const count = useSignal(0);
+  /** The connection for which the user has agreed to an override. */
+  const overridden = useSignal('');
   const state = useSignal<ShellState>({ kind: 'opening' });
   const close = useRef<HTMLButtonElement>(null);
   const section = useRef<HTMLElement>(null);
   useEffect(() => section.current?.scrollIntoView({ block: 'nearest' }), []);
   const not = missingPermission('operator');
   const { value } = state;
+  const key = `${chosen.value} ${count.value}`;
+  const needsOverride = value.kind === 'ended' && value.text === overrideText;
+  const reconnect = (): void => {
+    if (needsOverride) overridden.value = `${chosen.value} ${count.value + 1}`;
+    count.value++;
+  };
   return (
     <section ref={section} class="shell" aria-label={`Shell in ${service}`}>
       <div class="log-bar">
@@ -62,8 +71,8 @@ export function Shell({ service, instances, instance, onClose }: ShellProps) {
         </span>
         <div class="buttons">
           {value.kind === 'ended' && (
-            <button type="button" class="main" onClick={() => count.value++}>
-              Reconnect
+            <button type="button" class="main" onClick={reconnect}>
+              {needsOverride ? 'Override' : 'Reconnect'}
             </button>
           )}
           <button ref={close} type="button" onClick={onClose}>
@@ -73,7 +82,8 @@ export function Shell({ service, instances, instance, onClose }: ShellProps) {
       </div>
       {not === undefined ? (
         <Terminal
-          key={`${chosen.value} ${count.value}`}
+          key={key}
+          isOverride={overridden.value === key}
           service={service}
           instance={chosen.value}
           state={state}
@@ -82,17 +92,24 @@ export function Shell({ service, instances, instance, onClose }: ShellProps) {
       ) : (
         <Problem text={`Cannot open a shell. ${not}.`} />
       )}
-      <p class="muted keys-line">
-        <kbd>Ctrl Shift Enter</kbd> leaves the terminal · <kbd>Ctrl Shift C</kbd> copies ·{' '}
-        <kbd>Ctrl Shift V</kbd> pastes
-      </p>
+      <Shortcuts />
     </section>
+  );
+}
+
+function Shortcuts() {
+  return (
+    <p class="muted keys-line">
+      <kbd>Ctrl Shift Enter</kbd> leaves the terminal · <kbd>Ctrl Shift C</kbd> copies ·{' '}
+      <kbd>Ctrl Shift V</kbd> pastes
+    </p>
   );
 }
 
 interface TerminalProps {
   readonly service: string;
   readonly instance: string | null;
+  readonly isOverride: boolean;
   readonly state: Signal<ShellState>;
   readonly onLeave: () => void;
 }
@@ -125,7 +142,7 @@ function Terminal(props: TerminalProps) {
 
 /** Runs a shell session and resolves with a message that describes how it ended. */
 async function runShell(
-  { service, instance, state, onLeave }: TerminalProps,
+  { service, instance, isOverride, state, onLeave }: TerminalProps,
   open: OpenTerminal,
   signal: AbortSignal,
 ): Promise<string> {
@@ -142,6 +159,7 @@ async function runShell(
   const params = {
     service,
     ...(instance === null ? {} : { instance }),
+    ...(isOverride && { override: true }),
     cmd: shellCommand,
     isTty: true,
     environment: { TERM: 'xterm-256color' },
@@ -178,6 +196,7 @@ async function runShell(
     return exitCode === 0 ? 'The shell exited.' : `The shell exited with code ${exitCode}.`;
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
+    if (error.code === 'OVERRIDE_NEEDED') return overrideText;
     return `The shell was disconnected: ${error.message}`;
   } finally {
     input.end();

@@ -10,7 +10,7 @@ import { ActionButton } from '../actions/action-button.tsx';
 import { confirmAction, type Action } from '../actions/action.ts';
 import { remedyFor } from '../actions/recommended.ts';
 import type { Answer } from '../client/api.ts';
-import { call } from '../data/api.ts';
+import { call, ApiError } from '../data/api.ts';
 import { useRequest } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
@@ -23,6 +23,7 @@ import { Problem } from '../parts/problem.tsx';
 import { sentence } from '../parts/sentence.ts';
 import { formatValue } from '../parts/value.ts';
 import { at } from '../route.ts';
+import { PendingApproval } from './pending-approval.tsx';
 
 /** A conflicting value that is longer than this is not repeated in the label of the button that selects it. */
 const wordCharsMax = 24;
@@ -61,10 +62,15 @@ function PendingPlan({ steps }: { readonly steps: number }) {
     plan.value = await call<PlanAnswer>('plan/show');
   };
   useEffect(() => void attempt(loadPlan), [steps]);
+  const approval = plan.value?.approval;
   const apply = (): Promise<void> =>
     attempt(async () => {
       try {
-        await call('plan/apply', { id: plan.value?.id });
+        if (approval === undefined) await call('plan/apply', { id: plan.value?.id });
+        else await call('plan/approve', { id: approval.id });
+      } catch (error) {
+        // The first of two approvals was recorded, which the reloaded plan shows.
+        if (!(error instanceof ApiError && error.code === 'APPROVAL_NEEDED')) throw error;
       } finally {
         // Reload the plan even on failure. If the cluster has changed, the user must review and confirm the new plan.
         await loadPlan();
@@ -72,19 +78,23 @@ function PendingPlan({ steps }: { readonly steps: number }) {
     });
   return (
     <section class="card form-wide" aria-labelledby="waiting">
-      <h2 id="waiting">Pending changes</h2>
+      <h2 id="waiting">{approval === undefined ? 'Pending changes' : 'Awaiting approval'}</h2>
       {plan.value === null && problem.value === null && <p class="muted">Loading the plan…</p>}
       {plan.value !== null && <Plan plan={plan.value} />}
       <Problem text={problem.value} />
-      <div class="buttons">
-        <OperatorButton
-          class="main"
-          disabled={isBusy.value || (plan.value?.steps ?? []).length === 0}
-          onClick={() => void apply()}
-        >
-          {plan.value === null ? 'Apply' : `Apply ${formatStepCount(plan.value)}`}
-        </OperatorButton>
-      </div>
+      {approval !== undefined ? (
+        <PendingApproval pending={approval} isBusy={isBusy.value} onApprove={() => void apply()} />
+      ) : (
+        <div class="buttons">
+          <OperatorButton
+            class="main"
+            disabled={isBusy.value || (plan.value?.steps ?? []).length === 0}
+            onClick={() => void apply()}
+          >
+            {plan.value === null ? 'Apply' : `Apply ${formatStepCount(plan.value)}`}
+          </OperatorButton>
+        </div>
+      )}
     </section>
   );
 }

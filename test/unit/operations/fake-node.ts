@@ -108,6 +108,10 @@ export class FakeNode implements NodeApi {
     return [];
   }
 
+  approvals(): ReturnType<NodeApi['approvals']> {
+    return { round: 1, requests: [], operators: [session.operator], edits: [] };
+  }
+
   changesBy(): readonly ChangeBy[] {
     return this.changeList;
   }

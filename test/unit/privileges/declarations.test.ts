@@ -22,7 +22,7 @@ test('every field of every kind of object declares its privilege', () => {
 });
 
 test('every setting of `env set` declares its privilege', () => {
-  const plain = ['autoApply', 'voters', 'frozen', 'needs', 'window', 'firewall'];
+  const plain = ['approval', 'autoApply', 'voters', 'frozen', 'needs', 'window', 'firewall'];
   const pointers = [...plain.map((key) => `/${key}`), ...siteSettingKeys.map(settingPointer)];
   expect(pointers.filter((pointer) => !isDeclaredSetting(pointer))).toEqual([]);
   expect(isDeclaredSetting('/acme/newHook')).toBe(false);

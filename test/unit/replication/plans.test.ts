@@ -113,6 +113,7 @@ class Peer {
       compute,
       desired: () => decidedOf(this.now),
       areHosts: (_env, reported) => reported.every(({ id }) => this.hosts.includes(id)),
+      approved: () => undefined,
       level: 1,
       levelOf: () => this.level,
       nowMs: () => this.nowMs,

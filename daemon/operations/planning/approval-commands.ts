@@ -1,0 +1,133 @@
+/** `trellis plan approve`, `trellis plan withdraw` and `trellis env set approval`. */
+import { approvalPointer } from '../../../crdt/approval.ts';
+import { decidedOf, isSameDecision } from '../../../crdt/decided.ts';
+import { count } from '../../../crdt/listed.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { approvalCommands as commands } from '../../cli/commands/approval.ts';
+import { ClusterError } from '../../errors.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { waitForPlan } from '../desired/apply.ts';
+import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
+import { tryDocument } from '../edit-document.ts';
+import { handle, type ParamsOf } from '../handle.ts';
+import { formatUndoChange } from '../history/format-change.ts';
+import { isInternal, valueChange } from '../history/history-changes.ts';
+import { revertible } from '../history/revertible.ts';
+import { subjectsOf } from '../history/subjects.ts';
+import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
+import type { EnvSetting } from '../operation-hooks.ts';
+import type { Operation, OperationContext } from '../operation.ts';
+import {
+  isApprovalOn,
+  needsApproval,
+  pendingOf,
+  requestApproval,
+  writeMark,
+  type Pending,
+} from './approval.ts';
+import { commitApproved, editAndPlan, isPlanStale, propose } from './planning.ts';
+
+export const approvalOperations: readonly Operation[] = [
+  handle(commands['plan approve'], approve),
+  handle(commands['plan withdraw'], withdraw),
+];
+
+export const approvalSetting: EnvSetting = {
+  set: (context, options, words) => {
+    const node = nodeOf(context, options);
+    const value = words.join(' ');
+    if (value !== 'plans' && value !== 'off') {
+      const reason = `approval must be plans or off, not ${JSON.stringify(value)}`;
+      throw new ClusterError('INVALID', { reason });
+    }
+    const isNew = !isApprovalOn(node) && node.envView().approval === undefined;
+    if (value === 'plans' && isNew) assertMayTurnOn(node);
+    const message = `environment ${node.env}: approval ${value}`;
+    const leaf = value === 'off' ? null : value;
+    const puts = [{ object: 'settings', pointer: approvalPointer, value: leaf } as const];
+    return editAndPlan(context, { ...options, changesPlan: true }, { message, puts });
+  },
+  show: ({ approval }) => approval,
+};
+
+function assertMayTurnOn(node: NodeApi): void {
+  const { operators } = node.approvals();
+  if (operators.length < 2)
+    throw new ClusterError('CONFLICT', {
+      reason: `approval takes two operators who may change environment ${node.env}, but it has ${count(operators.length, 'such operator')}`,
+      todo: 'add one with `trellis operator add NAME`, and have them run `trellis operator enter`',
+    });
+  const active = node.committedPlan()?.inputs;
+  const isApplied =
+    active === undefined
+      ? !isPlanStale(node)
+      : isSameDecision(decidedOf(active), decidedOf(node.planInputs()));
+  if (isApplied) return;
+  throw new ClusterError('CONFLICT', {
+    reason: 'approval cannot be turned on while saved changes have not been applied',
+    todo: 'review them with `trellis plan`, and apply or undo them first',
+  });
+}
+
+/** Returns the pending changes. Throws unless they are exactly those that `id` stands for. */
+function pendingWithId(node: NodeApi, inputs: PlanInputs, id: string): Pending {
+  if (!needsApproval(node, inputs))
+    throw new ClusterError('CONFLICT', {
+      reason: 'no plan awaits approval on this host',
+      todo: 'run `trellis history` to see whether it was already approved or withdrawn',
+    });
+  const pending = pendingOf(node, inputs);
+  if (pending.id === id) return pending;
+  throw new ClusterError('STALE', {
+    what: 'the pending plan',
+    since: `plan ${id} was shown`,
+    look: 'trellis plan',
+    override: 'the ID that it prints',
+  });
+}
+
+async function approve(
+  context: OperationContext,
+  given: ParamsOf<(typeof commands)['plan approve']>,
+): Promise<PlanAnswer> {
+  const node = nodeOf(context, given);
+  const { operator } = sessionOf(context, 'plan approve');
+  const { inputs, plan, answer } = propose(node);
+  const { id, requests } = pendingWithId(node, inputs, given.id);
+  // Hosts compare keys. Names are compared here, because an operator who replaces their key is still the same person.
+  const first = requests.find((one) => one.operator !== operator);
+  if (first === undefined) throw await requestApproval(context, inputs, { isReviewed: true });
+  const message = `approve plan ${id}, requested by ${first.operator}`;
+  const approval = { action: 'approve', request: first.edit } as const;
+  await writeMark(context, { message, puts: [], approval });
+  const approved = first.isOn ? { ...inputs, approval: first.round } : inputs;
+  await commitApproved(context, { inputs: approved, plan });
+  await waitForPlan(context, given);
+  return answer;
+}
+
+/** Restores the saved configuration to that of the active plan, and voids the open requests. */
+async function withdraw(
+  context: OperationContext,
+  given: ParamsOf<(typeof commands)['plan withdraw']>,
+): Promise<EditAnswer> {
+  const node = nodeOf(context, given);
+  const subjects = await subjectsOf(node);
+  const { id, changes } = pendingWithId(node, node.planInputs(), given.id);
+  const reverted = revertible(changes, node.reader(envDoc(node)), node.envView());
+  const puts = reverted.map(({ object, pointer, before }) => ({ object, pointer, value: before }));
+  const edit = { message: `withdraw plan ${id}`, puts, approval: { action: 'withdraw' } } as const;
+  if (given.dryRun) {
+    const plan = reverted
+      .filter((change) => !isInternal(change))
+      .map((one) =>
+        formatUndoChange(valueChange(subjects, one, { from: one.now, to: one.before })),
+      );
+    return { ...tryDocument(context, edit), plan, dryRun: true };
+  }
+  const { hash } = await writeMark(context, edit);
+  const warnings = needsApproval(node, node.planInputs())
+    ? ['some changes could not be reverted and still await approval; see `trellis plan`']
+    : [];
+  return { hash, changed: puts.length, warnings };
+}

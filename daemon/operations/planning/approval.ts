@@ -1,0 +1,183 @@
+/**
+ * Finds the changes that await a second operator's approval, and signs requests for them. `approval-commands.ts` has
+ * the commands, and every host enforces the result in `replication/plans/plan-validator.ts`.
+ */
+import {
+  approvalCountersPointer,
+  approvalPointer,
+  type ApprovalRequest,
+} from '../../../crdt/approval.ts';
+import { approvalHash, decidedOf, isSameDecision } from '../../../crdt/decided.ts';
+import type { Edit } from '../../../crdt/document/leaves.ts';
+import { equalLeaves, segmentsOf } from '../../../crdt/document/pointer.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { systemCrypto } from '../../crypto.ts';
+import { ClusterError } from '../../errors.ts';
+import { bypassKind } from '../../health/alerts/access-problems.ts';
+import type { Approvals, ChangeBy, EditReceipt, NodeApi } from '../../node-api.ts';
+import type { PendingApproval } from '../edit-answers.ts';
+import { editDocument } from '../edit-document.ts';
+import { isoOf } from '../format-time.ts';
+import { isInternal, valueChange } from '../history/history-changes.ts';
+import type { Field, Subjects } from '../history/subjects.ts';
+import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
+import type { OperationContext } from '../operation.ts';
+
+/** Longer than other IDs, so that the author of a change cannot find a second change with the same ID. */
+const idChars = 32;
+const changesShownMax = 2_000;
+
+export interface Pending extends Pick<Approvals, 'requests' | 'operators'> {
+  readonly id: string;
+  /** The request that an operator signs to ask for this plan. */
+  readonly request: ApprovalRequest;
+  readonly changes: readonly (ChangeBy & { readonly operator: string })[];
+}
+
+/** Whether the active plan requires approval of later changes. */
+export function isApprovalOn(node: NodeApi): boolean {
+  return node.committedPlan()?.inputs.approval !== undefined;
+}
+
+/** Whether hosts would follow a plan with these inputs only after two operators have signed it. */
+export function needsApproval(node: NodeApi, inputs: PlanInputs): boolean {
+  const active = node.committedPlan()?.inputs;
+  if ((active?.approval ?? inputs.approval) === undefined) return false;
+  return active === undefined || !isSameDecision(decidedOf(inputs), decidedOf(active));
+}
+
+/** Whether a field is a lease's freeze flag, the only field of an object that is not part of plans. */
+export function isFreeze({ pointer }: Field): boolean {
+  return pointer === '/lease/frozen';
+}
+
+export function pendingOf(node: NodeApi, inputs: PlanInputs): Pending {
+  const { round, requests, operators, edits } = node.approvals();
+  const decision = approvalHash(inputs, (bytes) => systemCrypto.sha256(bytes));
+  const isOn = inputs.approval !== undefined;
+  return {
+    id: decision.slice(0, idChars),
+    request: { action: 'request', decision, round, isOn },
+    requests: requests.filter((one) => one.decision === decision && one.isOn === isOn),
+    operators,
+    changes: changesIn(node, inputs, edits),
+  };
+}
+
+/** Lists the fields of a plan that `edits` have changed, each with the author of its current value. */
+function changesIn(
+  node: NodeApi,
+  inputs: PlanInputs,
+  edits: Approvals['edits'],
+): Pending['changes'] {
+  const services = [...inputs.services, ...(node.committedPlan()?.inputs.services ?? [])];
+  const images = new Set(services.map(({ image }) => image));
+  const isPlanned = (field: Field): boolean => {
+    if (field.object !== 'settings') return !isFreeze(field);
+    const [group, name = ''] = segmentsOf(field.pointer);
+    if (group === 'images' || group === 'exposed') return images.has(name);
+    return group === 'numbers' || group === 'addresses' || field.pointer === approvalPointer;
+  };
+  const deployed = new Map<string, ChangeBy['before']>();
+  return edits.flatMap((edit) =>
+    node.past
+      .changes(edit)
+      .filter(isPlanned)
+      .flatMap(({ object, pointer, value, before: was = null, now: [winner] }) => {
+        const key = `${object}${pointer}`;
+        if (!deployed.has(key)) deployed.set(key, was);
+        const before = deployed.get(key) ?? null;
+        if (winner !== edit.hash || equalLeaves(before, value)) return [];
+        const { doc, session, atWallMs } = edit;
+        const operator = node.past.operatorOf(edit);
+        return [{ doc, object, pointer, now: value, before, session, atWallMs, operator }];
+      }),
+  );
+}
+
+/** Describes the pending changes for review. Unlike the history, it shows every value in full, except to viewers. */
+export function describePending(
+  { isViewer }: OperationContext,
+  subjects: Subjects,
+  pending: Pending,
+): PendingApproval {
+  const changes = pending.changes.filter((change) => !isInternal(change));
+  return {
+    id: pending.id,
+    signedBy: [...new Set(pending.requests.map(({ operator }) => operator))],
+    approvers: approversOf(pending),
+    changes: changes.slice(0, changesShownMax).map((change) => {
+      const values = { from: change.before, to: change.now };
+      const masked = valueChange(subjects, change, values);
+      const { object, field } = masked;
+      const shown = isViewer === true ? masked : { object, field, ...values };
+      return { ...shown, operator: change.operator, at: isoOf(change.atWallMs) };
+    }),
+    more: Math.max(0, changes.length - changesShownMax),
+  };
+}
+
+/** Returns the operators whose signature would bring the plan closer to being deployed. */
+function approversOf({ operators, requests }: Pending): readonly string[] {
+  if (requests.length === 0) return operators;
+  return operators.filter((name) => requests.some(({ operator }) => operator !== name));
+}
+
+/** Writes an edit that carries a request, an approval or a withdrawal. */
+export function writeMark(context: OperationContext, edit: Edit): Promise<EditReceipt> {
+  const node = nodeOf(context);
+  const pointer = `${approvalCountersPointer}/${sessionOf(context, 'signing a plan').id}`;
+  const value = Number(node.reader(envDoc(node)).leaf('settings', pointer)) + 1;
+  const puts = [...edit.puts, { object: 'settings', pointer, value } as const];
+  return editDocument(context, { ...edit, puts });
+}
+
+/**
+ * Returns the error that ends a command whose plan needs approval, after signing the request for the caller. Without
+ * `isReviewed`, it signs only for a caller who wrote all of the changes, so that an operator never vouches for another's
+ * change by accident.
+ */
+export async function requestApproval(
+  context: OperationContext,
+  inputs: PlanInputs,
+  { isReviewed = false } = {},
+): Promise<ClusterError> {
+  const node = nodeOf(context);
+  const { operator } = sessionOf(context, 'requesting approval');
+  let pending = pendingOf(node, inputs);
+  const { id, changes, request } = pending;
+  const isOwn = changes.length > 0 && changes.every((change) => change.operator === operator);
+  if (pending.requests.length === 0 && (isOwn || isReviewed)) {
+    const message = `request approval of plan ${id}`;
+    await writeMark(context, { message, puts: [], approval: request });
+    pending = pendingOf(node, inputs);
+  }
+  const approvers = approversOf(pending);
+  const who =
+    pending.requests.length === 0
+      ? "the plan also has other operators' changes, so two operators must each"
+      : `${approvers.join(' or ') || 'a second operator'} must`;
+  return new ClusterError('APPROVAL_NEEDED', { id, who, approvers });
+}
+
+/** Warns if removing an operator would leave too few to approve a plan. */
+export function approverWarnings(node: NodeApi, removed: string): readonly string[] {
+  if (!isApprovalOn(node)) return [];
+  const { operators } = node.approvals();
+  if (!operators.includes(removed) || operators.length > 2) return [];
+  return ['no plan can be approved until you add another operator with `trellis operator add`'];
+}
+
+/** Raises an alarm about an action that gets around approval, if the environment requires approval. */
+export function reportBypass(context: OperationContext, action: string): void {
+  const node = nodeOf(context);
+  if (!isApprovalOn(node)) return;
+  const operator = context.caller.session?.operator ?? 'root';
+  const at = isoOf(context.clock.wallMs());
+  node.emit({
+    kind: bypassKind,
+    severity: 'warn',
+    text: `${operator} ${action} without a second operator's approval`,
+    details: { subject: `${operator}@${at}` },
+  });
+}
