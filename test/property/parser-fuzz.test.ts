@@ -22,6 +22,8 @@ import { decodeMessage } from '../../daemon/replication/wire.ts';
 import { withinBudget } from '../fuzz-budget.ts';
 import { testSize } from '../run/test-size.ts';
 import { read, service } from '../unit/compose/project.ts';
+import { parseKeys } from '../../plugins/accounts/schema/keys.ts';
+import { sampleKey } from '../unit/accounts/sample-key.ts';
 
 const frameBytesMax = 4 << 20;
 const leaseFrameBytesMax = 512 << 10;
@@ -114,6 +116,16 @@ const parsers: Readonly<Record<string, Parser>> = {
       ['A=xx\n', 'A=$A$A\n', ''],
       ['', '=\n', ''],
       ['A=', '${}', ''],
+    ],
+  },
+  'SSH public keys': {
+    pieces: [sampleKey(1), 'ssh-rsa ', 'AAAA', 'command="', '\\"', '"', ',', '=', ' ', '\n', '#'],
+    charsMax: 64 << 10,
+    parse: (input) => faultsOf(parseKeys(input)),
+    known: [
+      ['', '---- BEGIN SSH2 PUBLIC KEY ----', ''],
+      ['', `${sampleKey(1)}\n`, ''],
+      ['ssh-rsa ', ' ', 'A'],
     ],
   },
   interpolation: {

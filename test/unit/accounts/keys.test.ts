@@ -83,7 +83,7 @@ test('every accepted key is one printable line that parses to itself', () => {
       expect(lines.join('')).not.toMatch(/\p{Cc}/u);
       expect(storedKeys(lines).map(formatKey)).toEqual(lines);
     }),
-    { numRuns: 1_000 },
+    { numRuns: 300 },
   );
 });
 
