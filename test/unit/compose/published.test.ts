@@ -6,6 +6,8 @@ import { readVariables } from '../../../crdt/compose/env-text.ts';
 import { root } from '../house/repository.ts';
 import type { ProjectFiles } from '../../../crdt/compose/project-files.ts';
 import { exportedAgain, read } from './project.ts';
+import type { SecretOptions } from '../../../crdt/compose/secrets/project-secrets.ts';
+import { renderSecrets } from '../../../crdt/file/templates.ts';
 
 const published = path.join(root, '../shared/inputs/compose');
 const folders = existsSync(published) ? readdirSync(published) : [];
@@ -24,7 +26,7 @@ function yamlIn(directory: string): readonly string[] {
   return found.toSorted((a, b) => a.length - b.length);
 }
 
-function readFolder(folder: string) {
+function readFolder(folder: string, secrets?: SecretOptions) {
   const { directory, names } = composeIn(folder);
   const at = (name: string) => path.resolve(directory, name);
   const text = (name: string) => (existsSync(at(name)) ? readFileSync(at(name), 'utf8') : null);
@@ -33,6 +35,7 @@ function readFolder(folder: string) {
   if (variables.errors.length > 0) throw new Error(JSON.stringify(variables.errors));
   const files = {
     text,
+    bytes: (name: string) => readFileSync(at(name)),
     inside: () => null,
     kind: (name: string) => {
       if (leftOut.includes(name)) return 'file';
@@ -48,6 +51,7 @@ function readFolder(folder: string) {
     fileName: first,
     more: more.map((fileName) => ({ fileName, text: text(fileName) ?? '' })),
     variables: variables.ok,
+    secrets,
     files,
   });
   return { made, files };
@@ -66,5 +70,24 @@ test('exports public projects without changing them', () => {
     const { before, after, file } = exportedAgain(made, { files });
     expect(after, file).toBe(before);
     expect(file, folder).not.toContain('cannot be expressed');
+  }
+});
+
+test('gives public projects the same variables and commands with secrets, and exports them without values', () => {
+  const secrets = { secret: [], plain: [], stored: {} };
+  for (const folder of folders) {
+    const { made, files } = readFolder(folder, secrets);
+    const textsOf = ({ services }: typeof made): unknown =>
+      JSON.parse(
+        JSON.stringify(
+          Object.values(services).map(({ env, command, health }) => [env, command, health]),
+        ),
+        (_key, value: unknown) =>
+          typeof value === 'string' ? renderSecrets(value, (name) => made.secrets[name]!) : value,
+      );
+    expect(textsOf(made), folder).toEqual(textsOf(readFolder(folder).made));
+    const { before, after, file } = exportedAgain(made, { files, secrets });
+    expect(after, file).toBe(before);
+    expect(file, folder).not.toContain('cannot be');
   }
 });
