@@ -3,6 +3,9 @@ import type { Sighting } from './sightings.ts';
 
 export const reportEveryMs = 3_000;
 
+/** The machine ID with which a machine withdraws its earlier reports. */
+export const withdrawn = '';
+
 export type Report = Omit<Sighting, 'address'>;
 
 export interface ReportAnswer {

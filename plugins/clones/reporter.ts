@@ -8,7 +8,13 @@ import { formatHardware, readHardware } from '../../daemon/store/hardware.ts';
 import { needsQuarantine, readMachine } from '../../daemon/store/machine-file.ts';
 import { postToPeer } from '../../daemon/trust/join-client.ts';
 import { contactsFile, readContacts } from './contacts.ts';
-import { reportBytes, reportEveryMs, type ReportAnswer } from './protocol.ts';
+import {
+  reportBytes,
+  reportEveryMs,
+  withdrawn,
+  type ReportAnswer,
+  type Report,
+} from './protocol.ts';
 
 /** Containers are stopped again at this interval, because the engine may start them late in the boot. */
 const stopEveryMs = 30_000;
@@ -25,14 +31,14 @@ export function startReporting({ store, clock, log, machine }: QuarantineContext
     hardware: formatHardware(hardware),
     recorded: formatHardware(readMachine(store.stateDir)?.hardware ?? hardware),
   };
-  const body = { ...report, signature: hex(keyPair.sign(reportBytes(report))) };
   let failures = 0;
   let stoppedAtMs = -Infinity;
   let isOver = false;
 
-  async function send(): Promise<Partial<ReportAnswer>> {
+  async function send(sent: Report): Promise<Partial<ReportAnswer>> {
     const peer = peers[failures % peers.length];
     if (peer === undefined) return {};
+    const body = { ...sent, signature: hex(keyPair.sign(reportBytes(sent))) };
     try {
       const options = { caPem, signal: AbortSignal.timeout(answerMsMax) };
       return (await postToPeer(options, peer, '/api/v1/machine/report', body)) as ReportAnswer;
@@ -44,7 +50,7 @@ export function startReporting({ store, clock, log, machine }: QuarantineContext
   }
 
   async function round(): Promise<void> {
-    const { isConfirmed, isOriginalRunning } = await send();
+    const { isConfirmed, isOriginalRunning } = await send(report);
     if (isOver) return;
     // The hardware is read again, because cloud-init or a network driver may have been late.
     if (isConfirmed === true || !needsQuarantine(readMachine(store.stateDir)))
@@ -59,5 +65,7 @@ export function startReporting({ store, clock, log, machine }: QuarantineContext
   return () => {
     isOver = true;
     timer.cancel();
+    // Otherwise a machine that starts as the host would briefly be reported as its own clone.
+    void send({ ...report, machine: withdrawn });
   };
 }

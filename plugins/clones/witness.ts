@@ -10,7 +10,13 @@ import { updateMachine } from '../../daemon/store/machine-file.ts';
 import type { PluginKey } from '../api.ts';
 import { contactsFile, contactsOf } from './contacts.ts';
 import { Duplicates } from './duplicates.ts';
-import { reportBytes, reportEveryMs, type Report, type ReportAnswer } from './protocol.ts';
+import {
+  reportBytes,
+  reportEveryMs,
+  withdrawn,
+  type Report,
+  type ReportAnswer,
+} from './protocol.ts';
 import { clonesLevel } from './schema.ts';
 import { clonesTopic, duplicateRuns, isRunning, sightingsMax, type Sighting } from './sightings.ts';
 
@@ -74,7 +80,7 @@ export class Witness {
     const isOriginalRunning = isRunning(host);
     const isConfirmed =
       !isOriginalRunning && node.envView().confirmedMachines?.[host.id] === report.machine;
-    if (isConfirmed) this.#forget(id);
+    if (isConfirmed || report.machine === withdrawn) this.#forget(id);
     else this.#publish();
     return { isOriginalRunning, isConfirmed };
   }

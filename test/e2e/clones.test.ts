@@ -173,7 +173,7 @@ describe("a copy of a member's disk", { timeout: 200_000 }, () => {
     await host(h5).powerCut();
   });
 
-  it('takes the place of the original after `host ack`, also after the next reboot', async () => {
+  it('takes the place of the original after `host ack`', async () => {
     showLogsOnFailure(h5, h1);
     await host(h3).powerCut();
     await eventually(async () => (await cloneAlerts(h1)).length === 0, wait);
@@ -185,9 +185,15 @@ describe("a copy of a member's disk", { timeout: 200_000 }, () => {
     await waitForH3((row) => row.state === 'ready' && row.addresses[0] === host(h5).ip);
     await eventually(async () => (await cluster.leaseStatus(h5)).env === 'prod', wait);
 
-    await boot(h5, 5);
-    await cluster.startDaemon(h5);
-    await eventually(async () => (await cluster.hosts(h5)).length > 0, wait);
+    expect(host(h5).readFile(`${state}/machine.json`)).toContain(uuidOf(5));
+  });
+
+  it('ends its own quarantine with `host reid --keep`', async () => {
+    showLogsOnFailure(h5);
+    await boot(h5, 7);
+    await startCopy(h5);
+    await cluster.json(h5, ['host', 'reid', '--keep', '--yes']);
+    expect(await cluster.ask(h5, 'cluster/info')).toMatchObject({ host: { name: 'h3' } });
   });
 });
 

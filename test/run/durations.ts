@@ -107,7 +107,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'gate-v2.guest': 170,
   'guard-supervisors': 150,
   ports: 150,
-  clones: 150,
+  clones: 180,
   firewall: 140,
   'exclusive-changes': 140,
   'lost-holders': 130,

@@ -1,0 +1,161 @@
+import { beforeEach, describe, expect, test } from 'vitest';
+import { heldKey } from '../../../crdt/held-hosts.ts';
+import { hex, type NodeId } from '../../../crdt/ids.ts';
+import { keyPairFromSeed } from '../../../daemon/crypto.ts';
+import { envOperations } from '../../../daemon/operations/environments/env.ts';
+import type { HostRow } from '../../../daemon/operations/hosts/host-answers.ts';
+import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
+import type { MemberEntry } from '../../../daemon/replication/access/admissions.ts';
+import { buildHostViews } from '../../../daemon/replication/host-views.ts';
+import { Duplicates } from '../../../plugins/clones/duplicates.ts';
+import hooks from '../../../plugins/clones/hooks.ts';
+import { cloneOperations } from '../../../plugins/clones/operations.ts';
+import { reportBytes, withdrawn, type ReportAnswer } from '../../../plugins/clones/protocol.ts';
+import { quarantineReason } from '../../../plugins/clones/service.ts';
+import { Witness } from '../../../plugins/clones/witness.ts';
+import reboots from '../../../plugins/reboots/daemon.ts';
+import { FakeNode, runOperation } from '../operations/fake-node.ts';
+import { ManualClock } from '../reconcile/manual-clock.ts';
+
+const keys = keyPairFromSeed(new Uint8Array(32).fill(3));
+const tools = { machine: { isQuarantined: () => false } } as HostTools;
+const all = [
+  ...envOperations,
+  ...hostOperations(tools),
+  ...cloneOperations(tools),
+  ...(reboots.operations?.(tools) ?? []),
+];
+
+let node: FakeNode;
+let clock: ManualClock;
+let witness: Witness;
+
+beforeEach(() => {
+  node = new FakeNode(['h1', 'h2', 'h3']);
+  node.host('h3').node = hex(keys.publicKey) as NodeId;
+  clock = new ManualClock();
+  const publishFact = (topic: string, value: unknown) => node.setFact(topic, 'h2', value);
+  Object.assign(node, { publishFact });
+  const context = { member: { node }, clock, store: { pluginDir: () => '/nowhere' } };
+  witness = new Witness(context as unknown as HostContext);
+});
+
+const run = <T>(name: string, given: object = {}): Promise<T> =>
+  runOperation(all, name, given, { node, clock }) as Promise<T>;
+
+const labelsOfH3 = async (): Promise<readonly string[]> =>
+  ((await run<HostRow>('host/show', { host: 'h3' })).notes ?? []).map(({ label }) => label);
+
+const reasonOfH3 = (): string | null => quarantineReason(node, node.host('h3').id);
+
+function report(machine: string, address = '10.0.0.9', signer = keys): ReportAnswer {
+  const sent = { host: node.host('h3').id, machine, hardware: 'UUID b', recorded: 'UUID a' };
+  return witness.receive(sent, hex(signer.sign(reportBytes(sent))), address);
+}
+
+describe('a quarantined machine', () => {
+  test('does not affect a running original, and cannot be confirmed beside it', async () => {
+    expect(report('m1')).toEqual({ isOriginalRunning: true, isConfirmed: false });
+    expect([await labelsOfH3(), reasonOfH3()]).toEqual([['clone detected'], null]);
+    await run('host/ack', { host: 'h3' });
+    node.host('h3').liveness = 'dead';
+    expect(report('m1').isConfirmed).toBe(false);
+  });
+
+  test('is confirmed by `host ack` while the original is off, which confirms no other copy', async () => {
+    node.host('h3').liveness = 'dead';
+    report('m1');
+    expect(reasonOfH3()).toContain('quarantined');
+    await run('host/ack', { host: 'h3', dryRun: true });
+    expect(report('m1').isConfirmed).toBe(false);
+    await run('host/ack', { host: 'h3' });
+    expect([report('m1').isConfirmed, reasonOfH3()]).toEqual([true, null]);
+    expect(report('m2').isConfirmed).toBe(false);
+  });
+
+  test('is not confirmed while another one claims the same host', async () => {
+    node.host('h3').liveness = 'dead';
+    report('m1', '10.0.0.8');
+    report('m2', '10.0.0.9');
+    await expect(run('host/ack', { host: 'h3' })).rejects.toThrow('10.0.0.8 and 10.0.0.9');
+  });
+
+  test('is forgotten when it stops reporting, or when its witness is offline', async () => {
+    report('m1');
+    node.host('h2').liveness = 'dead';
+    expect(await labelsOfH3()).toEqual([]);
+    node.host('h2').liveness = 'alive';
+    await clock.advance(10_000);
+    expect(await labelsOfH3()).toEqual(['clone detected']);
+    await clock.advance(10_000);
+    expect(await labelsOfH3()).toEqual([]);
+  });
+
+  test('is forgotten at once when it withdraws its report', async () => {
+    report('m1');
+    report(withdrawn);
+    expect(await labelsOfH3()).toEqual([]);
+  });
+
+  test("raises no alarm without the host's key", async () => {
+    expect(() => report('m1', '10.0.0.9', keyPairFromSeed(new Uint8Array(32)))).toThrow(
+      'not from a member',
+    );
+    expect(await labelsOfH3()).toEqual([]);
+  });
+});
+
+test.each([
+  ['abcd', ''],
+  ['aabb', ''],
+  ['abac', ''],
+  ['abacdc', ''],
+  ['abab', 'b'],
+  ['bbaba', 'b'],
+  ['ababc', 'b'],
+])('connections from the runs %s name these duplicates: "%s"', (runs, expected) => {
+  const duplicates = new Duplicates();
+  const named = runs.split('').map((one) => duplicates.note('n' as NodeId, one) ?? '');
+  expect(named.join('')).toBe(expected);
+});
+
+test('a held host has no roles, vote or secrets until it is accepted', async () => {
+  const record = { name: 'h3', env: 'prod', roles: ['web'], meta: { [heldKey]: 'yes' } };
+  const { id, node: key } = node.host('h3');
+  const view = () =>
+    buildHostViews({
+      members: [{ host: id, node: key, record } as unknown as MemberEntry],
+      settings: () => node.envView().hosts.get(id) ?? null,
+      fact: () => null,
+      liveness: () => 'alive',
+    })[0];
+  expect(view()).toMatchObject({ roles: [], meta: { voter: 'never' } });
+  Object.assign(node.host('h3'), view());
+  expect(reasonOfH3()).toContain('held');
+  await run('host/ack', { host: 'h3' });
+  expect([view()?.roles, view()?.meta['voter']]).toEqual([['web'], undefined]);
+});
+
+test('`env set host-lifetime` reports the hosts that joined longer ago', async () => {
+  const dayMs = 86_400_000;
+  const set = (value: string) => run('env/set', { key: 'host-lifetime', value });
+  const check = hooks.checks?.find(({ code }) => code === 'host-lifetime');
+  const due = (day: number) => check?.find(node, day * dayMs).map(({ subject }) => subject);
+  node.host('h2').joinedAtWallMs = 0;
+  node.host('h3').joinedAtWallMs = 10 * dayMs;
+  await set('90d');
+  expect([due(89), due(95), due(100)]).toEqual([[], ['h2'], ['h2', 'h3']]);
+  for (const value of ['90', '5m', 'soon']) await expect(set(value)).rejects.toThrow('such as 90d');
+  await set('off');
+  expect(due(100)).toEqual([]);
+});
+
+test.each([
+  ['host/reid', {}, '--force'],
+  ['host/reid', { keep: true }, 'not quarantined'],
+  ['cluster/prepare-image', {}, 'trellis leave'],
+])('%s %j is refused on a healthy member', async (name, given, message) => {
+  await expect(run(name, given)).rejects.toThrow(message);
+});
