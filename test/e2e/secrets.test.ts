@@ -263,7 +263,7 @@ describe('after a power cut', { timeout: 300_000 }, () => {
     await reboot(2, 3);
     expect(await inside(3, 'pay', 'cat /etc/stripe')).toBe(stripe);
     await vaultIs(0, 'open');
-    // ACK
+    for (const name of ['h3', 'h4']) await cluster.json(0, ['host', 'ack', name]);
   });
 
   it('of all hosts, persistent services start, and volatile ones wait until a login on any host', async () => {
