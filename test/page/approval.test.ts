@@ -49,8 +49,8 @@ test('withdraws a pending change', async () => {
 
 test('opens a shell only after an override', async () => {
   const { page, go } = await pageOf(browser, { world, base });
-  await go('services/site/log');
-  await page.getByRole('button', { name: 'Shell' }).click();
+  await go('services/site');
+  await page.getByRole('button', { name: 'Shell', exact: true }).click();
   await page.getByText('Opening a shell raises an alarm.').waitFor();
   await page.getByRole('button', { name: 'Override' }).click();
   await page.getByText(/^Connected to site-/).waitFor();
@@ -59,7 +59,7 @@ test('opens a shell only after an override', async () => {
 test('says that an action was saved and awaits approval', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   await go('services/site');
-  await page.locator('main').getByRole('button', { name: 'Restart' }).first().click();
+  await page.locator('main').getByRole('button', { name: 'Restart', exact: true }).click();
   const dialog = page.getByRole('dialog');
   await dialog.locator('.plan').waitFor();
   await dialog.getByRole('button', { name: /^Restart/, disabled: false }).click();
