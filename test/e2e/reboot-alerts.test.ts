@@ -123,7 +123,7 @@ describe('a host with a volatile secret', { timeout: 240_000 }, () => {
     await rebootH3('cleanly');
     await untilReleased();
     await until(async () => {
-      const events = await cluster.ask<EventRow[]>(0, 'cluster/events', { max: 500 });
+      const events = await cluster.json<EventRow[]>(0, ['events', '--max', '500']);
       expect(events.map(({ text }) => text).join('\n')).toContain('h3 rebooted as expected');
     });
     expect((await cluster.hosts(0))[2]?.notes).toBeUndefined();

@@ -7,6 +7,7 @@ import { eventually } from '../await.ts';
 import { launch, pageOf, rowOf } from './browser.ts';
 import { changingWorld, farWindow, publishRuns } from './changing.ts';
 import type { PageWorld } from './world.ts';
+import type { HistoryRow } from '../../daemon/operations/history/history-answers.ts';
 
 let world: PageWorld;
 let base: string;
@@ -92,6 +93,21 @@ test('moves a service off a drained host without waiting for its maintenance win
     .waitFor();
   await confirm(page, 'Move now');
   await page.getByText('No instances.').waitFor({ timeout: 30_000 });
+});
+
+test("acknowledges a reboot on the host's page, and undoes that", async () => {
+  const page = await at('hosts/h2');
+  const note = page.getByRole('region', { name: 'Rebooted' });
+  await note.getByText('without a clean shutdown').waitFor();
+  await note.getByRole('button', { name: 'Acknowledge' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByText('acknowledge 1 reboot of h2').waitFor();
+  await dialog.getByRole('button', { name: 'Acknowledge', disabled: false }).click();
+  await note.waitFor({ state: 'detached' });
+  const [last] = await world.call<readonly HistoryRow[]>('history/ls');
+  expect(last?.message).toBe('acknowledge host h2');
+  await world.call('history/undo', { hash: last?.hash });
+  await note.waitFor();
 });
 
 test('shows the run history of a job, and runs it on request', async () => {

@@ -5,6 +5,7 @@
 import { runNumber, runsFact, runsTopic, tickOf } from '../../daemon/jobs/runs.ts';
 import type { RunRecord } from '../../daemon/jobs/runs.ts';
 import { PageWorld } from './world.ts';
+import { bootsTopic, type BootsFact } from '../../plugins/reboots/status.ts';
 
 const minuteMs = 60_000;
 const dayMs = 24 * 60 * minuteMs;
@@ -68,8 +69,18 @@ export async function changingWorld(): Promise<PageWorld> {
   world.pass(20_000);
   world.setWall(nowMs - 1 * minuteMs);
   await change(world, 'site', 'demo/site:2');
+  publishReboot(world, 'h2', nowMs - 5 * minuteMs);
   world.pass(20_000);
   return world;
+}
+
+/** Publishes that a host has rebooted after a power cut. Simulated hosts do not run the plugin that records boots. */
+function publishReboot(world: PageWorld, name: string, atMs: number): void {
+  const { node } = world.host(world.indexOf(name));
+  const flags = { isClean: false, isExpected: false, isCounted: false, isHeld: false };
+  const entry = { boot: null, reboots: [{ tag: 'second', atMs, ...flags }], alarm: null };
+  const fact: BootsFact = { v: 1, key: '', entries: { [node.self.host]: entry } };
+  node.publishFact(bootsTopic, fact);
 }
 
 /** Publishes a run history for a job. Simulated hosts do not actually run jobs. */

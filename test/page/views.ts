@@ -187,6 +187,7 @@ export const changingViews: readonly View[] = [
   { name: 'change-back', path: 'services/api' },
   { name: 'change-halted', path: 'services/shop' },
   { name: 'drain-left', path: 'hosts/h4' },
+  { name: 'host-rebooted', path: 'hosts/h2' },
   { name: 'job', path: 'services/backup' },
   { name: 'secrets', path: 'secrets' },
 ];

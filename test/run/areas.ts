@@ -81,6 +81,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'plugins/sites/host': ['certificates', 'guides', 'site-options', 'sites', 'systemd'],
   'plugins/accounts': ['accounts'],
   'plugins/clones': ['clones'],
+  'plugins/reboots': ['reboot-alerts', 'reboot', 'secrets', 'secrets-systemd', ...journeys],
   'plugins/inventory': ['commands'],
   'plugins/names/host': [
     'addresses',

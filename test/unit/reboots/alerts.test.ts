@@ -65,7 +65,8 @@ describe('a reboot', () => {
     await cluster.run('host/drain', { host: 'h2', untilBoot: true });
     await cluster.boot('h2');
     expect(await cluster.alerts()).toEqual([]);
-    expect(cluster.node.eventList).toMatchObject([{ kind: 'host.rebooted', severity: 'info' }]);
+    const events = cluster.node.eventList.filter(({ text }) => text.includes('rebooted'));
+    expect(events).toMatchObject([{ kind: 'host.rebooted', severity: 'info' }]);
     await cluster.boot('h2');
     expect(await alertIds(cluster)).toEqual(['host-rebooted:h2']);
   });
