@@ -90,6 +90,8 @@ export function formatAction({ object, field, from, to, isHidden }: ValueChange)
   if (isHidden === true) return null;
   if (object === 'setting acks')
     return `${formatAlertId(field)} is ${to === null ? 'no longer acknowledged' : 'acknowledged'}`;
+  if (object === 'setting seenBy')
+    return `the secrets that ${field} could read are ${to === null ? 'no longer ' : ''}recorded`;
   if (object.startsWith('setting '))
     return known(settings, object.slice('setting '.length))?.(to) ?? null;
   if (field === 'content' && object.startsWith('image '))
@@ -121,6 +123,7 @@ const fileFieldNames: Readonly<
   isVolatile: ['volatile'],
   isPerHost: ['perHost'],
   isConfig: ['config'],
+  hasSudo: ['sudo'],
   own: ['value'],
   blob: ['content'],
   timeoutMs: ['timeout', formatDuration],

@@ -88,7 +88,7 @@ export function isPlausible(
   );
 }
 
-const laterLists = ['sites', 'values', 'configFiles', 'secrets', 'lacking'] as const;
+const laterLists = ['sites', 'values', 'configFiles', 'secrets', 'accounts', 'lacking'] as const;
 
 /** Hashes the part of a plan's inputs that operators control, such as services, roles and images. */
 export function decidedHash(inputs: DecidedInputs, crypto: Crypto): Hash {
