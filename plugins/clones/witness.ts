@@ -113,7 +113,10 @@ export class Witness {
       this.#seenHosts = node.hosts();
       this.#contacts.keep(JSON.stringify(contactsOf(member)), log);
     }
-    if (!duplicateRuns(node).includes(network.run)) return;
+    // Another member's word is not enough. This daemon raises its incarnation only after it has received a fact that
+    // another run signed with this host's key, which no other host can forge.
+    const isKeyShared = (node.fact('host', node.self.node)?.run ?? 0) > store.identity.incarnation;
+    if (!isKeyShared || !duplicateRuns(node).includes(network.run)) return;
     this.#stopListening();
     void this.#contacts.settled().then(() => machine.quarantine());
   }

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, onTestFinished } from 'vitest';
 import { heldKey } from '../../../crdt/held-hosts.ts';
 import { hex, type NodeId } from '../../../crdt/ids.ts';
 import { keyPairFromSeed } from '../../../daemon/crypto.ts';
@@ -16,8 +16,14 @@ import { reportBytes, withdrawn, type ReportAnswer } from '../../../plugins/clon
 import { quarantineReason } from '../../../plugins/clones/service.ts';
 import { Witness } from '../../../plugins/clones/witness.ts';
 import reboots from '../../../plugins/reboots/daemon.ts';
-import { FakeNode, runOperation } from '../operations/fake-node.ts';
+import { FakeNode, runOperation, session } from '../operations/fake-node.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { eventually } from '../../await.ts';
+import { levelPut } from '../../../crdt/levels.ts';
+import { readMachine } from '../../../daemon/store/machine-file.ts';
 
 const keys = keyPairFromSeed(new Uint8Array(32).fill(3));
 const tools = { machine: { isQuarantined: () => false } } as HostTools;
@@ -119,6 +125,33 @@ test.each([
   const duplicates = new Duplicates();
   const named = runs.split('').map((one) => duplicates.note('n' as NodeId, one) ?? '');
   expect(named.join('')).toBe(expected);
+});
+
+test('a member that is named as a duplicate quarantines itself only once it has seen its key in use', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'trellis-clones-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const calls: string[] = [];
+  const named = new Witness({
+    member: { node, network: { run: 'r', onSession() {} }, addresses: { apiOf: () => null } },
+    store: { stateDir: dir, pluginDir: () => dir, identity: { incarnation: 1 } },
+    machine: { quarantine: () => calls.push('quarantine') },
+  } as unknown as HostContext);
+  const own = `host ${node.self.node}`;
+  const withIncarnation = (incarnation: number): void => {
+    node.factList.set(own, { ...node.factList.get(own)!, run: incarnation });
+    node.changed();
+  };
+  named.start();
+  await eventually(() => existsSync(join(dir, 'contacts.json')), { withinMs: 10_000 });
+  node.setFact('clones', 'h2', { machines: [], duplicates: ['r'] });
+  withIncarnation(1);
+  // The witness stops listening when it quarantines itself, so a change that it still reacts to shows that it has not.
+  node.doc.edit(session.id, 'level', [levelPut(6)]);
+  node.changed();
+  expect(readMachine(dir)?.isEnforced).toBe(false);
+  node.doc.edit(session.id, 'level', [levelPut(7)]);
+  withIncarnation(2);
+  await eventually(() => calls.length === 1, { withinMs: 10_000 });
 });
 
 test('a held host has no roles, vote or secrets until it is accepted', async () => {

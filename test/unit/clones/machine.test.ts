@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:f
 import { statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Log } from '../../../daemon/ports.ts';
 import { readHardware } from '../../../daemon/store/hardware.ts';
 import {
@@ -30,12 +30,13 @@ let boots = 0;
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'trellis-clones-'));
-  vi.stubEnv('TRELLIS_HARDWARE_ROOT', join(dir, 'hardware'));
-  vi.stubEnv('TRELLIS_BOOT_ID_PATH', join(dir, 'boot-id'));
+  process.env['TRELLIS_HARDWARE_ROOT'] = join(dir, 'hardware');
+  process.env['TRELLIS_BOOT_ID_PATH'] = join(dir, 'boot-id');
 });
 
 afterEach(() => {
-  vi.unstubAllEnvs();
+  delete process.env['TRELLIS_HARDWARE_ROOT'];
+  delete process.env['TRELLIS_BOOT_ID_PATH'];
   rmSync(dir, { recursive: true });
 });
 

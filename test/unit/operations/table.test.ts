@@ -27,6 +27,7 @@ const internal = new Set([
   'lb/look',
   'lb/try',
   'lock/prepare',
+  'machine/report',
   'operator/redeem',
   'project/ground',
   'secret/compare',
