@@ -70,8 +70,9 @@ export function planReport(data: PlanAnswer, { style, params }: ViewContext): st
   lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
   lines.push(...adviceLines(data));
   if (data.unplaceable.length > 0) lines.push(unplaceableHint(params));
-  if (data.approval !== undefined) lines.push(...approvalLines(data.approval, style));
-  else if (data.steps.length === 0 && data.isQuiet !== true)
+  if (data.approval !== undefined)
+    return [...lines, ...approvalLines(data.approval, style)].join('\n').replace(/^\n/, '');
+  if (data.steps.length === 0 && data.isQuiet !== true)
     lines.push(data.unplaceable.length > 0 ? 'nothing to apply' : 'nothing to do');
   else if (typeof params['without'] === 'string')
     lines.push('', `Nothing was changed: ${params['without']} is still in the cluster.`);

@@ -294,6 +294,18 @@ describe('a pending change', () => {
     expect(deployed()).toEqual(['demo/site:2']);
   });
 
+  test('that removes a service leaves it running, and withdrawing restores it', async () => {
+    await start();
+    const text = '{ apiVersion: trellis/v1, roles: { web: {} } }';
+    const id = await request(world, 'desired/apply', { text, source: 'site.yaml', prune: true });
+    world.pass(10_000);
+    expect(running()).toHaveLength(2);
+    expect((await runLine(world, 'plan')).output).toContain('  remove service site\n');
+    expect(await world.call('plan/withdraw', { id }, ben)).toMatchObject({ warnings: [] });
+    world.pass(2_000);
+    expect(await world.call('service/ls')).toMatchObject([{ name: 'site', healthy: 2 }]);
+  });
+
   test('can be withdrawn, which also voids its signature', async () => {
     await start();
     const text =
