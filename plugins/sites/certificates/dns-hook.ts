@@ -9,7 +9,7 @@ import { launch } from '../../shared/launcher.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
 import type { SecretSource } from '../../secrets-api.ts';
 import { Masker } from '../../shared/masker.ts';
-import { parseHookVariables } from './hook-variables.ts';
+import { parseHookVariables } from '../service.ts';
 
 const hookMsMax = 300_000;
 /**

@@ -1,7 +1,7 @@
 /** Tests which variables the DNS hook gets from its secret, and how they reach it. */
 import { expect, test } from 'vitest';
 import { launch } from '../../../plugins/shared/launcher.ts';
-import { parseHookVariables } from '../../../plugins/sites/certificates/hook-variables.ts';
+import { parseHookVariables } from '../../../plugins/sites/service.ts';
 
 test('reads the credentials of common DNS clients, without expanding anything', () => {
   const text = `# Cloudflare\r\nCF_Token=a$b=c#d\r\n\nexport AWS_ACCESS_KEY_ID="x y"\nDNS_SERVER='ns1'`;
