@@ -212,7 +212,7 @@ export const desiredCommands = section('desired state', {
       'trellis apply -f site.yaml',
       'trellis apply -f compose.yaml --wait',
       'trellis apply -f compose.yaml -f production.yaml --profile backup',
-      'trellis apply -f compose.yaml --secret LICENSE --plain CACHE_SALT',
+      'trellis apply -f compose.yaml --keep-secrets',
       'trellis apply -f site.yaml --dry-run',
       'trellis apply -f site.yaml --wait --timeout 60s',
     ],
