@@ -4,7 +4,10 @@ import sites from '../sites/commands.ts';
 import storage from '../storage/commands.ts';
 import files from '../files/commands.ts';
 import firewall from '../firewall/commands.ts';
+import clones from '../clones/commands.ts';
+import reboots from '../reboots/commands.ts';
 import secrets from '../secrets/commands.ts';
+import accounts from '../accounts/commands.ts';
 
 export const pluginCommands = [
   names,
@@ -12,5 +15,8 @@ export const pluginCommands = [
   storage,
   files,
   firewall,
+  clones,
+  reboots,
   secrets,
+  accounts,
 ] as const;

@@ -4,8 +4,10 @@ import sites from '../sites/daemon.ts';
 import storage from '../storage/daemon.ts';
 import files from '../files/daemon.ts';
 import firewall from '../firewall/daemon.ts';
+import clones from '../clones/daemon.ts';
 import reboots from '../reboots/daemon.ts';
 import secrets from '../secrets/daemon.ts';
+import accounts from '../accounts/daemon.ts';
 
 export const daemonPlugins = [
   names,
@@ -13,6 +15,8 @@ export const daemonPlugins = [
   storage,
   files,
   firewall,
+  clones,
   reboots,
   secrets,
+  accounts,
 ] as const;

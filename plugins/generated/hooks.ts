@@ -3,12 +3,18 @@ import sites from '../sites/hooks.ts';
 import storage from '../storage/hooks.ts';
 import files from '../files/hooks.ts';
 import firewall from '../firewall/hooks.ts';
+import clones from '../clones/hooks.ts';
+import reboots from '../reboots/hooks.ts';
 import secrets from '../secrets/hooks.ts';
+import accounts from '../accounts/hooks.ts';
 
 export const operationHooks = [
   sites,
   storage,
   files,
   firewall,
+  clones,
+  reboots,
   secrets,
+  accounts,
 ] as const;

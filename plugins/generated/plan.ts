@@ -3,10 +3,12 @@ import sites from '../sites/plan.ts';
 import files from '../files/plan.ts';
 import firewall from '../firewall/plan.ts';
 import secrets from '../secrets/plan.ts';
+import accounts from '../accounts/plan.ts';
 
 export const planHooks = [
   sites,
   files,
   firewall,
   secrets,
+  accounts,
 ] as const;

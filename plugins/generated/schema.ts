@@ -1,8 +1,14 @@
 /** Generated from `plugins/list.ts` by `npm run generate`. */
 import sites from '../sites/schema.ts';
 import firewall from '../firewall/schema.ts';
+import clones from '../clones/schema.ts';
+import reboots from '../reboots/schema.ts';
+import accounts from '../accounts/schema.ts';
 
 export const pluginSchemas = [
   sites,
   firewall,
+  clones,
+  reboots,
+  accounts,
 ] as const;

@@ -3,10 +3,14 @@ import sites from '../sites/ui.ts';
 import storage from '../storage/ui.ts';
 import files from '../files/ui.ts';
 import firewall from '../firewall/ui.ts';
+import secrets from '../secrets/ui.ts';
+import accounts from '../accounts/ui.ts';
 
 export const pluginPages = [
   sites,
   storage,
   files,
   firewall,
+  secrets,
+  accounts,
 ] as const;

@@ -31,8 +31,10 @@ services:
 secrets: { key: { file: ./key.txt } }
 `;
 
-const withVolatile = `apiVersion: trellis/v1
+/** Unlike a Compose project, these services need no lease, so the engine may start them without the daemon. */
+const services = `apiVersion: trellis/v1
 services:
+  api: { role: ROLE, image: demo/app:1, secrets: [shop.key], env: { DB: "{{secret.shop.DB_PASSWORD}}" } }
   pay: { role: ROLE, image: demo/app:1, secrets: [stripe] }
 `;
 
@@ -42,12 +44,22 @@ const run = (command: string): Promise<string> =>
   cluster.host(0).mustExec(command, { timeoutMs: 150_000 });
 const idOf = async (service: string): Promise<string> =>
   (await run(`docker ps -q --filter label=trellis.service=${service}`)).trim();
-const inside = (service: string, script: string): Promise<string> =>
-  eventually(async () => await run(`docker exec ${await idOf(service)} sh -c '${script}'`), {
-    withinMs: 90_000,
-    everyMs: 250,
-    what: `${service} runs`,
-  });
+async function inside(service: string, script: string): Promise<string> {
+  const exec = async () => await run(`docker exec ${await idOf(service)} sh -c '${script}'`);
+  try {
+    return await eventually(exec, { withinMs: 45_000, everyMs: 250, what: `${service} runs` });
+  } catch (error) {
+    const states = await run(
+      "docker ps -aq | xargs -r docker inspect -f '{{.Name}} {{json .State}}'",
+    );
+    const journal = await cluster.host(0).journal('-b', '-u', 'trellis-secrets', '-u', 'docker');
+    throw new Error(
+      `${states}
+${journal}`,
+      { cause: error },
+    );
+  }
+}
 const values = (): Promise<string> => inside('shop-app', 'echo $DB_PASSWORD; cat /run/secrets/key');
 
 beforeAll(async () => {
@@ -96,7 +108,7 @@ test(
     const host = cluster.host(0);
     const [{ role }] = await cluster.ask<[{ role: string }]>(0, 'service/ls');
     await host.mustExec('trellis secret put stripe --volatile', { input: stripe });
-    await cluster.mustApply(0, withVolatile.replace('ROLE', role), ['--watch', '0s']);
+    await cluster.mustApply(0, services.replaceAll('ROLE', role), ['--watch', '0s']);
     expect(await inside('pay', 'cat /run/secrets/stripe')).toBe(stripe);
     host.writeFile(
       '/etc/systemd/system/trellis.service.d/broken.conf',
@@ -104,7 +116,9 @@ test(
     );
     await host.powerCut();
     await host.boot();
-    expect(await values()).toBe(`${password}\n${key}\n`);
+    expect(await inside('api', 'echo $DB; cat /run/secrets/shop.key')).toBe(
+      `${password}\n${key}\n`,
+    );
     expect(await run('systemctl is-active trellis-secrets')).toBe('active\n');
     expect(await idOf('pay')).toBe('');
     expect(filesWithValue(host.dir, stripe)).toEqual([]);
@@ -120,6 +134,7 @@ test('the service with a volatile secret starts at the next login', long, async 
     withinMs: 60_000,
     everyMs: 250,
   });
+  expect(await values()).toBe(`${password}\n${key}\n`);
   await cluster.login(0);
   expect(await inside('pay', 'cat /run/secrets/stripe')).toBe(stripe);
 });
