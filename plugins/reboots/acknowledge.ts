@@ -60,10 +60,10 @@ export function acknowledgeAlerts(
   const node = nodeOf(context);
   const names = rebootChecks
     .filter(({ code }) => code !== refusedCode)
-    .flatMap(({ code, find }) =>
-      find(node, context.clock.wallMs()).filter(({ subject }) =>
-        ids.includes(problemId({ code, subject })),
-      ),
+    .flatMap((check) =>
+      check
+        .find(node, context.clock.wallMs())
+        .filter(({ subject }) => ids.includes(problemId({ code: check.code, subject }))),
     )
     .flatMap(({ objects = [] }) => objects.map(({ name }) => name));
   return [...bootStatuses(node).values()]

@@ -8,6 +8,7 @@ import { hasVolatileSecrets, volatileMemoryCheck } from './doctor.ts';
 import { exposureHooks } from './operations/exposure.ts';
 import { refuseCredentialInUse } from './credentials.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { withheldReason } from '../reboots/service.ts';
 
 const holdMs = 10_000;
 const objectsMax = 5;
@@ -66,7 +67,11 @@ export default defineHooks({
             objects: objectRefs('secret', names.slice(0, objectsMax)),
             severity: names.length === 0 ? 'warn' : 'alarm',
             text: `the vault is closed because its hosts have rebooted: ${effect}`,
-            todo: 'run `trellis login` on any host',
+            todo: statuses.some(
+              ({ host, locked }) => locked > 0 && withheldReason(node, host.id) === null,
+            )
+              ? 'run `trellis login` on any host'
+              : 'run `trellis host ack HOST` for a vault host that `trellis host ls` reports, then `trellis login`',
           },
         ];
       },

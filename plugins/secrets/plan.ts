@@ -7,7 +7,6 @@ import type { PlanInputs } from '../../crdt/plan.ts';
 import { changedFields } from '../../daemon/plan/explain/version-diff.ts';
 import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
 import { usersBySecret } from './users.ts';
-import { isComposeService } from '../../crdt/compose/project-name.ts';
 
 export default definePlanHooks({
   explain: (before, after) => {
@@ -40,10 +39,10 @@ function warningsOf(inputs: PlanInputs): readonly string[] {
   if (used.length === 0) return [];
   const unset = used.filter(({ version }) => version === undefined);
   // A Compose project's secrets were in its variables before Trellis stored them.
-  const inVariables = inputs.services.filter(
-    (service) =>
-      !isComposeService(service) &&
-      secretsInTexts([...Object.values(service.env), ...service.command]).length > 0,
+  const inVariables = inputs.services.filter(({ env, command, source }) =>
+    secretsInTexts([...Object.values(env), ...command]).some(
+      (name) => !name.startsWith(`${source}.`),
+    ),
   );
   return [
     ...unset.map(

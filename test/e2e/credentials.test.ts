@@ -181,7 +181,7 @@ describe('the DNS hook', { timeout: 240_000 }, () => {
   it('gets its secret on the load balancer, and runs again when the secret is corrected', async () => {
     const outside = await ExternalMachine.beside(cluster);
     const check = `[ "$DNS_TOKEN" = "$(rev /root/nekot)" ] || { echo "bad token $DNS_TOKEN"; exit 1; }`;
-    h2.writeFile('/root/nekot', `${[...token].toReversed().join('')}\n`);
+    h2.writeFile('/root/nekot', `${token.split('').toReversed().join('')}\n`);
     h2.writeFile('/usr/local/bin/dns-hook', outside.hook.replace('case', `${check}\ncase`), 0o755);
     const mistyped = random();
     await put('dns', `DNS_TOKEN=${mistyped}`);

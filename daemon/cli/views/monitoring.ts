@@ -3,8 +3,12 @@ import type { Finding } from '../../live/topics.ts';
 import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
 import type { StatusAnswer, AlertRow } from '../../operations/overview/overview-answers.ts';
 import type { AuditRow, StrangerRow } from '../../operations/cluster/cluster-answers.ts';
-import { hasWarning, isServiceHealthy } from '../../operations/services/conditions.ts';
-import { totalsText, workClass } from '../../operations/services/health-classes.ts';
+import {
+  totalsText,
+  workClass,
+  hasWarning,
+  isServiceHealthy,
+} from '../../operations/services/health-classes.ts';
 import { ago, pairs, state, table, when, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import { shellQuote } from './parts.ts';

@@ -8,12 +8,12 @@ import type {
   ServiceRow,
 } from '../../operations/services/service-answers.ts';
 import type { ProjectRow } from '../../operations/projects/project-answers.ts';
-import { isServiceHealthy } from '../../operations/services/conditions.ts';
 import { ago, pairs, size, state, table, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
 import { jobPairs } from './jobs.ts';
 import { editedText, instanceTable, planLines } from './parts.ts';
+import { isServiceHealthy } from '../../operations/services/health-classes.ts';
 
 export function instanceList(rows: readonly InstanceRow[], { style }: ViewContext): string {
   const steps = rows.flatMap(({ condition, awaitedSecrets }) =>

@@ -4,7 +4,7 @@ import type { AlertRow } from '../../operations/overview/overview-answers.ts';
 import type { ExclusiveRow } from '../../operations/leases/lease-answers.ts';
 import { serviceAlertKind, isSettled } from '../alerts/service-problems.ts';
 import type { Situation } from '../situation.ts';
-import { isServiceHealthy } from '../../operations/services/conditions.ts';
+import { isServiceHealthy } from '../../operations/services/health-classes.ts';
 
 export interface UnhealthyService extends ServiceStatus {
   readonly name: string;

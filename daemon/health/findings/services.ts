@@ -2,7 +2,7 @@
 import type { ServiceRow } from '../../operations/services/service-answers.ts';
 import { serviceAlertKind } from '../alerts/service-problems.ts';
 import type { Situation } from '../situation.ts';
-import { hasWarning, missingHostResource } from '../../operations/services/conditions.ts';
+import { missingHostResource } from '../../operations/services/conditions.ts';
 import type { Causes, UnhealthyService } from './causes.ts';
 import { alertRefs, line, ranks, statement, type Draft } from './draft.ts';
 import { objectRefs } from '../problem.ts';
@@ -13,6 +13,7 @@ import {
 } from '../../operations/desired/host-path-warnings.ts';
 import { formatReplicaAge, type LostPrimary } from '../../operations/data/storage-copies.ts';
 import type { AlertRow } from '../../operations/overview/overview-answers.ts';
+import { hasWarning } from '../../operations/services/health-classes.ts';
 
 export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
   const leases = new Map(causes.all('lease'));

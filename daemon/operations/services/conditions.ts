@@ -5,6 +5,7 @@
 import { logLocation } from '../../health/alerts/log-location.ts';
 import type { InstanceRow, ServiceRow, WorkState, AwaitedSecrets } from './service-answers.ts';
 import { registrySecretNames } from '../../../crdt/containers/registries.ts';
+import { isFine } from './health-classes.ts';
 
 export interface Evaluation {
   readonly state: WorkState;
@@ -527,21 +528,4 @@ export function isUpNow({
 /** Whether all planned instances are running now, even if some have crashed before and may crash again. */
 export function isAllUp(slots: readonly SeenSlot[]): boolean {
   return slots.map(evaluateSlot).every(({ state, isUp }) => isUp === true || isFine(state));
-}
-
-function isFine(state: string): boolean {
-  return ['running', 'done', 'stopped'].includes(state);
-}
-
-/** Whether the service is in its desired state but has a warning to show. */
-export function hasWarning(
-  row: Pick<ServiceRow, 'condition' | 'desired' | 'running' | 'healthy' | 'cause'>,
-): boolean {
-  return row.condition === 'running' && row.cause !== null && isServiceHealthy(row);
-}
-
-export function isServiceHealthy(
-  row: Pick<ServiceRow, 'condition' | 'desired' | 'running' | 'healthy'>,
-): boolean {
-  return isFine(row.condition) && row.running === row.desired && row.healthy === row.running;
 }

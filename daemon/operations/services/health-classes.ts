@@ -46,3 +46,20 @@ export function runText({
   if (condition === 'stopped' || condition === 'done') return condition;
   return `${running} of ${desired} running`;
 }
+
+export function isFine(state: string): boolean {
+  return ['running', 'done', 'stopped'].includes(state);
+}
+
+/** Whether the service is in its desired state but has a warning to show. */
+export function hasWarning(
+  row: Pick<ServiceRow, 'condition' | 'desired' | 'running' | 'healthy' | 'cause'>,
+): boolean {
+  return row.condition === 'running' && row.cause !== null && isServiceHealthy(row);
+}
+
+export function isServiceHealthy(
+  row: Pick<ServiceRow, 'condition' | 'desired' | 'running' | 'healthy'>,
+): boolean {
+  return isFine(row.condition) && row.running === row.desired && row.healthy === row.running;
+}

@@ -15,17 +15,11 @@ import type { RowCache } from '../row-cache.ts';
 import { exclusiveServices, instanceRows, type GuardedServices } from '../hosts/host-rows.ts';
 import { jobStatus } from '../jobs/job-status.ts';
 import { notPlanned, slotsOf, tried } from './service-slots.ts';
-import {
-  isAllUp,
-  isServiceHealthy,
-  isUpNow,
-  evaluateService,
-  type Evaluation,
-  type SeenSlot,
-} from './conditions.ts';
+import { isAllUp, isUpNow, evaluateService, type Evaluation, type SeenSlot } from './conditions.ts';
 import type { ServiceStatus } from './service-status.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { reportedServices } from './reported-services.ts';
+import { isServiceHealthy } from './health-classes.ts';
 
 /**
  * Returns the status of every service. Callers that already have the instance rows can pass them. If a cache (`memory`)

@@ -20,9 +20,9 @@ import type { ChangeAnswer } from './rollout-answers.ts';
 import { failsAsBefore } from './rollout-progress.ts';
 import type { ServiceStatus } from './service-status.ts';
 import { UnreportedExits } from './unreported-exits.ts';
-import { hasWarning, isServiceHealthy } from './conditions.ts';
 import { backgroundWork } from '../../health/checks.ts';
 import { alertsOfAll } from '../../health/alerts/alert.ts';
+import { hasWarning, isServiceHealthy } from './health-classes.ts';
 
 /** How long services must stay up after they start, unless `--watch` says otherwise. */
 export const watchMsDefault = 5_000;

@@ -8,7 +8,7 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import { firstLevel, knownLevel, snapshotsLevel } from '../../../crdt/levels.ts';
-import type { Service, Storage, ImageEntry, HealthCheck } from '../../../crdt/objects.ts';
+import type { Service, Storage, ImageEntry } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import { renderTemplate, renderSecrets, type TemplateRef } from '../../../crdt/file/templates.ts';
 import { virtualAddressOf } from '../../../crdt/addresses/virtual-address.ts';
@@ -247,7 +247,6 @@ function renderInstance(
   const instance = `${service.name}-${placement.slot}`;
   const resolve = (ref: TemplateRef): string => resolveRef(ref, service, numbers, input);
   const lease = renderLease(service, input);
-  const secrets = service.given?.secrets;
   const shape = {
     service: service.name,
     serviceId: service.id,
@@ -264,10 +263,8 @@ function renderInstance(
     ),
     ports: service.ports.toSorted((a, b) => compareText(a.name, b.name)),
     resources: service.resources,
-    ...(service.health === undefined ? {} : { health: healthOf(service.health, service) }),
-    ...(secrets?.some(({ isVolatile }) => isVolatile) === true && {
-      hasVolatileSecrets: true as const,
-    }),
+    ...healthOf(service),
+    ...volatilityOf(service),
     dependsOn: [...service.dependsOn, ...sharedOrder(service)],
     stopGraceMs: service.stopGraceMs,
     restart: engineRestart(service, lease !== null),
@@ -292,7 +289,7 @@ function renderInstance(
     isEnabled: service.isEnabled,
     ...(service.publish === undefined ? {} : { publish: service.publish }),
     ...given,
-    ...(secrets !== undefined && { secrets }),
+    ...(service.given?.secrets !== undefined && { secrets: service.given.secrets }),
     ...startPolicyOf(service),
     ...turn,
     ...(isJob(service) && turn.run === undefined
@@ -300,19 +297,22 @@ function renderInstance(
       : {}),
     spec,
   };
-  if (lease === null) return { ...shape, ...applied };
-  const heldBackBy = input.heldBackBy.get(service.id);
-  // An exclusive instance has the same desired state whether or not this host holds the lease. Whether it runs is
-  // controlled by freezing and thawing its cgroup, which takes effect sooner than a change of desired state.
-  return {
-    ...shape,
-    exclusive: {
-      ...lease,
-      epoch: input.held.get(lease.lease) ?? null,
-      ...(heldBackBy === undefined ? {} : { heldBackBy }),
-    },
-    ...applied,
-  };
+  return { ...shape, ...exclusiveOf(service, lease, input), ...applied };
+}
+
+/**
+ * An exclusive instance has the same desired state whether or not this host holds the lease. Whether it runs is
+ * controlled by freezing and thawing its cgroup, which takes effect sooner than a change of desired state.
+ */
+function exclusiveOf(
+  { id }: Service,
+  lease: Omit<ExclusiveInstance, 'epoch'> | null,
+  input: RenderInput,
+): Pick<DesiredInstance, 'exclusive'> {
+  if (lease === null) return {};
+  const heldBackBy = input.heldBackBy.get(id);
+  const epoch = input.held.get(lease.lease) ?? null;
+  return { exclusive: { ...lease, epoch, ...(heldBackBy === undefined ? {} : { heldBackBy }) } };
 }
 
 function jobOf(
@@ -358,10 +358,20 @@ function placeholderIn({ given }: Service, name: string, { asValue = false } = {
   return secret === undefined ? '' : placeholderOf(secret);
 }
 
-function healthOf(check: HealthCheck, service: Service): HealthCheck {
-  if (check.command === undefined || service.given?.secrets === undefined) return check;
+function healthOf(service: Service): Pick<DesiredInstance, 'health'> {
+  const { health, given } = service;
+  if (health === undefined) return {};
+  if (health.command === undefined || given?.secrets === undefined) return { health };
   const resolve = (name: string): string => placeholderIn(service, name);
-  return { ...check, command: check.command.map((word) => renderSecrets(word, resolve)) };
+  return {
+    health: { ...health, command: health.command.map((word) => renderSecrets(word, resolve)) },
+  };
+}
+
+function volatilityOf({ given }: Service): Pick<DesiredInstance, 'hasVolatileSecrets'> {
+  return given?.secrets?.some(({ isVolatile }) => isVolatile) === true
+    ? { hasVolatileSecrets: true }
+    : {};
 }
 
 /**

@@ -89,7 +89,11 @@ class HostAccounts {
   async #fileTimes(): Promise<readonly (number | undefined)[]> {
     const dirs = [sshd.keysDir, dirname(sshd.dropInFile)];
     const paths = [
-      ...['/etc/passwd', '/etc/group', '/etc/ssh/sshd_config', dirname(sudoersFile), sudoersFile],
+      '/etc/passwd',
+      '/etc/group',
+      '/etc/ssh/sshd_config',
+      dirname(sudoersFile),
+      sudoersFile,
       ...(await Promise.all(dirs.map(filesIn))).flatMap((names, index) =>
         ['.', ...names].map((name) => join(dirs[index]!, name)),
       ),

@@ -48,7 +48,7 @@ export default function Accounts() {
   );
 }
 
-function AdminButton({ label, onClick }: { readonly label: string; onClick(): void }) {
+function AdminButton({ label, onClick }: { readonly label: string; readonly onClick: () => void }) {
   const missing = missingPermission('admin');
   return (
     <button type="button" disabled={missing !== undefined} title={missing} onClick={onClick}>
@@ -57,7 +57,7 @@ function AdminButton({ label, onClick }: { readonly label: string; onClick(): vo
   );
 }
 
-function Account({ row, onAddKey }: { readonly row: AccountRow; onAddKey(): void }) {
+function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKey: () => void }) {
   const { name, role, hasSudo, keys, hosts, source } = row;
   const isEditable = source === 'command';
   const button = (word: string, call: string, params: Action['params']) => {
@@ -117,7 +117,13 @@ function Account({ row, onAddKey }: { readonly row: AccountRow; onAddKey(): void
   );
 }
 
-function AddDialog({ account, onClose }: { readonly account: string; onClose(): void }) {
+function AddDialog({
+  account,
+  onClose,
+}: {
+  readonly account: string;
+  readonly onClose: () => void;
+}) {
   // The form is not saved as a draft, because people paste private keys by mistake.
   const [name, role, text] = [useSignal(account), useSignal(''), useSignal('')];
   const sudo = useSignal(false);

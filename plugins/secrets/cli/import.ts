@@ -1,52 +1,14 @@
 /** Implements `trellis secret import`. */
-import { envWarnings, readEnvText, type EnvLine } from '../../../crdt/compose/env-text.ts';
-import { decodeFile } from '../../../crdt/file/file-text.ts';
-import { FileErrors } from '../../../crdt/file/file-tree.ts';
 import { callOperation, show } from '../../../daemon/cli/show.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 import { readNamed } from '../../../daemon/compose/named-files.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
-import { secretNameError } from '../../../crdt/files/secrets.ts';
-
-const quoting = 'put a value with line breaks or special characters in single quotes';
+import { parseSecretsFile } from '../input.ts';
 
 export async function run(run: Run): Promise<number> {
   const { file: given, prefix = '', ...params } = run.params;
   const file = String(given);
-  const decoded = decodeFile(file === '-' ? await run.terminal.readInput() : readNamed(file));
-  const refuse = (reason: string): never => {
-    throw new ClusterError('FILE_INVALID', { file, reason });
-  };
-  // Only line numbers are reported, because the messages of the decoder and the parser can quote values.
-  if (!('text' in decoded))
-    return refuse(`line ${decoded.fault.line} is not UTF-8 text; save the file as UTF-8`);
-  if (/\r[^\r\n]/.test(decoded.text))
-    refuse('it uses CR line endings; save it with LF line endings');
-  const errors = new FileErrors(file);
-  const lines = readEnvText(decoded.text, {}, errors);
-  const [error] = errors.sorted();
-  if (error !== undefined) refuse(`line ${error.line} is not a valid NAME=value line; ${quoting}`);
-  for (const one of lines) {
-    const fault = lineError(one, String(prefix), lines);
-    if (fault !== null) refuse(`line ${one.line} ${fault}`);
-  }
-  if (lines.length === 0) refuse('it has no NAME=value lines');
-  const secrets = Object.fromEntries(
-    lines.map(({ name, value }) => [String(prefix) + name, value]),
-  );
+  const bytes = file === '-' ? await run.terminal.readInput() : readNamed(file);
+  const secrets = parseSecretsFile(bytes, file, String(prefix));
   show(run, await callOperation(run, { ...params, secrets }));
   return 0;
-}
-
-/** Refuses what would store a value that the author did not mean, because nobody can look at the value afterwards. */
-function lineError(one: EnvLine, prefix: string, all: readonly EnvLine[]): string | null {
-  if (one.value === null) return `is not a valid NAME=value line; ${quoting}`;
-  if (envWarnings([one], '').length > 0)
-    return 'has a value with $ or #; put the value in single quotes';
-  if (one.value === '')
-    return 'has an empty value; remove the line, or store it with `trellis secret put --exact`';
-  const first = all.find(({ name }) => name === one.name);
-  if (first !== one) return `repeats the name on line ${first?.line}; remove one of them`;
-  const fault = secretNameError(prefix + one.name);
-  return fault === null ? null : `has an invalid name: it ${fault}`;
 }

@@ -1,18 +1,15 @@
 /** Implements `trellis secret put`. The value never appears on a command line, where other users could see it. */
-import { secretBytesMax } from '../../../crdt/files/secrets.ts';
 import { callOperation, show } from '../../../daemon/cli/show.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 import { readNamed } from '../../../daemon/compose/named-files.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { cleanValue } from '../clean-value.ts';
+import { assertValueSize } from '../input.ts';
 
 export async function run(run: Run): Promise<number> {
   const { file, exact, ...params } = run.params;
   const given = await readValue(run, typeof file === 'string' ? file : '-');
-  if (given.length > secretBytesMax)
-    throw invalid(
-      `the value has ${given.length} bytes, but the limit is ${secretBytesMax >> 10} kB`,
-    );
+  assertValueSize(given);
   const { value, changes, isPadded } =
     exact === true ? { value: given, changes: [], isPadded: false } : cleanValue(given);
   if (value.length === 0 && exact !== true)

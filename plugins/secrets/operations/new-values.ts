@@ -27,7 +27,7 @@ export interface PreparedValues {
   readonly secrets: SecretChange['secrets'];
   readonly puts: readonly LeafPut[];
   /** Stores the values in the vault. Call it before writing `puts`. Throws VAULT_UNAVAILABLE. */
-  write(): Promise<Pick<SecretChange, 'storedOn' | 'notStoredOn'>>;
+  readonly write: () => Promise<Pick<SecretChange, 'storedOn' | 'notStoredOn'>>;
 }
 
 /**

@@ -91,6 +91,7 @@ function rig(
     start: () => Promise.resolve(),
   };
   const engine = {
+    masker: () => null,
     state: 'ok',
     call: (_what: string, run: (signal: AbortSignal) => unknown) => run(forever),
     cgroupDriver: () => Promise.resolve('cgroupfs'),

@@ -89,6 +89,7 @@ test('reports an instance moving in from another host as starting until it is re
   const arrivals = new IncomingInstances({
     context,
     engine: {
+      masker: () => null,
       call: (_what: string, run: (signal: AbortSignal) => unknown) =>
         run(new AbortController().signal),
       docker: {

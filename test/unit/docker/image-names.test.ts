@@ -110,6 +110,7 @@ test('runs the intended image even if its tag moves while the container is creat
   const nothing = (): Promise<void> => Promise.resolve();
   const lifecycle = new Lifecycle({
     engine,
+    context: {},
     images: { names: names() },
     volumes: { filled: nothing },
     surroundings: { networks: { ensure: nothing, join: nothing } },

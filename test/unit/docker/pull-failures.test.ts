@@ -22,6 +22,7 @@ function pulls(refusal = said, pulled: string[] = []): ImagePulls {
   const config = { hash: hash('a'), sizeBytes: 1 };
   writeFileSync(manifest, encodeManifest({ config, layers: [] }));
   const engine = {
+    masker: () => null,
     call: (_what: string, run: (signal: AbortSignal) => unknown) =>
       Promise.resolve(run(new AbortController().signal)),
     docker: {

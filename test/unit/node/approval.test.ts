@@ -69,7 +69,8 @@ function forge(by: 'session' | 'host', inputs: PlanInputs, more: Forgery = {}): 
   return [...new Set(to.map((host) => world.host(host).node.replica.plans.accept(signed, blobs)))];
 }
 
-function withoutApproval({ approval: _, ...inputs }: PlanInputs): PlanInputs {
+function withoutApproval(given: PlanInputs): PlanInputs {
+  const { approval: _, ...inputs } = given;
   return inputs;
 }
 
@@ -110,7 +111,10 @@ describe('every host', () => {
     world.pass(90_000);
     const done = active();
     expect(done.changes).toMatchObject([{ isDone: true }]);
-    const back = done.changes!.map(({ isDone: _, ...one }) => ({ ...one, isBack: true as const }));
+    const back = done.changes!.map((change) => {
+      const { isDone: _, ...one } = change;
+      return { ...one, isBack: true as const };
+    });
     for (const by of ['session', 'host'] as const)
       for (const inputs of [first, { ...first, approval: 2 }, { ...done, changes: back }])
         expect(forge(by, inputs)).toEqual(['refused']);
