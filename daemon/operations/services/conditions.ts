@@ -3,7 +3,7 @@
  * `status`, `ps`, `apply --wait`, alerts and `doctor` use it, so they report the same thing in the same words.
  */
 import { logLocation } from '../../health/alerts/log-location.ts';
-import type { InstanceRow, ServiceRow, WorkState, AwaitedSecrets } from './service-answers.ts';
+import type { InstanceRow, WorkState, AwaitedSecrets } from './service-answers.ts';
 import { registrySecretNames } from '../../../crdt/containers/registries.ts';
 import { isFine } from './health-classes.ts';
 

@@ -60,7 +60,7 @@ test('masks a value that the engine split over two log entries', async () => {
 
 test('shows no part of a value at the point where a long line is truncated', async () => {
   const pieces = piecesOf(`${stamp} ${'x'.repeat(lineBytesMax - 10)}${value} more\n`);
-  const { text, leftOutBytes } = (await all(readLines(pieces, () => masker)))[0]!;
+  const { text, leftOutBytes = 0 } = (await all(readLines(pieces, () => masker)))[0]!;
   expect(text).toMatch(/^x+…$/);
   expect(text.length - 1 + leftOutBytes).toBe(lineBytesMax - 10 + Buffer.byteLength(value) + 5);
 });
