@@ -19,6 +19,8 @@ export interface EnvLine {
   readonly line: number;
   /** Unset variables that the value refers to. They expand to an empty string. */
   readonly unset: readonly string[];
+  /** The value as it is written, before interpolation. */
+  readonly written?: string;
   /** Whether the line has the form `NAME= # text`, where the text looks like a comment but is the value. */
   readonly isCommentLike?: boolean;
 }
@@ -94,7 +96,8 @@ export function readEnvText(
     if (!Object.hasOwn(caller, name)) visible[name] = value;
     chars += value.length;
     const isCommentLike = /\s$/.test(head) && rest.startsWith('#');
-    found.push({ name, value, line: place.line, unset: [...unset], isCommentLike });
+    const written = quoted?.text ?? rest;
+    found.push({ name, value, written, line: place.line, unset: [...unset], isCommentLike });
   }
   return found;
 }
@@ -181,9 +184,9 @@ export function envWarnings(lines: readonly EnvLine[], file: string): ComposeWar
     'the text starting at # becomes the value, as in Docker Compose; for an empty value, write "" before the comment';
   const encoding =
     'the value is not valid UTF-8, so some characters are lost; save the file as UTF-8';
-  return lines.flatMap(({ name, value, line, unset, isCommentLike }) =>
+  return lines.flatMap(({ name, value, written, line, unset, isCommentLike }) =>
     [
-      ...unset.map((variable) => `${unsetVariableMessage(variable)}; ${todo}`),
+      ...unset.map((variable) => `${unsetVariableMessage(variable, name, written)}; ${todo}`),
       ...(isCommentLike === true ? [comment] : []),
       ...(value?.includes('\uFFFD') === true ? [encoding] : []),
     ].map((words) => ({ file, line, path: name, message: `${name}: ${words}` })),

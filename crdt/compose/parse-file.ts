@@ -76,10 +76,13 @@ export function withVariables(tree: FileNode, loading: Loading): FileNode {
     if (node.kind === 'map') return replaceIn(node, nameMaps.has(key));
     if (typeof node.value !== 'string' || !node.value.includes('$')) return node;
     if (expansion.chars > textBytesMax) return node;
-    const text = replaceVariables(node.value, variables, {
+    const written = node.value;
+    // An entry of a list has the form NAME=value.
+    const entry = key || (/^[\w.-]+(?==)/.exec(written)?.[0] ?? '');
+    const text = replaceVariables(written, variables, {
       unset: (name) => {
         unset.add(name);
-        const message = `${unsetVariableMessage(name)}; write $$ for a literal $`;
+        const message = `${unsetVariableMessage(name, entry, written)}; write $$ for a literal $`;
         const warning = `${node.file}:${node.line} ${name}`;
         if (expansion.warned.has(warning)) return;
         expansion.warned.add(warning);

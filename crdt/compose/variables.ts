@@ -11,6 +11,7 @@
  *
  * Forms can be nested. Anything else is left unchanged: `$2a$` starts a password hash, not a variable.
  */
+import { isPartOfPassword } from './secrets/guess.ts';
 
 export interface VariableReport {
   /** Called for a variable that is not set and has no default. */
@@ -18,8 +19,11 @@ export interface VariableReport {
   error(words: string): void;
 }
 
-export function unsetVariableMessage(variable: string): string {
-  return `variable ${variable} is not set and defaults to an empty string`;
+/** Does not name the variable if it may be part of a password in `value`, which is the text of the entry `entry`. */
+export function unsetVariableMessage(variable: string, entry = '', value = ''): string {
+  return isPartOfPassword(variable, entry, value)
+    ? 'the text after a $ is read as a variable that is not set, and is dropped'
+    : `variable ${variable} is not set and defaults to an empty string`;
 }
 
 export type Variables = Readonly<Record<string, string>>;

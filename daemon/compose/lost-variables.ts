@@ -3,7 +3,7 @@ import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import type { ComposeProject } from '../../crdt/compose/read.ts';
 import { withoutProject } from '../../crdt/compose/secrets/project-secrets.ts';
 import { secretsUsedBy } from '../../crdt/compose/secrets/uses.ts';
-import type { Variables } from '../../crdt/compose/variables.ts';
+import { unsetVariableMessage, type Variables } from '../../crdt/compose/variables.ts';
 import type { Params } from '../cli/client.ts';
 import { ClusterError } from '../errors.ts';
 import type { DiffAnswer } from '../operations/desired/desired-answers.ts';
@@ -77,7 +77,15 @@ async function refusePartlyLost(checking: Checking, used: readonly string[]): Pr
   });
   if (lost.length === 0) return;
   const reason = `the value of secret ${[...affected].join(', ')} would change, and uses variables that are not set`;
-  throw lostError(reason, lost, false);
+  // The warnings do not name a variable that may be part of a password.
+  const named = lost.filter((variable) =>
+    made.warnings.some(({ message }) => message.includes(unsetVariableMessage(variable))),
+  );
+  if (named.length > 0) throw lostError(reason, named, false);
+  throw new ClusterError('CONFLICT', {
+    reason,
+    todo: 'set them; to keep a literal $, use single quotes in an env file, or $$ in the Compose file',
+  });
 }
 
 function lostError(reason: string, lost: readonly string[], canKeep: boolean): ClusterError {

@@ -63,6 +63,13 @@ export function hasPassword(text: string): boolean {
   return replacePasswords(text, () => '') !== text;
 }
 
+/** Whether `$variable` in the value of `name` is probably the rest of a password, as in `pa$word`. */
+export function isPartOfPassword(variable: string, name: string, value: string): boolean {
+  if (value.includes(`\${${variable}`) || !(isSecretName(name) || hasPassword(value))) return false;
+  const isOwnWord = new RegExp(String.raw`(?<![a-zA-Z\d])\$${variable}\b`).test(value);
+  return !(isOwnWord && (/^[A-Z][A-Z\d_]*$/.test(variable) || isSecretName(variable)));
+}
+
 /** Whether a value is unlikely to appear in other text by chance, as the password `postgres` would. */
 export function isDistinctive(value: string): boolean {
   return value.length >= 16 || (value.length >= 8 && /[^a-z]/.test(value));

@@ -168,3 +168,32 @@ test('with --keep-secrets, refuses a missing variable in a field that needs its 
   const { code, said } = await apply('--keep-secrets');
   expect([code === 0, said]).toEqual([false, expect.stringContaining('set API_TOKEN in .env')]);
 });
+
+test.each([
+  ['environment: [DB_PASSWORD]', 'DB_PASSWORD=pa$zq1'],
+  ['env_file: .env', 'URL=pg://u:pa$ZQ1@db'],
+  ['environment: { PASSWORD: pa$zq1 }', ''],
+  ['environment: [PASSWORD=$zq1]', ''],
+])('does not repeat the part of a password after a $ in %s', async (fields, env) => {
+  project(fields);
+  write('.env', env);
+  const { said } = await apply();
+  expect(said).toContain('the text after a $ is read as a variable');
+  expect(said).not.toMatch(/zq1/i);
+});
+
+test('refuses a new password that is cut at a $, without repeating the rest', async () => {
+  project('env_file: app.env');
+  write('app.env', 'PASSWORD=first');
+  await apply();
+  write('app.env', 'PASSWORD=pa$zq1');
+  const { code, said } = await apply();
+  expect([code, said]).toEqual([3, expect.stringContaining('single quotes')]);
+  expect(said).not.toContain('zq1');
+});
+
+test('names an unset variable that stands for a password', async () => {
+  project("environment: { A_TOKEN: $FIRST, B_TOKEN: 'x${second}', C_TOKEN: $my_token }");
+  const { said } = await apply();
+  for (const name of ['FIRST', 'second', 'my_token']) expect(said).toContain(`variable ${name} is`);
+});

@@ -261,7 +261,7 @@ test('reports an unset variable in a `.env` value once, even if a service also r
   write('.env', 'PASSWORD=a$bc\n');
   write('docker-compose.yml', 'services: { db: { image: "demo/db:1", env_file: .env } }');
   const { said } = await diff(bare);
-  expect(said.match(/PASSWORD: variable bc is not set/g)).toHaveLength(1);
+  expect(said.match(/PASSWORD: the text after a \$/g)).toHaveLength(1);
 });
 
 test('rejects a variable that would become empty, unless it is explicitly set to empty', async () => {
@@ -630,7 +630,7 @@ test('without --file, diff uses the Compose file in this or a parent directory, 
 
 test('reports a password that is truncated at a $ with its line number, including in .env', async () => {
   write('.env', 'TAG=1\nPASSWORD=pa$word');
-  expect((await diff(bare)).said).toContain('.env, line 2: PASSWORD: variable word is not set');
+  expect((await diff(bare)).said).toContain('.env, line 2: PASSWORD: the text after a $');
 });
 
 test('reports a field that is invalid because of an unset variable, naming the variable and the missing .env', async () => {
