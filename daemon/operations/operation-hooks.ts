@@ -28,6 +28,8 @@ export interface OperationHooks {
     context: OperationContext,
     host: HostView,
   ): { readonly puts: readonly LeafPut[]; readonly warnings: readonly string[] };
+  /** Throws to stop `trellis leave`. It is not called with `--force`, or on a host that has been removed. */
+  beforeLeave?(node: NodeApi): void;
   /** Returns warnings for `operator rm`. `mayChange` tells whether the operator may change an environment. */
   warnOfOperatorRemoval?(
     node: NodeApi,

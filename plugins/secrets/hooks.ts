@@ -3,7 +3,7 @@ import { firstOf } from '../../crdt/listed.ts';
 import { objectRefs } from '../../daemon/health/problem.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { prepareApply } from './operations/apply.ts';
-import { hostStatuses, isOnline, vaultState } from './vault/status.ts';
+import { hostStatuses, isOnline, vaultState, unsafeMemory } from './vault/status.ts';
 import { hasVolatileSecrets, volatileMemoryCheck } from './doctor.ts';
 import { exposureHooks } from './operations/exposure.ts';
 import { refuseCredentialInUse } from './credentials.ts';
@@ -57,6 +57,15 @@ export default defineHooks({
           ({ host, missing }) => isOnline(host) && missing.length > 0,
         );
         const names = [...new Set(waiting.flatMap(({ missing }) => missing))].toSorted();
+        const objects = objectRefs('secret', names.slice(0, objectsMax));
+        const severity = names.length === 0 ? 'warn' : 'alarm';
+        const closed = statuses.filter(({ host, locked }) => isOnline(host) && locked > 0);
+        if (closed.length > 0 && closed.every(({ reason }) => reason?.startsWith(unsafeMemory))) {
+          const text = `the vault is closed on ${closed[0]!.host.name}: ${closed[0]!.reason}`;
+          const todo =
+            'turn swap off on that host, restart its daemon and run `trellis login`, or make the secrets persistent';
+          return [{ subject: 'vault', objects, severity, text, todo }];
+        }
         const effect =
           names.length === 0
             ? 'no host can get a secret that it does not have yet'
@@ -64,8 +73,8 @@ export default defineHooks({
         return [
           {
             subject: 'vault',
-            objects: objectRefs('secret', names.slice(0, objectsMax)),
-            severity: names.length === 0 ? 'warn' : 'alarm',
+            objects,
+            severity,
             text: `the vault is closed because its hosts have rebooted: ${effect}`,
             todo: statuses.some(
               ({ host, locked }) => locked > 0 && withheldReason(node, host.id) === null,

@@ -317,7 +317,11 @@ export const clusterCommands = section('cluster', {
     ...mutation('local'),
     timeLimitMs: joinTimeLimitMs,
     flags: [
-      { name: 'force', kind: 'boolean', summary: 'Leave even if no other host can be notified' },
+      {
+        name: 'force',
+        kind: 'boolean',
+        summary: 'Leave even if no other host can be notified, or secrets would be lost',
+      },
       { ...dryRunFlag, only: 'api' },
     ],
     examples: ['trellis leave', 'trellis leave --yes'],

@@ -19,6 +19,7 @@ import { isIP } from 'node:net';
 import { findHost } from '../find-host.ts';
 import { until } from '../until.ts';
 import { hostCommands, reconnectMsMax } from '../../cli/commands/hosts.ts';
+import { operationHooks } from '../../../plugins/generated/hooks.ts';
 
 export function clusterOperations(deps: InviteDeps): readonly Operation[] {
   const { lifecycle } = deps;
@@ -30,6 +31,8 @@ export function clusterOperations(deps: InviteDeps): readonly Operation[] {
       const self = node.hosts().find(({ id }) => id === node.self.host);
       const files = self === undefined ? [] : localOnlyData(node, self);
       if (given.dryRun) return { name: node.clusterName, plan: files };
+      if (!given.force && node.exclusion() === null)
+        for (const hooks of operationHooks) hooks.beforeLeave?.(node);
       const outcome = await lifecycle.leave({ isForced: given.force }, context);
       return files.length === 0 ? outcome : { ...outcome, files };
     }),

@@ -13,7 +13,7 @@ export function encrypt(data: Uint8Array, publicKeys: readonly Uint8Array[]): Pr
   return encrypter.encrypt(data);
 }
 
-export function identityOf(seed: Uint8Array): string {
+function identityOf(seed: Uint8Array): string {
   const key = ed25519.utils.toMontgomerySecret(seed);
   return bech32.encodeFromBytes('AGE-SECRET-KEY-', key).toUpperCase();
 }

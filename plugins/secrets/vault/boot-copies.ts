@@ -4,7 +4,7 @@
  */
 import { hash } from 'node:crypto';
 import { chmodSync, chownSync, existsSync, lstatSync, mkdirSync, readFileSync } from 'node:fs';
-import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { linkSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { decode, encode } from '../../../crdt/codec.ts';
 import { systemCrypto } from '../../../daemon/crypto.ts';
@@ -47,7 +47,7 @@ export class BootCopies {
       const content = status.isFile() ? readFileSync(join(dir, path)) : null;
       return { path, mode: status.mode & 0o777, uid: status.uid, gid: status.gid, content };
     });
-    // The hard links that keep a mounted file's inode are recreated when the file is next checked.
+    // The hard links that keep a mounted file's inode are recreated when it is restored.
     const saved = files.filter(({ path }) => !/^mount-\d+\.inode$/.test(path));
     await this.#write(join('mounts', `${name}.age`), saved);
   }
@@ -85,6 +85,8 @@ export class BootCopies {
       else writeFileSync(join(dir, path), content);
       chownSync(join(dir, path), uid, gid);
       chmodSync(join(dir, path), mode);
+      if (content !== null && /^mount-\d+$/.test(path))
+        linkSync(join(dir, path), join(dir, `${path}.inode`));
     }
   }
 

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { equalBytes } from '../../../crdt/codec.ts';
 import { hex } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf, ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { Timer } from '../../../daemon/ports.ts';
@@ -21,7 +21,14 @@ import { Exchange, idsMax } from './exchange.ts';
 import { Memory } from './memory.ts';
 import { entriesFor, vaultHosts, versionsInUse } from './needs.ts';
 import { HostSecretSource } from './source.ts';
-import { hostStatuses, isOnline, namesMax, secretsTopic, type SecretsFact } from './status.ts';
+import {
+  hostStatuses,
+  isOnline,
+  namesMax,
+  secretsTopic,
+  unsafeMemory,
+  type SecretsFact,
+} from './status.ts';
 import { VaultFiles } from './vault-files.ts';
 
 export const secretStoreKey: PluginKey<SecretStore> = 'secret-store';
@@ -104,7 +111,12 @@ export class SecretStore {
     const isSafe = (await this.#memory.prepare()) === null;
     // Memory comes first, because values that are only on disk and not in use yet may be discarded.
     for (const entry of entries) if (isSafe || !volatile.has(entry.id)) this.#memory.put(entry);
-    await this.#files.add(entries);
+    await this.#files.add(entries).catch((error: unknown) => {
+      if (!['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+      const self = this.#node.hosts().find(({ id }) => id === this.#node.self.host);
+      const dir = `the vault on ${self?.name ?? 'this host'}`;
+      throw new ClusterError('DISK_FULL', { dir, reason: reasonOf(error) }, error);
+    });
     this.#request();
   }
 
@@ -191,7 +203,9 @@ export class SecretStore {
     this.#publish();
     const delayMs = isComplete ? recheckMs : this.#retryMs;
     this.#retryMs = Math.min(recheckMs, this.#retryMs * 2);
-    this.#schedule(this.#isDue ? 0 : delayMs);
+    const isUnused =
+      !this.#hasPublished && this.#memory.ids().length + this.#files.versions().size === 0;
+    if (this.#isDue || !isUnused) this.#schedule(this.#isDue ? 0 : delayMs);
   }
 
   /** Fetches, saves and prunes values. Returns false if some could not be fetched. */
@@ -209,8 +223,7 @@ export class SecretStore {
     const risk = absent.length === 0 ? null : await memory.prepare();
     const wanted = risk === null ? absent : absent.filter((id) => !isVolatile(id));
     const refusal = await this.#fetch(wanted, vault ?? []);
-    this.#reason =
-      wanted.length < absent.length ? `volatile secrets are refused: ${risk}` : refusal;
+    this.#reason = wanted.length < absent.length ? `${unsafeMemory}: ${risk}` : refusal;
     const persistent = [...own.keys()].filter((id) => memory.has(id) && !isVolatile(id)).toSorted();
     // Until the plan is known, the values from before the reboot must stay.
     if (node.committedPlan()?.isAccepted === true && this.#saved !== persistent.join()) {
@@ -259,12 +272,16 @@ export class SecretStore {
     const inUse = versionsInUse(node);
     const { digest, stored } = this.#fact();
     const statuses = hostStatuses(node);
+    const enough = [digest, digestOf([...inUse.keys()])];
     const hasAll = ({ id }: HostView): boolean =>
       statuses.some(
         (one) =>
-          one.host.id === id && isOnline(one.host) && one.digest === digest && one.locked === 0,
+          one.host.id === id &&
+          isOnline(one.host) &&
+          enough.includes(one.digest) &&
+          one.locked === 0,
       );
-    // A former vault host keeps its files until all current ones have the same values.
+    // A former vault host keeps its files until all current ones have the same values, or all that are in use.
     if (!isVault && stored > 0 && vault.every(hasAll)) files.clear();
     const onDisk = files.versions();
     const own = entriesFor(node, node.self.host);
@@ -286,7 +303,7 @@ export class SecretStore {
   #fact(): SecretsFact {
     const [node, memory] = [this.#node, this.#memory];
     const onDisk = this.#files.versions();
-    const stored = [...versionsInUse(node).keys()].filter((one) => onDisk.has(one)).toSorted();
+    const stored = [...versionsInUse(node).keys()].filter((one) => onDisk.has(one));
     const isVault = this.#vaultHosts()?.some(({ id }) => id === node.self.host) === true;
     const lacking = (isVault ? [...node.envView().secrets.values()] : []).flatMap(
       ({ name, version }) => (version === undefined || onDisk.has(version) ? [] : name),
@@ -301,7 +318,7 @@ export class SecretStore {
       v: 1,
       isVault,
       stored: stored.length,
-      digest: hash('sha256', stored.join()).slice(0, 16),
+      digest: digestOf(stored),
       locked,
       lacking: lacking.slice(0, namesMax),
       missing: missing.slice(0, namesMax),
@@ -316,6 +333,10 @@ export class SecretStore {
       this.#node.fact(secretsTopic, this.#node.self.node) !== null;
     if (this.#hasPublished) this.#node.publishFact(secretsTopic, this.#fact());
   }
+}
+
+function digestOf(versions: readonly string[]): string {
+  return hash('sha256', versions.toSorted().join()).slice(0, 16);
 }
 
 /** Returns the recovery key and the keys of the operators who may change the environment. */

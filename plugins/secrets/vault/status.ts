@@ -3,9 +3,12 @@ import { z } from 'zod';
 import type { HostView } from '../../../crdt/model.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { HostId } from '../../../crdt/ids.ts';
 
 export const secretsTopic = 'secrets';
 export const namesMax = 100;
+/** Starts the `reason` of a host whose memory for secrets could reach a disk. */
+export const unsafeMemory = 'volatile secrets are refused';
 
 const names = z.array(z.string().max(200)).max(namesMax);
 
@@ -48,6 +51,19 @@ export function hostStatuses(node: NodeApi): readonly HostStatus[] {
 
 export function isOnline({ liveness }: HostView): boolean {
   return liveness === 'alive' || liveness === 'suspect';
+}
+
+/** Whether a host has stored values that the remaining hosts of the environment lack. */
+export function hasOnlyCopy(node: NodeApi, host: HostId): boolean {
+  const statuses = hostStatuses(node);
+  const own = statuses.find((one) => one.host.id === host);
+  if (own === undefined || own.stored === 0 || envMembers(node).length === 1) return false;
+  return !statuses.some(
+    (one) =>
+      one !== own &&
+      one.stored >= own.stored &&
+      one.lacking.every((name) => !own.isVault || own.lacking.includes(name)),
+  );
 }
 
 /** `closed` means that the vault hosts that are online have rebooted, so that only a login can decrypt their files. */

@@ -35,6 +35,7 @@ export class VaultRig {
   readonly events: string[] = [];
   /** How far the hosts' clocks have been advanced. */
   skippedMs = 0;
+  readonly timers = { set: 0, fired: 0 };
   readonly hosts = ['h1', 'h2', 'h3', 'h4'].map((name) => {
     const key = newKey();
     const roles = name === 'h4' ? ['web'] : [];
@@ -53,6 +54,7 @@ export class VaultRig {
   readonly #facts = new Map<string, SecretsFact>();
   readonly #handlers = new Map<string, (from: string, stream: unknown) => Promise<void>>();
   readonly #logins = new Map<string, (seed: Uint8Array) => Promise<void>>();
+  readonly #listeners = new Set<() => void>();
   readonly #empty = new FakeNode(['h1']).envView();
   #view = this.#empty;
   #plan: unknown = null;
@@ -80,6 +82,7 @@ export class VaultRig {
     this.#services = [...this.#services, { id: name, name, role, image: 'demo/app', given }];
     const inputs = { hosts: this.hosts, services: this.#services, numbers: [], roles: [] };
     this.#plan = { isAccepted: true, inputs };
+    for (const listener of this.#listeners) listener();
     return refTo(secret);
   }
 
@@ -137,7 +140,10 @@ export class VaultRig {
         topic === 'secrets' ? [...this.#facts].map(([owner, value]) => ({ owner, value })) : [],
       fact: () => null,
       publishFact: (_topic: string, value: SecretsFact) => this.#facts.set(self.node, value),
-      onChange: () => () => undefined,
+      onChange: (listener: () => void) => {
+        this.#listeners.add(listener);
+        return () => this.#listeners.delete(listener);
+      },
       emit: ({ text }: { text: string }) => this.events.push(text),
     };
   }
@@ -176,7 +182,14 @@ export class VaultRig {
         ...systemClock,
         monotonicMs: () => systemClock.monotonicMs() + this.skippedMs,
         // Long timers fire early.
-        setTimer: (ms: number, fire: () => void) => systemClock.setTimer(Math.min(ms, 100), fire),
+        setTimer: (ms: number, fire: () => void) => {
+          this.timers.set++;
+          return systemClock.setTimer(Math.min(ms, 100), () => {
+            fire();
+            // Count it once the work that it started has had its turn.
+            setImmediate(() => this.timers.fired++);
+          });
+        },
       },
       log: silentLog,
       find: () => boots,

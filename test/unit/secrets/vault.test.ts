@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import type { SecretRef } from '../../../crdt/files/secrets.ts';
 import { sendRequest, serveRequests, type Streams } from '../../../daemon/net/requests.ts';
@@ -9,6 +9,7 @@ import { createEntry } from '../../../plugins/secrets/vault/entry.ts';
 import { eventually } from '../../await.ts';
 import { filesWithValue } from '../../testbed/find-value.ts';
 import { VaultRig, newKey } from './vault-rig.ts';
+import { VaultFiles } from '../../../plugins/secrets/vault/vault-files.ts';
 
 const vault = ['h1', 'h2', 'h3'];
 let rig: VaultRig;
@@ -154,6 +155,24 @@ describe('the vault', { timeout: 120_000 }, () => {
     await until(() => expect(vaultFiles('h1')).toEqual([]));
   });
 
+  test('is deleted from a former vault host that has missed a new value', async () => {
+    await rig.put('db', 'one', 'db');
+    await areStored(vault, 1);
+    await rig.powerCut('h3');
+    rig.voters = ['h1', 'h2', 'h4'];
+    await rig.put('new', 'two', 'db');
+    await areStored(rig.voters, 2);
+    await rig.start('h3');
+    await until(() => expect(vaultFiles('h3')).toEqual([]));
+  });
+
+  test('names the host whose disk is full', async () => {
+    const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+    const spy = vi.spyOn(VaultFiles.prototype, 'add').mockRejectedValue(full);
+    onTestFinished(() => spy.mockRestore());
+    await expect(rig.put('db', 'one')).rejects.toThrow(/the vault on h1: .* free up disk space/);
+  });
+
   test('keeps 1,000 values in a few files, and opens them after a reboot', async () => {
     const entries = Array.from({ length: 1_000 }, (_, i) =>
       createEntry(`s${i}`, randomBytes(i % 10 === 0 ? 65_536 : 32), randomBytes(32)),
@@ -188,4 +207,10 @@ test('a host that boots alone has its persistent values and mounted files, but n
   await rig.start('h4');
   expect(rig.stores.get('h4')!.source.missing(secrets)).toEqual(['lost']);
   expect([readFileSync(file, 'utf8'), statSync(file).mode & 0o777]).toEqual(['one', 0o440]);
+  // Without this link, the file would be reported as replaced.
+  expect(statSync(`${file}.inode`).ino).toBe(statSync(file).ino);
+});
+
+test('hosts set no timers while the environment has no secrets', async () => {
+  await until(() => expect(rig.timers).toEqual({ set: 4, fired: 4 }));
 });
