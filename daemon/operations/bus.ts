@@ -89,8 +89,8 @@ export class Bus {
     this.#options = options;
     this.operations = options.operations;
     this.#byName = new Map(options.operations.map((one) => [nameOf(one), one]));
-    if (this.#byName.size !== options.operations.length)
-      throw new Error('duplicate operation name');
+    const hidden = options.operations.find((one) => this.#byName.get(nameOf(one)) !== one);
+    if (hidden !== undefined) throw new Error(`duplicate operation name ${nameOf(hidden)}`);
   }
 
   find(group: string, command: string): Operation | null {
