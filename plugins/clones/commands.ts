@@ -13,7 +13,6 @@ export interface MachineAnswer {
 const onThisMachine = {
   ...mutation('local'),
   isSocketOnly: true,
-  withoutEnv: true,
   timeLimitMs: 300_000,
   answer: typed<MachineAnswer>(),
   view: ({ next }: MachineAnswer): string => next,
@@ -57,7 +56,6 @@ export default section('hosts', {
     access: 'public',
     privilege: 'none',
     isMutation: false,
-    withoutEnv: true,
     answer: typed<ReportAnswer>(),
   }),
 });

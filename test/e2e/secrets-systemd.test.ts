@@ -130,7 +130,7 @@ test('the service with a volatile secret starts at the next login', long, async 
   await run(
     'rm -r /etc/systemd/system/trellis.service.d; systemctl daemon-reload; systemctl restart trellis',
   );
-  await eventually(async () => (await cluster.ps(0, 'pay'))[0]?.state === 'waiting-secrets', {
+  await eventually(async () => (await run('trellis ps pay')).includes('waiting-secrets'), {
     withinMs: 60_000,
     everyMs: 250,
   });
