@@ -22,6 +22,8 @@ import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hostNotes } from '../../health/checks.ts';
+import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
+import { approvedInputs } from '../planning/approval.ts';
 
 const metaValueCharsMax = 256;
 
@@ -65,6 +67,16 @@ function renameHost(context: OperationContext, given: Given<'host rename'>): Pro
     const reason = `another host is already named ${given.name} (${other.id})`;
     throw new ClusterError('CONFLICT', { reason, todo: 'choose another name' });
   }
+  // The name changes at once, but the placement rules that follow it would wait for approval.
+  const { services = [], storage = [] } = approvedInputs(node) ?? {};
+  const stranded = [...storage, ...services].find(
+    ({ placement }) => !isPinnedAway(placement, host.name) && isPinnedAway(placement, given.name),
+  );
+  if (stranded !== undefined)
+    throw new ClusterError('CONFLICT', {
+      reason: `${stranded.name} is pinned to ${host.name}, and would stop until a second operator approves the new name`,
+      todo: `add ${given.name} to its \`placement.hosts\` and have that approved, or turn approval off while you rename the host`,
+    });
   return editAndPlan(context, given, {
     message: `rename host ${host.name} to ${given.name}`,
     puts: [setting(host, 'name', given.name), ...renamed(node, host.name, given.name)],
@@ -177,7 +189,7 @@ function renamed(node: NodeApi, from: string, to: string): LeafPut[] {
           {
             object: id,
             pointer: pointerOf('placement', 'hosts'),
-            value: placement.hosts.map((host) => (host === from ? to : host)),
+            value: [...new Set(placement.hosts.map((host) => (host === from ? to : host)))],
           },
         ]
       : [],

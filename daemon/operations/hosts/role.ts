@@ -19,6 +19,7 @@ import { editAndPlan } from '../planning/planning.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { hostRolePut, newRolePuts } from './first-role.ts';
+import { approvedInputs } from '../planning/approval.ts';
 
 const createParams = { minHosts: z.int().min(0).max(minHostsMax).optional() };
 
@@ -185,6 +186,11 @@ async function remove(
   const row = findRole(node, given.role);
   const storage = [...node.envView().storage.values()].filter(({ role }) => role === row.name);
   const users = [...row.services, ...storage.map(({ name }) => `storage ${name}`)];
+  // The hosts lose the role at once, which would stop what is still waiting for approval to be removed or moved.
+  const approved = approvedInputs(node);
+  if (users.length === 0 && approved !== undefined)
+    for (const { name, role } of [...approved.services, ...(approved.storage ?? [])])
+      if (role === row.name) users.push(`${name} until a second operator approves its change`);
   if (users.length > 0) {
     throw new ClusterError('CONFLICT', {
       reason: `role ${row.name} is used by ${users.join(', ')}`,

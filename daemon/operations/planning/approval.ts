@@ -34,9 +34,14 @@ export interface Pending extends Pick<Approvals, 'requests' | 'operators'> {
   readonly changes: readonly (ChangeBy & { readonly operator: string })[];
 }
 
-/** Whether the active plan requires approval of later changes. */
+/** Returns the inputs of the active plan if it requires approval of later changes. */
+export function approvedInputs(node: NodeApi): PlanInputs | undefined {
+  const inputs = node.committedPlan()?.inputs;
+  return inputs?.approval === undefined ? undefined : inputs;
+}
+
 export function isApprovalOn(node: NodeApi): boolean {
-  return node.committedPlan()?.inputs.approval !== undefined;
+  return approvedInputs(node) !== undefined;
 }
 
 /** Whether hosts would follow a plan with these inputs only after two operators have signed it. */

@@ -328,6 +328,46 @@ describe('a pending change', () => {
   });
 });
 
+describe('a command that changes hosts at once', () => {
+  test('does not rename a host from under a service that is pinned to it', async () => {
+    await start();
+    const pin = async (...hosts: string[]): Promise<void> => {
+      const placement = { policy: 'pinned', hosts };
+      const db = { role: 'web', image: 'demo/db:1', exclusive: true, placement };
+      const text = JSON.stringify({ apiVersion: 'trellis/v1', services: { db } });
+      await approve(world, await request(world, 'desired/apply', { text, noPush: true }));
+      world.pass(30_000);
+    };
+    const planned = (): readonly unknown[] | undefined =>
+      world
+        .host(0)
+        .node.committedPlan()
+        ?.plan.placements.filter(({ serviceName }) => serviceName === 'db');
+    await pin('h2');
+    expect(planned()).toHaveLength(1);
+    const { output } = await runLine(world, 'host rename h2 edge');
+    world.pass(60_000);
+    expect(planned()).toHaveLength(1);
+    expect(output).toContain('add edge to');
+    await pin('h2', 'edge');
+    const id = await request(world, 'host/rename', { host: 'h2', name: 'edge' });
+    world.pass(60_000);
+    expect(planned()).toHaveLength(1);
+    await approve(world, id);
+    expect(active().services.map(({ placement }) => placement.hosts)).toContainEqual(['edge']);
+  });
+
+  test('does not delete the role of a service whose removal is pending', async () => {
+    await start();
+    const text = '{ apiVersion: trellis/v1, roles: { web: {} } }';
+    await request(world, 'desired/apply', { text, source: 'site.yaml', prune: true });
+    const { output } = await runLine(world, 'role delete web --yes');
+    world.pass(60_000);
+    expect(running()).toHaveLength(2);
+    expect(output).toContain('role web is used by site');
+  });
+});
+
 test('a command in a container needs --override, which raises an alarm like adding an operator does', async () => {
   await start();
   const host = world.sim.kitHosts[running().find((one) => one !== 0)!]!.name;
