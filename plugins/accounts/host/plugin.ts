@@ -13,8 +13,8 @@ import { JsonStateFile } from '../../shared/state-file.ts';
 import { accountsTopic, versionOf } from '../schema/status.ts';
 import type { AccountFault, AccountsFact, DesiredAccount } from '../schema/status.ts';
 import * as sshd from './sshd.ts';
-import { setSudoers, sudoersFile } from './sudo.ts';
-import { createUser, fault, findUser, placeFile } from './system.ts';
+import { setSudoers, sudoersFile, sudoersOf } from './sudo.ts';
+import { createUser, fault, findUser, placeFile, hasLoginShell } from './system.ts';
 import { ownKeysFile, setOwnKeys } from './user-keys.ts';
 
 interface State {
@@ -109,7 +109,7 @@ class HostAccounts {
     const names = accounts.map(({ name }) => name);
     const removed = enabled.filter((name) => !names.includes(name));
     await this.#attempt('account keys', [...names, ...removed], () => this.#placeKeys(accounts));
-    const sudoers = accounts.filter(({ hasSudo }) => hasSudo).map(({ name }) => name);
+    const sudoers = await sudoersOf(accounts);
     await this.#attempt('sudo', sudoers, async () => {
       if (await setSudoers(sudoers)) this.#changes.push(`updated ${sudoersFile}`);
     });
@@ -172,14 +172,14 @@ class HostAccounts {
     const existing = await findUser(name);
     const user = existing ?? (await createUser(name));
     if (existing === null) this.#changes.push(`created user ${name}`);
-    const settings = await sshd.settingsFor(name);
-    if (sshd.readsOurKeys(settings)) ownFiles.delete(name);
-    else ownFiles.set(name, ownKeysFile(user, settings));
-    if (/\/(nologin|false)$/.test(user.shell))
+    if (!hasLoginShell(user))
       throw fault(
         `${name} cannot log in, because the existing user has the shell ${user.shell}`,
         `give the account another name, or run \`usermod --shell /bin/bash ${name}\``,
       );
+    const settings = await sshd.settingsFor(name);
+    if (sshd.readsOurKeys(settings)) ownFiles.delete(name);
+    else ownFiles.set(name, ownKeysFile(user, settings));
     const setting = await sshd.blockingSetting(user, settings);
     if (setting !== null)
       throw fault(

@@ -93,13 +93,16 @@ export async function blockingSetting(user: User, settings: Settings): Promise<s
   const values = (key: string): readonly string[] => settings.get(key) ?? [];
   if (values('pubkeyauthentication')[0] === 'no') return 'PubkeyAuthentication';
   if (user.uid === 0 && values('permitrootlogin')[0] === 'no') return 'PermitRootLogin';
-  const isAllowed = (key: string, names: readonly string[]): boolean =>
-    values(key).length === 0 ||
-    values(key).some((entry) => names.some((name) => patternOf(entry).test(name)));
-  if (!isAllowed('allowusers', [user.name])) return 'AllowUsers';
-  if (values('allowgroups').length === 0) return null;
   const groups = (await runTool('id', ['-Gn', user.name])).stdout.trim().split(' ');
-  return isAllowed('allowgroups', groups) ? null : 'AllowGroups';
+  for (const [kind, names] of Object.entries({ Users: [user.name], Groups: groups })) {
+    const isMatch = (entry: string): boolean => names.some((name) => patternOf(entry).test(name));
+    // An entry with a client's address leaves the user able to log in from other addresses.
+    if (values(`deny${kind.toLowerCase()}`).some((one) => !one.includes('@') && isMatch(one)))
+      return `Deny${kind}`;
+    const allowed = values(`allow${kind.toLowerCase()}`);
+    if (allowed.length > 0 && !allowed.some(isMatch)) return `Allow${kind}`;
+  }
+  return null;
 }
 
 /** Converts the name in an sshd pattern such as `dev-*@192.0.2.*` to a regular expression. */

@@ -1,9 +1,24 @@
 /** Maintains the sudoers file of the accounts. */
 import { installCommand } from '../../shared/packages.ts';
 import { runTool } from '../../shared/tools.ts';
-import { fault, linesOf, outputOf, placeFile } from './system.ts';
+import { fault, linesOf, outputOf, placeFile, findUser, hasLoginShell } from './system.ts';
+import type { DesiredAccount } from '../schema/status.ts';
 
 export const sudoersFile = '/etc/sudoers.d/trellis-accounts';
+
+/**
+ * Returns the names that get a sudo rule. An existing user without a login shell belongs to a service, such as
+ * `www-data`, which the rule would make root.
+ */
+export async function sudoersOf(accounts: readonly DesiredAccount[]): Promise<string[]> {
+  const names: string[] = [];
+  for (const { name } of accounts.filter(({ hasSudo }) => hasSudo)) {
+    // A failed lookup is reported for its account, and must not keep other rules from being removed.
+    const user = await findUser(name).catch(() => null);
+    if (user === null || hasLoginShell(user)) names.push(name);
+  }
+  return names;
+}
 
 /** Gives sudo to exactly these users, and returns whether anything changed. Rules are removed even if `visudo` fails. */
 export async function setSudoers(names: readonly string[]): Promise<boolean> {

@@ -61,6 +61,10 @@ export async function findUser(name: string): Promise<User | null> {
   return { name, uid: Number(uid), gid: Number(gid), home, shell };
 }
 
+export function hasLoginShell({ shell }: User): boolean {
+  return !/\/(nologin|false)$/.test(shell);
+}
+
 export async function createUser(name: string): Promise<User> {
   const shell = existsSync('/bin/bash') ? '/bin/bash' : '/bin/sh';
   // No password matches '*'. The default, '!', would make an sshd without PAM reject keys too.
