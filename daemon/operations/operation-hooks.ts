@@ -30,6 +30,8 @@ export interface OperationHooks {
   ): { readonly puts: readonly LeafPut[]; readonly warnings: readonly string[] };
   /** Throws to stop `trellis leave`. It is not called with `--force`, or on a host that has been removed. */
   beforeLeave?(node: NodeApi): void;
+  /** Returns lines for the confirmation prompt of `trellis leave`. */
+  previewLeave?(node: NodeApi, self: HostView): readonly string[];
   /** Returns warnings for `operator rm`. `mayChange` tells whether the operator may change an environment. */
   warnOfOperatorRemoval?(
     node: NodeApi,

@@ -1,8 +1,10 @@
-/** Makes accounts take part in `apply --wait`, `history undo --wait` and `operator rm`. */
+/** Makes accounts take part in `apply --wait`, `history undo --wait`, `leave` and `operator rm`. */
 import { commandSource } from '../../crdt/kinds/object.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { accountsOnHosts, waitForAccounts } from './operations/hosts.ts';
+import { firstOf } from '../../crdt/listed.ts';
+import { isOnHost } from './schema/kind.ts';
 
 export default defineHooks({
   waitUntilReady: (context, { accounts = [] }, timeoutMs) => {
@@ -16,6 +18,14 @@ export default defineHooks({
       (name) => JSON.stringify(before.accounts.get(name)) !== JSON.stringify(after.get(name)),
     );
     return waitForAccounts(context, changed, timeoutMs);
+  },
+  previewLeave: (node, { roles }) => {
+    const { accounts = [] } = node.committedPlan()?.inputs ?? {};
+    const names = accounts.flatMap((one) => (isOnHost(one, roles) ? one.name : [])).toSorted();
+    if (names.length === 0 || node.exclusion() !== null) return [];
+    return [
+      `remove the SSH keys and sudo rules of ${firstOf(names)}: make sure that you can log in another way`,
+    ];
   },
   remainingAccess: ({ accounts }, name) => {
     const source = accounts.get(name)?.source;

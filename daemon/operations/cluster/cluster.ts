@@ -30,7 +30,12 @@ export function clusterOperations(deps: InviteDeps): readonly Operation[] {
       const { node } = clusterOf(lifecycle);
       const self = node.hosts().find(({ id }) => id === node.self.host);
       const files = self === undefined ? [] : localOnlyData(node, self);
-      if (given.dryRun) return { name: node.clusterName, plan: files };
+      if (given.dryRun) {
+        const more = operationHooks.flatMap(
+          (hooks) => (self && hooks.previewLeave?.(node, self)) ?? [],
+        );
+        return { name: node.clusterName, plan: [...files, ...more] };
+      }
       if (!given.force && node.exclusion() === null)
         for (const hooks of operationHooks) hooks.beforeLeave?.(node);
       const outcome = await lifecycle.leave({ isForced: given.force }, context);

@@ -101,6 +101,11 @@ test("ssh uses the account that has the operator's name", async () => {
   expect(await world.call('account/target', { host: 'h3' })).toMatchObject({ user: null });
 });
 
+test('leaving the cluster names the accounts that lose access', async () => {
+  const { plan } = await world.call<{ plan: string[] }>('cluster/leave', { dryRun: true });
+  expect(plan).toEqual([expect.stringMatching(/SSH keys .* of bea(,| and) carla:/)]);
+});
+
 test('removing an account names the hosts that were not reached', async () => {
   await world.call('account/add', { name: 'emil', keys: [key] });
   world.sim.crash(2, 'power');
