@@ -64,7 +64,7 @@ export const errorTable = {
   QUARANTINED: {
     exit: 3,
     http: 409,
-    text: 'this machine is quarantined because its disk was copied or moved from another one; run `trellis host reid` to make it a separate host; if it replaces the original, run `trellis host ack HOST` on another host, or `trellis host reid --keep` here',
+    text: 'this machine is quarantined because its hardware has changed or its disk was copied; if it is the same host, run `trellis host ack HOST` on another host, or `trellis host reid --keep` here; if it is a copy, run `trellis host reid`, which deletes its cluster state',
   },
   ALREADY_MEMBER: {
     exit: 3,

@@ -11,7 +11,7 @@ export interface Hardware {
   readonly instanceId: string | null;
   /** The DMI product UUID. */
   readonly uuid: string | null;
-  /** The permanent addresses of the physical network interfaces. */
+  /** The permanent addresses of the physical network interfaces, except those on USB. */
   readonly macs: readonly string[];
 }
 
@@ -27,19 +27,23 @@ const dummyUuids = [
 /** Tests set TRELLIS_HARDWARE_ROOT to a directory that takes the place of `/`. */
 export function readHardware(root: string = process.env['TRELLIS_HARDWARE_ROOT'] ?? '/'): Hardware {
   const uuid = readUuid(root);
-  // Boards without a UUID often invent a locally administered address at each boot, and report it as permanent.
-  const macs = readMacs(root).filter((mac) => uuid !== null || !/^.[26ae]/.test(mac));
+  const macs = readMacs(root).filter((mac) => uuid !== null || isFromVendor(mac));
   return { instanceId: readInstanceId(root), uuid, macs: macs.slice(0, macsMax) };
 }
 
 /** Compares two sets of identifiers. A value that is missing on either side counts as unchanged. */
 export function isSameMachine(before: Hardware, now: Hardware): boolean {
   const uuid = before.uuid === null || now.uuid === null ? null : isSameUuid(before.uuid, now.uuid);
-  const hasMacs = before.macs.length > 0 && now.macs.length > 0;
-  const mac = hasMacs ? now.macs.some((one) => before.macs.includes(one)) : null;
-  if (before.instanceId === null || now.instanceId === null) return uuid !== false && mac !== false;
+  const hasMacs = before.macs.some(isFromVendor) && now.macs.some(isFromVendor);
+  const mac = !hasMacs || now.macs.some((one) => before.macs.includes(one));
+  if (before.instanceId === null || now.instanceId === null) return uuid !== false && mac;
   // Some hypervisors change the instance ID whenever its cloud-init settings are edited.
-  return before.instanceId === now.instanceId || (uuid === true && mac === true);
+  return before.instanceId === now.instanceId || (uuid === true && mac);
+}
+
+/** Many boards invent a locally administered address at each boot, and report it as permanent. */
+function isFromVendor(mac: string): boolean {
+  return !/^.[26ae]/.test(mac);
 }
 
 /** Updates the identifiers of one machine. Those that are missing now are kept, because devices can appear late. */
@@ -64,12 +68,14 @@ function readInstanceId(root: string): string | null {
   const data = jsonOrNull(readValue(join(root, 'run/cloud-init/instance-data.json')));
   const { v1 } = (data ?? {}) as { v1?: { instance_id?: unknown; platform?: unknown } | null };
   const id = v1?.instance_id;
-  // On these platforms the ID is a constant, or comes from a file that is copied with the disk.
-  if (v1?.platform === 'nocloud' || v1?.platform === 'none') return null;
+  // On these platforms the ID is a constant, is copied with the disk, or changes when the instance is renamed.
+  if (['nocloud', 'none', 'lxd'].some((name) => name === v1?.platform)) return null;
   return typeof id === 'string' && /^(?!iid-)[!-~]{1,128}$/.test(id) ? id : null;
 }
 
 function readUuid(root: string): string | null {
+  // An LXC container sees the UUID of whichever server it runs on.
+  if (readValue(join(root, 'run/systemd/container')).startsWith('lxc')) return null;
   const uuid = readValue(join(root, 'sys/class/dmi/id/product_uuid'));
   if (!/^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(uuid) || /^[0f-]+$/.test(uuid)) return null;
   return dummyUuids.some((dummy) => isSameUuid(dummy, uuid)) ? null : uuid;
@@ -88,6 +94,7 @@ function readMacs(root: string): string[] {
   return (existsSync(net) ? readdirSync(net) : [])
     .map((name) => join(net, name))
     .filter((dir) => existsSync(join(dir, 'device')))
+    .filter((dir) => !readValue(join(dir, 'device/modalias')).startsWith('usb:'))
     .filter((dir) => readValue(join(dir, 'addr_assign_type')) === '0')
     .map((dir) => readValue(join(dir, 'address')))
     .filter((mac) => /^[\da-f]{2}(:[\da-f]{2}){5}$/.test(mac) && !/^[0f:]+$/.test(mac));

@@ -1,5 +1,6 @@
 /** The fact in which a member lists the quarantined machines that report to it. */
 import { z } from 'zod';
+import { memoized } from '../../crdt/memoized.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 
@@ -28,14 +29,33 @@ const factSchema = z.object({
 
 type Fact = z.infer<typeof factSchema>;
 
+const parseFact = memoized((value: object) => factSchema.safeParse(value).data ?? null);
+
+/** The node replaces its list of hosts after every change, so the list serves as the key of the cache. */
+const known = new WeakMap<object, readonly Fact[]>();
+
+/** Returns the facts of the witnesses that are running. A daemon that restarts does not withdraw its earlier fact. */
+function currentFacts(node: NodeApi): readonly Fact[] {
+  const hosts = node.hosts();
+  const facts =
+    known.get(hosts) ??
+    node.facts(clonesTopic).flatMap(({ owner, value, run }) => {
+      const isCurrent =
+        run === node.fact('host', owner)?.run &&
+        hosts.some((host) => host.node === owner && isRunning(host));
+      return isCurrent ? (parsed(value) ?? []) : [];
+    });
+  known.set(hosts, facts);
+  return facts;
+}
+
 /** Lists the machines that claim a host's identity and that no operator has confirmed. */
 export function sightingsOf(node: NodeApi, host: HostView): readonly Sighting[] {
-  const facts = node.facts(clonesTopic);
+  const facts = currentFacts(node);
   if (facts.length === 0) return [];
   const confirmed = node.envView().confirmedMachines?.[host.id];
   const all = facts
-    .filter(({ owner }) => node.hosts().some((one) => one.node === owner && isRunning(one)))
-    .flatMap(({ value }) => parsed(value).machines)
+    .flatMap(({ machines }) => machines)
     .filter((one) => one.host === host.id && (one.machine !== confirmed || isRunning(host)));
   return [...new Map(all.map((one) => [one.machine, one])).values()];
 }
@@ -44,16 +64,11 @@ export function isRunning({ liveness }: HostView): boolean {
   return liveness === 'alive' || liveness === 'suspect';
 }
 
+/** Includes the witnesses that seem offline, because the other daemon keeps taking this one's connections. */
 export function duplicateRuns(node: NodeApi): readonly string[] {
-  return node.facts(clonesTopic).flatMap(({ value }) => parsed(value).duplicates);
+  return node.facts(clonesTopic).flatMap(({ value }) => parsed(value)?.duplicates ?? []);
 }
 
-const emptyFact: Fact = { machines: [], duplicates: [] };
-const parsedFacts = new WeakMap<object, Fact>();
-
-function parsed(value: unknown): Fact {
-  if (typeof value !== 'object' || value === null) return emptyFact;
-  const fact = parsedFacts.get(value) ?? factSchema.safeParse(value).data ?? emptyFact;
-  parsedFacts.set(value, fact);
-  return fact;
+function parsed(value: unknown): Fact | null {
+  return typeof value === 'object' && value !== null ? parseFact(value) : null;
 }

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test, onTestFinished } from 'vitest';
+import { beforeEach, describe, expect, test, onTestFinished, vi } from 'vitest';
 import { heldKey } from '../../../crdt/held-hosts.ts';
 import { hex, type NodeId } from '../../../crdt/ids.ts';
 import { keyPairFromSeed } from '../../../daemon/crypto.ts';
@@ -99,6 +99,18 @@ describe('a quarantined machine', () => {
     expect(await labelsOfH3()).toEqual([]);
   });
 
+  test("is forgotten when its witness's daemon has restarted", async () => {
+    const setRun = (topic: string, value: number): void => {
+      const key = `${topic} ${node.host('h2').node}`;
+      node.factList.set(key, { ...node.factList.get(key)!, run: value });
+    };
+    report('m1');
+    for (const topic of ['host', 'clones']) setRun(topic, 1);
+    expect(await labelsOfH3()).toEqual(['clone detected']);
+    setRun('host', 2);
+    expect(await labelsOfH3()).toEqual([]);
+  });
+
   test('is forgotten at once when it withdraws its report', async () => {
     report('m1');
     report(withdrawn);
@@ -152,6 +164,14 @@ test('a member that is named as a duplicate quarantines itself only once it has 
   node.doc.edit(session.id, 'level', [levelPut(7)]);
   withIncarnation(2);
   await eventually(() => calls.length === 1, { withinMs: 10_000 });
+});
+
+test('the checks read the facts once, not once for each host', () => {
+  const hosts = node.hosts();
+  node.hosts = () => hosts;
+  const facts = vi.spyOn(node, 'facts');
+  for (const check of hooks.checks ?? []) check.find(node, 0);
+  expect(facts).toHaveBeenCalledTimes(1);
 });
 
 test('a held host has no roles, vote or secrets until it is accepted', async () => {

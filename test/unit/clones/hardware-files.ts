@@ -19,7 +19,11 @@ export function writeHardware(
   if (uuid !== undefined) all['sys/class/dmi/id/product_uuid'] = uuid;
   if (cloud !== undefined) all['run/cloud-init/instance-data.json'] = JSON.stringify({ v1: cloud });
   for (const [index, address] of macs.entries())
-    for (const [name, text] of Object.entries({ address, addr_assign_type: '0', device: '' }))
+    for (const [name, text] of Object.entries({
+      address,
+      addr_assign_type: '0',
+      'device/uevent': '',
+    }))
       all[`sys/class/net/eth${index}/${name}`] = text;
   rmSync(root, { recursive: true, force: true });
   for (const [path, text] of Object.entries(all)) {

@@ -24,6 +24,8 @@ const [uuid, otherUuid] = ['1', '2'].map((n) => `4c4c4544-0042-3510-8052-0000000
 const [macA, macB, macC] = ['00:1b:21:00:00:0a', '00:1b:21:00:00:0b', '00:1b:21:00:00:0c'];
 const server = { uuid, macs: [macA, macB] };
 const cloud = (id: string, platform = 'ec2') => ({ cloud: { instance_id: id, platform } });
+const usb = { files: { 'sys/class/net/eth0/device/modalias': 'usb:v0BDAp8153' } };
+const lxc = { files: { 'run/systemd/container': 'lxc' } };
 
 let dir: string;
 let boots = 0;
@@ -72,6 +74,19 @@ describe('a state directory', () => {
       { uuid: otherUuid, ...cloud('i-1') },
     ],
     ['only the instance ID changes', { ...server, ...cloud('1') }, { ...server, ...cloud('2') }],
+    [
+      'it has no address, and the instance ID changes',
+      { uuid, ...cloud('1') },
+      { uuid, ...cloud('2') },
+    ],
+    [
+      'a board with a UUID invents its address',
+      { uuid, macs: ['76:92:f5:00:00:01'] },
+      { uuid, macs: ['ce:49:41:00:00:02'] },
+    ],
+    ['a USB adapter is replaced', { macs: [macA], ...usb }, { macs: [macB], ...usb }],
+    ['an LXC container moves to another server', { uuid, ...lxc }, { uuid: otherUuid, ...lxc }],
+    ['LXD renames a container', cloud('1', 'lxd'), cloud('2', 'lxd')],
   ])('stays on its machine if %s', (_, before, after) => {
     expect(isOtherAfter(before, after)).toBe(false);
   });
