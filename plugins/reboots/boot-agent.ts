@@ -12,7 +12,7 @@ import { bytesSchema, createProof } from './protocol/proof.ts';
 import { acceptedByOthers, conflictOf } from './protocol/rules.ts';
 import type { Boots } from './service.ts';
 import { bootStatuses, drainsDisabledHosts, modeOf } from './status.ts';
-import { Witness } from './witness.ts';
+import { networkOf, Witness } from './witness.ts';
 
 export const pluginName = 'reboots';
 
@@ -112,7 +112,9 @@ export class BootAgent implements Boots {
     // If another machine has booted with this host's disk, asking again raises the alarm.
     const conflict = ack && conflictOf(claim, acceptedByOthers(status?.reports ?? [], ack), ack);
     const quarantine = quarantineReason(node, node.self.host);
-    const round = [mode, claim.key, ack?.atMs ?? 0, conflict, status?.withheld, quarantine].join();
+    const networks = this.#context.member.ownFact.published?.addresses.map(networkOf);
+    const standing = [ack?.atMs ?? 0, conflict, status?.withheld, quarantine];
+    const round = [mode, claim.key, ...standing, ...new Set(networks)].join();
     if (round !== this.#round) {
       this.#timer?.cancel();
       [this.#round, this.#asked, this.#failed] = [round, new Set(), []];

@@ -26,19 +26,20 @@ export const rebootChecks: readonly Check[] = [
 
 function withheldHosts(node: NodeApi, kind: Standing['withheld']): readonly Symptom[] {
   const statuses = [...bootStatuses(node).values()].filter(({ withheld }) => withheld === kind);
+  const isDrained = statuses.length > 0 && drainsDisabledHosts(node);
   return statuses.map((status) => ({
     subject: status.host.name,
     objects: objectRefs('host', [status.host]),
-    ...explanation(node, status),
+    ...explanation(status, isDrained),
   }));
 }
 
-function explanation(node: NodeApi, status: BootStatus): Pick<Symptom, 'text' | 'todo'> {
+function explanation(status: BootStatus, isDrained: boolean): Pick<Symptom, 'text' | 'todo'> {
   const { text, todo } = withheldText(status.host.name, status)!;
   if (status.withheld !== 'disabled') return { text, todo };
-  const drain = drainsDisabledHosts(node)
+  const drain = isDrained
     ? 'it is drained'
-    : 'it is not drained, because several hosts are disabled';
+    : 'it is not drained, because too many hosts are disabled or offline';
   return { text: `${text}; ${drain}`, todo };
 }
 
@@ -96,7 +97,9 @@ export function hostNotes(node: NodeApi, host: HostView, nowMs: number): readonl
   if (status === undefined) return [];
   const ack = 'Acknowledge';
   if (status.withheld !== null)
-    return [{ label: labels[status.withheld], ...explanation(node, status), ack }];
+    return [
+      { label: labels[status.withheld], ...explanation(status, drainsDisabledHosts(node)), ack },
+    ];
   const open = openReboot(status, nowMs);
   return open === undefined ? [] : [{ label: 'rebooted', ...rebootWords(status, open), ack }];
 }

@@ -6,8 +6,8 @@ import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { envMembers } from '../../daemon/exclusive/members.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
-import { secretsOfHost } from '../../daemon/plan/files/host-secrets.ts';
-import { ackSchema, entriesSchema, noAck } from './protocol/records.ts';
+import { secretsByRole } from '../../daemon/plan/files/host-secrets.ts';
+import { ackSchema, entriesSchema, noAck, type Ack } from './protocol/records.ts';
 import { standingOf, type Policy, type Report, type Standing } from './protocol/rules.ts';
 import { rebootsLevel } from './schema.ts';
 
@@ -57,6 +57,17 @@ export function modeOf(node: NodeApi): Mode {
 const parseFact = memoized((value: object) => factSchema.safeParse(value).data ?? null);
 const parseAck = memoized((leaf: readonly unknown[]) => ackSchema.safeParse(leaf[0]).data ?? noAck);
 
+export function ackOf(view: EnvView, host: string): Ack {
+  const leaf = view.rebootAcks?.[host];
+  return Array.isArray(leaf) ? parseAck(leaf) : noAck;
+}
+
+const hostsWithVolatile = memoized((inputs: PlanInputs): ReadonlySet<string> => {
+  const hasVolatile = (role: string): boolean =>
+    secretsByRole(inputs).get(role)?.some(isVolatile) === true;
+  return new Set(inputs.hosts.filter(({ roles }) => roles.some(hasVolatile)).map(({ id }) => id));
+});
+
 /** The node replaces its list of hosts after every change, so the list serves as the key of the cache. */
 const known = new WeakMap<object, ReadonlyMap<string, BootStatus>>();
 
@@ -105,20 +116,25 @@ function statusOf(
   mode = modeOf(node),
 ): BootStatus {
   const [view, inputs] = [node.envView(), node.committedPlan()?.inputs];
-  const [settings, ack] = [view.hosts.get(host.id), view.rebootAcks?.[host.id]];
+  const settings = view.hosts.get(host.id);
   const policy: Policy = {
     isEnforced: mode === 'enforced',
     isAsking: view.release === 'ask',
     hasVolatileSecrets:
-      mode !== 'local' && inputs !== undefined && secretsOfHost(inputs, host.id).some(isVolatile),
+      mode !== 'local' && inputs !== undefined && hostsWithVolatile(inputs).has(host.id),
     drainedBoot: settings?.isDrained === true ? (settings.drain?.boot ?? null) : null,
-    ack: Array.isArray(ack) ? parseAck(ack) : noAck,
+    ack: ackOf(view, host.id),
   };
   return { ...standingOf(reports, policy), host, policy, reports, currentKey };
 }
 
-/** Whether disabled hosts are drained. If many are disabled, a power failure is the likely cause, and none is. */
+/**
+ * Whether disabled hosts are drained. If many are disabled, or half of the hosts are offline, a power failure is the
+ * likely cause, and none is.
+ */
 export function drainsDisabledHosts(node: NodeApi): boolean {
+  const members = envMembers(node);
   const disabled = [...bootStatuses(node).values()].filter((one) => one.withheld === 'disabled');
-  return disabled.length <= Math.max(1, envMembers(node).length / 3);
+  const offline = members.filter(({ liveness }) => liveness === 'dead');
+  return disabled.length <= Math.max(1, members.length / 3) && offline.length < members.length / 2;
 }

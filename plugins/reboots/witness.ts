@@ -13,7 +13,8 @@ import { quarantineReason } from '../clones/service.ts';
 import { isAccepted, Ledger, type Verdict } from './protocol/ledger.ts';
 import { hasQuorum, openProof, voteBytes, type Asker, type Proof } from './protocol/proof.ts';
 import { networksMax, tagOf, type Claim } from './protocol/records.ts';
-import { bootStatus, bootsTopic, modeOf, type BootsFact } from './status.ts';
+import { urgencyOf } from './protocol/rules.ts';
+import { bootStatus, bootsTopic, modeOf, ackOf, type BootsFact } from './status.ts';
 import { problemText, rebootText, refusalText } from './wording.ts';
 
 export interface WitnessOptions {
@@ -27,6 +28,9 @@ export interface WitnessOptions {
   voters(): readonly (NodeId | null)[] | null;
   ownKey(): string;
 }
+
+/** The number of entries that a witness publishes. Even at their largest, they fit into one fact. */
+const publishedMax = 128;
 
 type Outcome =
   | { readonly refusal: string }
@@ -103,14 +107,20 @@ export class Witness {
     );
   }
 
-  /** Publishes the ledger, unless there are no secrets and this host has never rebooted. */
+  /** Publishes the most urgent entries of the ledger, unless there are no secrets and this host has never rebooted. */
   #publish(): void {
     const { node } = this.#options;
     const all = this.#ledger?.entries ?? {};
     if (modeOf(node) === 'local' && (all[node.self.host]?.reboots ?? []).length === 0) return;
-    const entries = Object.fromEntries(
-      envMembers(node).flatMap(({ id }) => (all[id] === undefined ? [] : [[id, all[id]]])),
-    );
+    const view = node.envView();
+    const ranked = envMembers(node)
+      .flatMap(({ id }) => {
+        const entry = all[id];
+        return entry === undefined ? [] : { id, entry, rank: urgencyOf(entry, ackOf(view, id)) };
+      })
+      .toSorted((a, b) => b.rank - a.rank);
+    const chosen = ranked.filter(({ id }, index) => index < publishedMax || id === node.self.host);
+    const entries = Object.fromEntries(chosen.map(({ id, entry }) => [id, entry]));
     node.publishFact(bootsTopic, {
       v: 1,
       key: this.#options.ownKey(),

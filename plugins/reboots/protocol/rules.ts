@@ -50,21 +50,29 @@ export function judge(
   request: Request,
   policy: Policy,
 ): { readonly entry: Entry; readonly problem: Alarm['reason'] | null } {
-  const { boot, atMs } = request;
+  const { boot, from, atMs } = request;
   const { ack, isEnforced } = policy;
   const own = unretired([entry.boot, ack.approved], ack);
   const published = acceptedByOthers(others, ack);
   const previous = newest(own) ?? newest(published);
   const isNew = previous !== undefined && previous.key !== boot.key;
-  const hasMoved = isNew && request.from.some((one) => !previous.networks.includes(one));
-  const problem =
-    conflictOf(boot, [...own, ...published], ack) ?? (hasMoved ? 'other-network' : null);
+  const known = [...own, ...published];
+  const isHome = known.some(({ networks }) => from.some((one) => networks.includes(one)));
+  const hasMoved = isNew && from.length > 0 && !isHome;
+  const problem = conflictOf(boot, known, ack) ?? (hasMoved ? 'other-network' : null);
   if (problem !== null && isEnforced) {
     const isKnown = entry.alarm?.boot.key === boot.key && isOpen(entry.alarm, ack);
     const alarm = { reason: problem, boot, atMs, ackMs: ack.atMs };
     return { entry: isKnown ? entry : { ...entry, alarm }, problem };
   }
-  if (entry.boot?.key === boot.key) return { entry, problem: null };
+  if (entry.boot?.key === boot.key) {
+    // A host may join more networks while it runs. Its next boot can then come from any of them.
+    const before = entry.boot.networks;
+    if (from.length === 0 || boot.networks.every((one) => before.includes(one)))
+      return { entry, problem: null };
+    const networks = [...new Set([...boot.networks, ...before])].slice(0, networksMax);
+    return { entry: { ...entry, boot: { ...entry.boot, networks } }, problem: null };
+  }
   const added = isNew && previous.id !== boot.id ? [rebootOf(previous, request, policy)] : [];
   const all = [...entry.reboots.filter(({ tag }) => !ack.seen.includes(tag)), ...added];
   // Each kind has its own limit, so that expected reboots cannot push out the others.
@@ -117,6 +125,14 @@ function rebootOf(previous: Boot, { boot, atMs, isInWindow }: Request, policy: P
 /** An alarm that a witness raises after it has received an acknowledgment needs another one. */
 function isOpen(alarm: Alarm, ack: Ack): boolean {
   return alarm.ackMs === ack.atMs || !ack.seen.includes(tagOf(alarm.boot));
+}
+
+/** Ranks an entry by how much other hosts need it: an open alarm first, then reboots that can withhold secrets. */
+export function urgencyOf({ alarm, reboots }: Entry, ack: Ack): number {
+  if (alarm !== null && isOpen(alarm, ack)) return rebootsMax + 1;
+  const unseen = reboots.filter(({ tag }) => !ack.seen.includes(tag));
+  if (unseen.some(({ isHeld }) => isHeld)) return rebootsMax;
+  return Math.min(rebootsMax, unseen.filter((one) => one.isCounted && !one.isExpected).length);
 }
 
 /** Merges the reboots that all witnesses have recorded, oldest first. */

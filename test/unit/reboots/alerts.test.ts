@@ -124,6 +124,16 @@ describe('two unacknowledged reboots', () => {
     expect([cluster.withheld('h1'), cluster.withheld('h2')]).toEqual([null, null]);
   });
 
+  it('do not drain the first host that returns from a power failure', async () => {
+    const cluster = await BootCluster.create(3, 'volatile');
+    for (const name of ['h2', 'h2']) await cluster.boot(name);
+    cluster.node.host('h3').liveness = 'dead';
+    expect(drainsDisabledHosts(cluster.node)).toBe(true);
+    cluster.node.host('h1').liveness = 'dead';
+    expect(cluster.withheld('h2')).toContain('disabled');
+    expect(drainsDisabledHosts(cluster.node)).toBe(false);
+  });
+
   it.each([
     [2, 1],
     [5, 1],

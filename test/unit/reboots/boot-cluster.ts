@@ -39,7 +39,7 @@ const operations = [
 export class BootCluster {
   readonly node: FakeNode;
   readonly leases: FakeLeases;
-  /** The addresses from which hosts connect, if they differ from those that they report. */
+  /** The addresses from which hosts connect, separated by spaces, if they differ from those that they report. */
   readonly addresses = new Map<string, string>();
   readonly current = new Map<string, TestBoot>();
   voters: readonly string[];
@@ -104,6 +104,11 @@ services: { app: { role: web, image: demo/app:1, secrets: [key] } }`;
     }
   }
 
+  /** Restarts a host's daemon with the given ledger file. */
+  restart(name: string, ledger: Uint8Array): void {
+    this.#witnesses.set(name, this.#createWitness(name, ledger));
+  }
+
   proof(boot: TestBoot, verifier: string): Uint8Array {
     const asker = { clusterId: this.node.clusterId, node: this.node.host(boot.name).node };
     return createProof(asker, this.node.host(verifier).node, boot, boot.votes);
@@ -134,9 +139,9 @@ services: { app: { role: web, image: demo/app:1, secrets: [key] } }`;
     return (await this.run<AlertRow[]>('alert/ls')).filter(({ kind }) => kind !== 'secret-unset');
   }
 
-  #createWitness(name: string): Witness {
+  #createWitness(name: string, ledger: Uint8Array | null = null): Witness {
     const { node } = this;
-    const keys = systemCrypto.keyPair(randomBytes(32));
+    const keys = systemCrypto.keyPair(Buffer.alloc(32, `${name} `));
     const host = node.host(name);
     host.node = hex(keys.publicKey) as NodeId;
     node.setHostFact(name, {});
@@ -145,7 +150,7 @@ services: { app: { role: web, image: demo/app:1, secrets: [key] } }`;
       publishFact: (topic, value) => node.setFact(topic, name, value),
     };
     const storage: Pick<Storage, 'readFile' | 'writeFile'> = {
-      readFile: () => ({ bytes: null, damage: null }),
+      readFile: () => ({ bytes: ledger, damage: null }),
       writeFile: (_name, _bytes, synced) =>
         queueMicrotask(() => synced(this.isDiskFull ? new Error('disk full') : undefined)),
     };
@@ -160,7 +165,7 @@ services: { app: { role: web, image: demo/app:1, secrets: [key] } }`;
       clock: this.#clock,
       addressesOf: (peer) => {
         const { name: from, address } = node.hostList.find((one) => one.node === peer)!;
-        return [this.addresses.get(from) ?? address!];
+        return (this.addresses.get(from) ?? address!).split(' ');
       },
       voters: () => this.voters.map((voter) => node.host(voter).node),
       ownKey: () => this.current.get(name)?.claim.key ?? '',

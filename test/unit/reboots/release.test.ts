@@ -5,6 +5,10 @@ import { levelPut } from '../../../crdt/levels.ts';
 import { networkOf } from '../../../plugins/reboots/witness.ts';
 import { session } from '../operations/fake-node.ts';
 import { BootCluster } from './boot-cluster.ts';
+import { encode } from '../../../crdt/codec.ts';
+import type { HostId, NodeId } from '../../../crdt/ids.ts';
+import { defaultConfig } from '../../../daemon/config.ts';
+import type { BootsFact } from '../../../plugins/reboots/status.ts';
 
 const noQuorum = expect.stringContaining('no quorum');
 const second = expect.stringContaining('h2 requested its secrets a second time');
@@ -133,6 +137,19 @@ describe('a reboot in another network', () => {
     expect(await cluster.refusal(await cluster.boot('h3'))).toBeNull();
   });
 
+  it('is accepted if the host had moved there while it was running', async () => {
+    const cluster = await BootCluster.create(3, 'volatile');
+    cluster.addresses.set('h3', '10.0.1.3');
+    await cluster.ask(cluster.current.get('h3')!);
+    expect(await cluster.refusal(await cluster.boot('h3'))).toBeNull();
+  });
+
+  it('is accepted if the host is also connected from a known network', async () => {
+    const cluster = await BootCluster.create(3, 'volatile');
+    cluster.addresses.set('h3', '2001:db8::3 10.0.0.3');
+    expect(await cluster.refusal(await cluster.boot('h3'))).toBeNull();
+  });
+
   it('means another /24 or /48', () => {
     const addresses = ['192.0.2.17', '::ffff:192.0.2.9', '2001:db8:a:1::5', '2001:db8::1'];
     expect(addresses.map(networkOf)).toEqual([
@@ -185,6 +202,29 @@ it('`env set release ask` holds every later boot until it is acknowledged', asyn
   await cluster.run('alert/ack', { id: 'release-pending:h2' });
   await cluster.ask(boot);
   expect(await cluster.refusal(boot)).toBeNull();
+});
+
+it('a voter publishes a fact of limited size for 1,000 hosts, which includes those that it refuses', async () => {
+  const cluster = await BootCluster.create(2, 'volatile');
+  const { node } = cluster;
+  const others = Array.from({ length: 998 }, (_, index) => ({
+    ...node.host('h2'),
+    id: index.toString(16).padStart(32, 'a') as HostId,
+    node: `node${index}` as NodeId,
+    name: `other${index}`,
+  }));
+  await cluster.boot('h2');
+  const published = (): unknown => node.fact('boots', node.host('h1').node)!.value;
+  const { entries } = published() as BootsFact;
+  const entry = entries[node.host('h2').id]!;
+  const ledger = { ...entries, ...Object.fromEntries(others.map(({ id }) => [id, entry])) };
+  node.hostList.splice(1, 0, ...others);
+  cluster.restart('h1', encode(ledger));
+  cluster.addresses.set('h2', '10.0.1.2');
+  cluster.voters = ['h1'];
+  await cluster.boot('h2');
+  expect(encode(published()).length).toBeLessThan(defaultConfig.factBytesMax / 4);
+  expect(cluster.withheld('h2')).toContain('another network');
 });
 
 it('a single host is never denied its secrets', async () => {
