@@ -67,8 +67,9 @@ export function versionsInUse(node: NodeApi): Versions {
     ),
   ].filter(({ version }) => versionPattern.test(version));
   const volatile = new Set(all.flatMap(({ name, isVolatile }) => (isVolatile ? name : [])));
-  // The declaration decides, so that a secret can become persistent again.
-  for (const { name, isVolatile } of view.secrets.values()) if (!isVolatile) volatile.delete(name);
+  // A secret becomes persistent again once the plan says so too, even if previous versions of services do not.
+  for (const [name, both] of Map.groupBy(declared, (one) => one.name))
+    if (both.length === 2 && both.every(({ isVolatile }) => !isVolatile)) volatile.delete(name);
   const versions: Versions = new Map(
     all.map(({ name, version }) => [
       version,

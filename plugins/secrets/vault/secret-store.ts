@@ -150,8 +150,11 @@ export class SecretStore {
     if (entries.length === 0) return;
     const isSafe = (await this.#memory.prepare()) === null;
     const inUse = versionsInUse(this.#node);
+    // An unused value may be a volatile one.
+    const isPersistent = (version: string): boolean =>
+      inUse.has(version) && !inUse.get(version)?.isVolatile;
     for (const entry of entries)
-      if (isSafe || inUse.get(versionOf(entry.id))?.isVolatile !== true) this.#memory.put(entry);
+      if (isSafe || isPersistent(versionOf(entry.id))) this.#memory.put(entry);
     this.#deriveOwn();
     this.#context.requestReconcile();
     this.#publish();

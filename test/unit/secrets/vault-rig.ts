@@ -80,10 +80,17 @@ export class VaultRig {
     this.#view = { ...this.#empty, secrets: new Map(this.#view.secrets).set(name, secret) };
     const given = { values: [], services: [], files: [], secrets: [refTo(secret)] };
     this.#services = [...this.#services, { id: name, name, role, image: 'demo/app', given }];
-    const inputs = { hosts: this.hosts, services: this.#services, numbers: [], roles: [] };
+    const secrets = [...this.#view.secrets.values()];
+    const inputs = { secrets, hosts: this.hosts, services: this.#services, numbers: [], roles: [] };
     this.#plan = { isAccepted: true, inputs };
     for (const listener of this.#listeners) listener();
     return refTo(secret);
+  }
+
+  /** Saves a change that makes a secret persistent, without deploying it. */
+  saveAsPersistent({ name, version }: { name: string; version: string }): void {
+    const secret = { id: name as never, name, source: '', version };
+    this.#view = { ...this.#empty, secrets: new Map(this.#view.secrets).set(name, secret) };
   }
 
   async start(...names: string[]): Promise<void> {

@@ -214,3 +214,14 @@ test('a host that boots alone has its persistent values and mounted files, but n
 test('hosts set no timers while the environment has no secrets', async () => {
   await until(() => expect(rig.timers).toEqual({ set: 4, fired: 4 }));
 });
+
+test('a volatile value stays off the disk until the change that makes it persistent is deployed', async () => {
+  const secret = await rig.put('key', 'one', 'web', { isVolatile: true });
+  await arrives('h4', secret, 'one');
+  rig.saveAsPersistent(secret);
+  await rig.powerCut('h4');
+  await rig.start('h4');
+  await arrives('h4', secret, 'one');
+  await rig.powerCut('h4');
+  expect(readdirSync(join(rig.dir, 'h4', 'state'))).not.toContain('values.age');
+});
