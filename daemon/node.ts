@@ -398,6 +398,8 @@ export class TrellisNode implements NodeApi {
     if (nowMs >= this.#housekeepingAtMs) {
       this.#housekeepingAtMs = nowMs + housekeepingMs;
       this.replica.facts.forget(nowMs, (node) => this.replica.roster.members().has(node));
+      if (this.replica.facts.isHeartbeatDue(nowMs))
+        this.publishFact('heartbeat', Math.round(nowMs));
     }
     if (this.#planning.evaluate(nowMs)) this.#turns.changed();
   }

@@ -3,7 +3,8 @@
  * history, and the latest version wins.
  *
  * Only a host can write its own facts. A fact's age is sent with it and accumulates at each hop using local monotonic
- * clocks, so a dead host's facts expire everywhere without comparing wall clocks.
+ * clocks, so a dead host's facts expire everywhere without comparing wall clocks. An unchanged fact does not expire while
+ * the same run of its owner keeps publishing other facts.
  *
  * Peers may send back facts from earlier runs of this daemon. These "echoes" are hidden but included in the hash that
  * hosts compare, so that otherwise identical hosts still agree. If an echo is newer than the current run's facts (for
@@ -140,7 +141,7 @@ export class Facts {
     const age = Number.isFinite(ageMs) && ageMs > 0 ? ageMs : 0;
     // Ignore expired status records. Hosts drop them at slightly different times and must not keep sending them back to
     // each other.
-    if (age >= config.deadFactRetentionMs) return 'known';
+    if (this.#isExpired(owner, record, nowMs - age, nowMs)) return 'known';
     if (known === undefined && (topics?.size ?? 0) >= topicsPerOwnerMax) return this.#reject();
     if (!this.#options.crypto.verify(record.owner, signedBytes(opened.payload), opened.signature))
       return this.#reject();
@@ -184,17 +185,30 @@ export class Facts {
 
   /** Drops the status records of hosts that are no longer members, and records older than the retention period. */
   forget(nowMs: number, isMember: (node: NodeId) => boolean): void {
-    const { self, config } = this.#options;
     for (const [owner, topics] of this.#byOwner) {
-      if (owner === self) continue;
-      const oldest = nowMs - config.deadFactRetentionMs;
+      if (owner === this.self) continue;
       for (const [topic, fact] of topics) {
-        if (isMember(owner) && fact.bornMs > oldest) continue;
+        if (isMember(owner) && !this.#isExpired(owner, fact.record, fact.bornMs, nowMs)) continue;
         topics.delete(topic);
         this.#digest = null;
       }
       if (topics.size === 0) this.#byOwner.delete(owner);
     }
+  }
+
+  #isExpired(owner: NodeId, { incarnation }: FactRecord, bornMs: number, nowMs: number): boolean {
+    const oldest = nowMs - this.#options.config.deadFactRetentionMs;
+    if (bornMs > oldest) return false;
+    return ![...(this.#byOwner.get(owner)?.values() ?? [])].some(
+      (other) => other.bornMs > oldest && other.record.incarnation === incarnation,
+    );
+  }
+
+  /** Whether this host must publish something, because its facts would otherwise expire on other hosts. */
+  isHeartbeatDue(nowMs: number): boolean {
+    const own = [...(this.#byOwner.get(this.self)?.values() ?? [])];
+    const dueMs = nowMs - this.#options.config.deadFactRetentionMs / 6;
+    return own.length > 0 && own.every(({ bornMs }) => bornMs < dueMs);
   }
 
   versions(): Record<string, Record<string, FactVersion>> {
@@ -234,7 +248,8 @@ export class Facts {
         if (version === undefined || isNewer(versionOf(fact.record), version)) out.push(fact);
       }
     }
-    return out;
+    // An old fact is accepted only after a recent one of the same owner.
+    return out.toSorted((a, b) => b.bornMs - a.bornMs);
   }
 
   digest(): Hash {

@@ -216,6 +216,20 @@ describe('plans', () => {
 });
 
 describe('status facts', () => {
+  test('that never change stay on every host while their owner is alive, also on one that restarts', () => {
+    const world = worldOf(3, { deadFactRetentionMs: 60_000 });
+    const owner = world.kitHosts[0]?.node as never;
+    world.node(0).node.publishFact('weather', { sun: true });
+    const fact = (index: number) => world.node(index).node.fact('weather', owner);
+    world.run({ forMs: 150_000 });
+    expect(fact(1)?.ageMs).toBeGreaterThan(149_000);
+    world.restart(2);
+    expect(world.runUntil(() => fact(2) !== null, { withinMs: 10_000 })).toBe(true);
+    // A fact that the next run of its owner does not publish again is outdated.
+    world.restart(0);
+    expect(world.runUntil(() => fact(1) === null, { withinMs: 70_000 })).toBe(true);
+  });
+
   test('age on every host, even after their owner has died, and eventually expire', () => {
     const world = worldOf(3, { deadFactRetentionMs: 60_000 });
     const owner = world.kitHosts[0]?.node as never;
