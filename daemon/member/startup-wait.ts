@@ -28,7 +28,7 @@ export interface StartupWaitOptions {
 export class StartupWait {
   readonly #options: StartupWaitOptions;
   #timer: Timer | null = null;
-  #startedMs = 0;
+  #startedMs: number | null = null;
   #isOver = false;
 
   constructor(options: StartupWaitOptions) {
@@ -59,6 +59,8 @@ export class StartupWait {
 
   #hasAllReports(): boolean {
     const { node, clock, isGuardKnown } = this.#options;
+    // Plugins may ask while they start, before the wait has begun.
+    if (this.#startedMs === null) return false;
     const reported = new Set<string>(node.facts(enginePlugin).map((fact) => fact.owner));
     const forMs = clock.monotonicMs() - this.#startedMs;
     const isAwaited = (one: MemberInfo): boolean =>

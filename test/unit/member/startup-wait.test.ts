@@ -4,7 +4,7 @@ import { StartupWait } from '../../../daemon/member/startup-wait.ts';
 import type { FactEntry, MemberInfo } from '../../../daemon/node-api.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 
-function world() {
+function world({ isStarted = true } = {}) {
   const clock = new ManualClock();
   const member = (name: string, part: Partial<MemberInfo> = {}): MemberInfo => ({
     node: name as NodeId,
@@ -34,7 +34,7 @@ function world() {
     isGuardKnown: () => state.isGuardKnown,
     onWaitOver: () => state.seen++,
   });
-  sight.start();
+  if (isStarted) sight.start();
   return { clock, facts, state, member, sight };
 }
 
@@ -68,4 +68,12 @@ test('the startup wait includes the guard process if an instance runs under a le
   expect(sight.isOver()).toBe(false);
   state.isGuardKnown = true;
   expect(sight.isOver()).toBe(true);
+});
+
+test('a plugin that asks before the wait has begun does not end it', async () => {
+  const { clock, sight } = world({ isStarted: false });
+  await clock.advance(60_000);
+  expect(sight.isOver()).toBe(false);
+  sight.start();
+  expect(sight.isOver()).toBe(false);
 });
