@@ -139,6 +139,16 @@ test('the service with a volatile secret starts at the next login', long, async 
   expect(await inside('pay', 'cat /run/secrets/stripe')).toBe(stripe);
 });
 
+test('a full disk is reported with the name of the vault host', long, async () => {
+  const vault = '/var/lib/trellis/plugins/secrets/vault';
+  await run(`mount -t tmpfs -o size=4k full ${vault}`);
+  const { stderr } = await cluster
+    .host(0)
+    .exec('trellis secret put large', { input: 'x'.repeat(60_000) });
+  await run(`umount ${vault}`);
+  expect(stderr).toMatch(/the vault on h1: .* free up disk space/);
+});
+
 test('uninstalling leaves no ramfs', long, async () => {
   await run('sh /usr/local/lib/trellis/*/share/install.sh uninstall');
   expect(await run('cat /proc/mounts')).not.toContain('trellis-secrets');

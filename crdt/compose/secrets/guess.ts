@@ -63,8 +63,12 @@ export function hasPassword(text: string): boolean {
   return replacePasswords(text, () => '') !== text;
 }
 
+/** Longer values are not searched, because that happens once for each of their variables. */
+const scannedCharsMax = 512;
+
 /** Whether `$variable` in the value of `name` is probably the rest of a password, as in `pa$word`. */
 export function isPartOfPassword(variable: string, name: string, value: string): boolean {
+  if (value.length > scannedCharsMax) return isSecretName(name);
   if (value.includes(`\${${variable}`) || !(isSecretName(name) || hasPassword(value))) return false;
   const isOwnWord = new RegExp(String.raw`(?<![a-zA-Z\d])\$${variable}\b`).test(value);
   return !(isOwnWord && (/^[A-Z][A-Z\d_]*$/.test(variable) || isSecretName(variable)));

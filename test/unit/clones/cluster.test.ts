@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test, onTestFinished, vi } from 'vitest';
+import { beforeEach, describe, expect, test, onTestFinished } from 'vitest';
 import { heldKey } from '../../../crdt/held-hosts.ts';
 import { hex, type NodeId } from '../../../crdt/ids.ts';
 import { keyPairFromSeed } from '../../../daemon/crypto.ts';
@@ -169,9 +169,14 @@ test('a member that is named as a duplicate quarantines itself only once it has 
 test('the checks read the facts once, not once for each host', () => {
   const hosts = node.hosts();
   node.hosts = () => hosts;
-  const facts = vi.spyOn(node, 'facts');
+  const facts = node.facts.bind(node);
+  let reads = 0;
+  node.facts = (topic) => {
+    reads++;
+    return facts(topic);
+  };
   for (const check of hooks.checks ?? []) check.find(node, 0);
-  expect(facts).toHaveBeenCalledTimes(1);
+  expect(reads).toBe(1);
 });
 
 test('a held host has no roles, vote or secrets until it is accepted', async () => {

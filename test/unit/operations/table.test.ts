@@ -41,6 +41,7 @@ const clientFlags = new Set([
   'secret put --exact',
   'secret import --prefix',
   'secret',
+  'ssh --identity',
   'ssh --option',
   'plain',
   'keep-secrets',

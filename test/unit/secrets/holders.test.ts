@@ -1,5 +1,5 @@
 /** Tests what commands and alerts say about the hosts that have the vault's values. */
-import { beforeEach, expect, test, vi } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { allOperations, type OperationsDeps } from '../../../daemon/operations/all-operations.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import hooks from '../../../plugins/secrets/hooks.ts';
@@ -32,7 +32,7 @@ function publish(...facts: readonly Partial<SecretsFact>[]): void {
       ...fact,
     },
   }));
-  vi.spyOn(node, 'facts').mockImplementation((topic) => (topic === 'secrets' ? all : []) as never);
+  node.facts = (topic) => (topic === 'secrets' ? all : []) as never;
 }
 
 test.each([

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test, onTestFinished, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import type { SecretRef } from '../../../crdt/files/secrets.ts';
 import { sendRequest, serveRequests, type Streams } from '../../../daemon/net/requests.ts';
@@ -9,7 +9,6 @@ import { createEntry } from '../../../plugins/secrets/vault/entry.ts';
 import { eventually } from '../../await.ts';
 import { filesWithValue } from '../../testbed/find-value.ts';
 import { VaultRig, newKey } from './vault-rig.ts';
-import { VaultFiles } from '../../../plugins/secrets/vault/vault-files.ts';
 
 const vault = ['h1', 'h2', 'h3'];
 let rig: VaultRig;
@@ -164,13 +163,6 @@ describe('the vault', { timeout: 120_000 }, () => {
     await areStored(rig.voters, 2);
     await rig.start('h3');
     await until(() => expect(vaultFiles('h3')).toEqual([]));
-  });
-
-  test('names the host whose disk is full', async () => {
-    const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
-    const spy = vi.spyOn(VaultFiles.prototype, 'add').mockRejectedValue(full);
-    onTestFinished(() => spy.mockRestore());
-    await expect(rig.put('db', 'one')).rejects.toThrow(/the vault on h1: .* free up disk space/);
   });
 
   test('keeps 1,000 values in a few files, and opens them after a reboot', async () => {
