@@ -2,6 +2,7 @@
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
+import { workTreeCommand } from '../testbed/work-tree-build.ts';
 import { measureWithRetry, type BenchGroup, type Measured } from './context.ts';
 import { figureOf } from './row.ts';
 
@@ -16,13 +17,21 @@ services:
   secret: { ${service}, secrets: [word] }
 `;
 
+/** Selects the program that new testbed hosts run as `trellis`. */
+const commandVariable = 'TRELLIS_LOCAL_COMMAND';
+
 /** The host that runs the services. It is not a vault host, so all of its values come from other hosts. */
 const worker = 3;
 
 export const secretBenches: BenchGroup = {
   ids: ['secret-put', 'secret-boot'],
   run: async (context) => {
-    const cluster = await TestCluster.create({ hosts: 4, roles: [[], [], [], ['web']] });
+    // Users boot a build. Loading the source would add seconds to the boot.
+    const before = process.env[commandVariable] ?? '';
+    process.env[commandVariable] = await workTreeCommand();
+    const cluster = await TestCluster.create({ hosts: 4, roles: [[], [], [], ['web']] }).finally(
+      () => (process.env[commandVariable] = before),
+    );
     try {
       await cluster.json(0, ['host', 'set', 'h4', 'voter=never']);
       await cluster.waitVoters(3);
