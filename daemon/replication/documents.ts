@@ -227,7 +227,7 @@ export class Documents {
     });
   }
 
-  /** Builds a document again from `kept`. The edits in `left` and the parked ones are then received anew. */
+  /** Builds a document again from `kept`. The edits in `left` and the parked ones are then received again. */
   #rebuild(doc: DocName, kept: readonly Entry[], left: readonly Entry[]): void {
     const state = this.#state(doc);
     const parked = [...state.parked.values()].map(({ opened }) => opened);

@@ -97,7 +97,7 @@ export class PlanValidator {
   }
 
   /**
-   * Whether a plan needs no approval or has it, whoever signed the plan. An approved plan keeps the configuration of the
+   * Whether a plan is approved or needs no approval, for any signer. An approved plan keeps the configuration of the
    * active plan (`before`), or has the one that two operators signed last.
    *
    * The active plan says whether approval is required, unless the history has a later approval. That is how new and

@@ -149,7 +149,7 @@ function LineActions({ row, look }: { readonly row: LogRow; readonly look: LogVi
     });
   };
   return (
-    <span class="line-deeds">
+    <span class="line-actions">
       <button type="button" onClick={copy}>
         {isCopied.value ? 'Link copied' : 'Copy link'}
       </button>

@@ -43,21 +43,21 @@ export function lostWrites(node: NodeApi, storage: Storage): LostWrites | null {
     (one) => quarantinedOn(one) !== undefined || isUnreconciledPrimary(one, failover),
   );
   if (previous === undefined) return null;
-  const [host, aside] = [previous.host.name, quarantinedOn(previous)];
+  const [host, quarantine] = [previous.host.name, quarantinedOn(previous)];
   const { atMs, dataAtMs, missingMs } = failover;
   const data = dataAtMs === null ? 'a replica of unknown age' : `data from ${timeOf(dataAtMs)}`;
   const writes =
     missingMs === null ? 'the last writes' : `about ${formatSpan(missingMs)} of writes`;
-  const which = `${storage.name} ${aside} --host ${host}`;
+  const which = `${storage.name} ${quarantine} --host ${host}`;
   return {
     host,
-    aside: aside ?? null,
+    aside: quarantine ?? null,
     at: isoOf(atMs),
     dataAt: dataAtMs === null ? null : isoOf(dataAtMs),
     missingMs,
-    text: `failed over to ${primary.host.name} with ${data}; ${writes} ${aside === undefined ? `may be missing and exist only on ${host}` : `are missing and are quarantined on ${host} in ${aside}`}`,
+    text: `failed over to ${primary.host.name} with ${data}; ${writes} ${quarantine === undefined ? `may be missing and exist only on ${host}` : `are missing and are quarantined on ${host} in ${quarantine}`}`,
     todo:
-      aside === undefined
+      quarantine === undefined
         ? `bring ${host} back online; it will quarantine those writes for you to inspect`
         : `return to that data with \`trellis storage restore ${which}\`, or delete it with \`trellis storage discard ${which}\``,
   };
