@@ -6,11 +6,12 @@
  * line, after a space in a value, or after a closing quote. Single-quoted values are literal except for `\'`. Other
  * values are interpolated, including variables set on earlier lines. Quoted values can span lines, and only a comment
  * may follow them. A name without a value takes the value from the caller's environment.
+ *
+ * Errors never quote a line or a value, because it may be a password or the rest of a key.
  */
 import { FileErrors, errorsMax, type FileError } from '../file/file-tree.ts';
 import type { ComposeWarning } from './warnings.ts';
-import { replaceVariables, unsetVariableMessage, type Variables } from './variables.ts';
-import { isSecretName } from './secrets/guess.ts';
+import { replaceVariables, type Variables } from './variables.ts';
 
 export interface EnvLine {
   readonly name: string;
@@ -19,8 +20,8 @@ export interface EnvLine {
   readonly line: number;
   /** Unset variables that the value refers to. They expand to an empty string. */
   readonly unset: readonly string[];
-  /** The value as it is written, before interpolation. */
-  readonly written?: string;
+  /** A message for each of them. */
+  readonly unsetMessages?: readonly string[];
   /** Whether the line has the form `NAME= # text`, where the text looks like a comment but is the value. */
   readonly isCommentLike?: boolean;
 }
@@ -35,6 +36,8 @@ interface EnvOptions {
   readonly isRaw?: boolean;
   /** Variables of earlier files, which this text may use and redefine. */
   readonly earlier?: Variables;
+  /** Replaces the secret variables that later lines use with markers; see `secrets/markers.ts`. */
+  readonly mark?: ((variables: Variables) => Variables) | undefined;
 }
 
 /** Parses an env file. Variables in `caller` override variables of the same name in the file. */
@@ -42,7 +45,7 @@ export function readEnvText(
   text: string,
   caller: Variables,
   errors: FileErrors,
-  { isRaw = false, earlier = {} }: EnvOptions = {},
+  { isRaw = false, earlier = {}, mark = (variables) => variables }: EnvOptions = {},
 ): EnvLine[] {
   const lines = text.replace(/^\uFEFF/, '').split('\n');
   if (lines.length === 1 && /\r./.test(text))
@@ -52,7 +55,8 @@ export function readEnvText(
       'the file uses CR line endings; save it with LF line endings',
     );
   const found: EnvLine[] = [];
-  const visible: Record<string, string> = Object.assign(Object.create(null), earlier, caller);
+  const visible: Record<string, string> = Object.create(null);
+  Object.assign(visible, mark({ ...earlier, ...caller }));
   let chars = 0;
   for (let at = 0; at < lines.length && errors.count <= errorsMax; at++) {
     const line = lines[at] ?? '';
@@ -65,10 +69,7 @@ export function readEnvText(
     }
     const [head, name = '', sign = ''] = (isRaw ? rawAssignment : assignment).exec(line) ?? [];
     if (head === undefined) {
-      // The line may be the rest of a key that was not put in quotes.
-      const isHidden = isSecretName(found.at(-1)?.name ?? '') || isSecretName(line.slice(0, 40));
-      const shown = isHidden ? 'the line' : JSON.stringify(line.trim().slice(0, 40));
-      errors.add(place, '', `${shown} is not NAME=value`);
+      errors.add(place, '', 'the line is not NAME=value');
       continue;
     }
     if (sign.trim() === '') {
@@ -76,10 +77,11 @@ export function readEnvText(
       continue;
     }
     const rest = line.slice(head.length);
-    const unset = new Set<string>();
+    const unset = new Map<string, string>();
     const replaced = (raw: string): string =>
       replaceVariables(raw, visible, {
-        unset: (variable) => unset.add(variable),
+        entry: name,
+        unset: (variable, words) => unset.set(variable, words),
         error: (words) => {
           if (errors.count <= errorsMax) errors.add(place, name, `${name}: ${words}`);
         },
@@ -90,14 +92,14 @@ export function readEnvText(
     else {
       value = quoted.quote === "'" ? withQuotes(quoted.text) : replaced(unescaped(quoted.text));
       at = quoted.lastLine;
-      const fault = quoteError(quoted, place.line, name);
+      const fault = quoteError(quoted, place.line);
       if (fault !== null) errors.add({ line: at + 1, column: 1 }, name, `${name}: ${fault}`);
     }
-    if (!Object.hasOwn(caller, name)) visible[name] = value;
+    if (!Object.hasOwn(caller, name)) visible[name] = mark({ [name]: value })[name]!;
     chars += value.length;
     const isCommentLike = /\s$/.test(head) && rest.startsWith('#');
-    const written = quoted?.text ?? rest;
-    found.push({ name, value, written, line: place.line, unset: [...unset], isCommentLike });
+    const missing = { unset: [...unset.keys()], unsetMessages: [...unset.values()] };
+    found.push({ name, value, line: place.line, ...missing, isCommentLike });
   }
   return found;
 }
@@ -135,15 +137,12 @@ function endOfQuote(line: string, quote: string): number {
   return -1;
 }
 
-const shownCharsMax = 40;
-
 /** Returns the syntax error in a quoted value that starts on `line`, or null if there is none. */
-function quoteError({ quote, after, lastLine }: Quoted, line: number, name: string): string | null {
+function quoteError({ quote, after, lastLine }: Quoted, line: number): string | null {
   if (after === null) return 'the quote is not closed';
   if (after === '' || after.startsWith('#')) return null;
   const begun = lastLine + 1 === line ? '' : ` of the value that starts on line ${line}`;
-  const shown = isSecretName(name) ? 'text' : JSON.stringify(after.slice(0, shownCharsMax));
-  return `unexpected ${shown} after the closing quote${begun}; escape a quote inside the value as \\${quote}`;
+  return `unexpected text after the closing quote${begun}; escape a quote inside the value as \\${quote}`;
 }
 
 /** Unescapes a single-quoted value, in which a backslash is only special before a single quote. */
@@ -184,9 +183,9 @@ export function envWarnings(lines: readonly EnvLine[], file: string): ComposeWar
     'the text starting at # becomes the value, as in Docker Compose; for an empty value, write "" before the comment';
   const encoding =
     'the value is not valid UTF-8, so some characters are lost; save the file as UTF-8';
-  return lines.flatMap(({ name, value, written, line, unset, isCommentLike }) =>
+  return lines.flatMap(({ name, value, line, unsetMessages = [], isCommentLike }) =>
     [
-      ...unset.map((variable) => `${unsetVariableMessage(variable, name, written)}; ${todo}`),
+      ...unsetMessages.map((words) => `${words}; ${todo}`),
       ...(isCommentLike === true ? [comment] : []),
       ...(value?.includes('\uFFFD') === true ? [encoding] : []),
     ].map((words) => ({ file, line, path: name, message: `${name}: ${words}` })),

@@ -67,7 +67,8 @@ function fromFile(
     return [];
   }
   const errors = new FileErrors(path);
-  const lines = readEnvText(text, variables, errors, { isRaw: of('format') === 'raw', earlier });
+  const options = { isRaw: of('format') === 'raw', earlier, mark: project.mark };
+  const lines = readEnvText(text, variables, errors, options);
   for (const { line, message } of errors.sorted())
     service.error(node, field, `${path}, line ${line}: ${message}`);
   for (const { name, value, unset } of lines) {

@@ -4,8 +4,9 @@ import type { FileNode, MapNode } from '../file/file-tree.ts';
 import { mergeTags } from './merge.ts';
 import type { ProjectFiles } from './project-files.ts';
 import { warnAt, type ComposeWarning } from './warnings.ts';
-import { replaceVariables, unsetVariableMessage, type Variables } from './variables.ts';
+import { replaceVariables, type Variables } from './variables.ts';
 import { mapEntries } from './nodes.ts';
+import { withoutPasswords } from './secrets/syntax-errors.ts';
 
 export interface ComposeText {
   readonly text: string;
@@ -33,7 +34,7 @@ export interface Loading {
    * 'services.db'.
    */
   readonly owners: Map<string, Variables>;
-  /** Replaces the secret variables of an included project with markers; see `secrets/markers.ts`. */
+  /** Replaces the secret variables of an included project or `env_file` with markers; see `secrets/markers.ts`. */
   readonly mark?: (variables: Variables) => Variables;
 }
 
@@ -47,7 +48,7 @@ export function treeOf({ text, fileName }: ComposeText, errors: FileErrors): Fil
   // Each file gets its own error list, so that errors in other files do not cut its parsing short.
   const own = new FileErrors(fileName);
   const tree = parseTree(text, own, { tags: mergeTags, file: fileName });
-  errors.take(own.sorted());
+  errors.take(withoutPasswords(own.sorted(), text));
   return tree;
 }
 
@@ -80,9 +81,10 @@ export function withVariables(tree: FileNode, loading: Loading): FileNode {
     // An entry of a list has the form NAME=value.
     const entry = key || (/^[\w.-]+(?==)/.exec(written)?.[0] ?? '');
     const text = replaceVariables(written, variables, {
-      unset: (name) => {
+      entry,
+      unset: (name, words) => {
         unset.add(name);
-        const message = `${unsetVariableMessage(name, entry, written)}; write $$ for a literal $`;
+        const message = `${words}; write $$ for a literal $`;
         const warning = `${node.file}:${node.line} ${name}`;
         if (expansion.warned.has(warning)) return;
         expansion.warned.add(warning);

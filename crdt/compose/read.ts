@@ -195,7 +195,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
       missing: [...project.missing],
       images: { builds: inBuildOrder(project), looks: project.looks },
       idleProfiles: [...new Set([...project.idle.values()].flat())],
-      inFile: (found) => mapErrorsToCompose(found, project, active),
+      inFile: (found) => masked(mapErrorsToCompose(found, project, active), vault),
     },
   };
 }

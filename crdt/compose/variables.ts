@@ -11,20 +11,23 @@
  *
  * Forms can be nested. Anything else is left unchanged: `$2a$` starts a password hash, not a variable.
  */
-import { isPartOfPassword } from './secrets/guess.ts';
+import { variablesInPasswords } from './secrets/guess.ts';
 
 export interface VariableReport {
+  /** The name of the entry whose value is the text. Messages omit what may be part of a password. */
+  readonly entry?: string;
   /** Called for a variable that is not set and has no default. */
-  unset(name: string): void;
+  unset(name: string, words: string): void;
   error(words: string): void;
 }
 
-/** Does not name the variable if it may be part of a password in `value`, which is the text of the entry `entry`. */
-export function unsetVariableMessage(variable: string, entry = '', value = ''): string {
-  return isPartOfPassword(variable, entry, value)
-    ? 'the text after a $ is read as a variable that is not set, and is dropped'
-    : `variable ${variable} is not set and defaults to an empty string`;
+export function unsetVariableMessage(variable: string): string {
+  return `variable ${variable} is not set and defaults to an empty string`;
 }
+
+/** The message for an unset variable whose name may be part of a password. */
+export const unnamedVariableMessage =
+  'the text after a $ is read as a variable that is not set, and is dropped';
 
 export type Variables = Readonly<Record<string, string>>;
 
@@ -36,10 +39,14 @@ const growthMax = 1 << 20;
 interface Scope {
   readonly values: Variables;
   readonly report: VariableReport;
+  /** The variables that messages must not name. */
+  readonly hidden: ReadonlySet<string>;
 }
 
 export function replaceVariables(text: string, values: Variables, report: VariableReport): string {
-  return text.includes('$') ? expand(text, { values, report }, 0) : text;
+  if (!text.includes('$')) return text;
+  const hidden = variablesInPasswords(report.entry ?? '', text);
+  return expand(text, { values, report, hidden }, 0);
 }
 
 function expand(text: string, scope: Scope, depth: number): string {
@@ -83,7 +90,7 @@ function expandBraced(inner: string, scope: Scope, depth: number): string {
   const key = name.exec(inner)?.[0] ?? '';
   const [, operator, other = ''] = /^(:?[-?+]|$)([\s\S]*)$/.exec(inner.slice(key.length)) ?? [];
   if (key === '' || operator === undefined) {
-    scope.report.error(`\${${inner}} is not a valid variable; write $$ for a literal $`);
+    scope.report.error('the text in ${…} is not a valid variable; write $$ for a literal $');
     return '';
   }
   if (operator === '') return valueOf(key, scope);
@@ -92,14 +99,19 @@ function expandBraced(inner: string, scope: Scope, depth: number): string {
   if (operator.endsWith('+')) return isGiven ? expand(other, scope, depth + 1) : '';
   if (isGiven) return value;
   if (operator.endsWith('-')) return expand(other, scope, depth + 1);
-  const words = expand(other, scope, depth + 1);
-  scope.report.error(`${key}: ${words === '' ? 'this variable must be set' : words}`);
+  // The author's message is not expanded, because it may refer to a password.
+  scope.report.error(
+    scope.hidden.has(key)
+      ? 'the text in ${…} is read as a variable that must be set; write $$ for a literal $'
+      : `${key}: ${other === '' ? 'this variable must be set' : other}`,
+  );
   return '';
 }
 
-function valueOf(key: string, { values, report }: Scope): string {
+function valueOf(key: string, { values, report, hidden }: Scope): string {
   const value = Object.hasOwn(values, key) ? values[key] : undefined;
-  if (value === undefined) report.unset(key);
+  if (value === undefined)
+    report.unset(key, hidden.has(key) ? unnamedVariableMessage : unsetVariableMessage(key));
   return value ?? '';
 }
 

@@ -3,11 +3,16 @@ import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import type { ComposeProject } from '../../crdt/compose/read.ts';
 import { withoutProject } from '../../crdt/compose/secrets/project-secrets.ts';
 import { secretsUsedBy } from '../../crdt/compose/secrets/uses.ts';
-import { unsetVariableMessage, type Variables } from '../../crdt/compose/variables.ts';
+import {
+  unnamedVariableMessage,
+  unsetVariableMessage,
+  type Variables,
+} from '../../crdt/compose/variables.ts';
 import type { Params } from '../cli/client.ts';
 import { ClusterError } from '../errors.ts';
 import type { DiffAnswer } from '../operations/desired/desired-answers.ts';
 import type { Desired } from './file-input.ts';
+import { warningNotes } from './file-messages.ts';
 import { secretsParam } from './project-secrets.ts';
 
 /** What a trial conversion overrides. */
@@ -20,6 +25,7 @@ export interface Trial {
 
 interface Checking {
   readonly made: ComposeProject;
+  readonly fileName: string;
   readonly applied: Desired;
   readonly files: ProjectFiles;
   readonly variables: Variables;
@@ -50,6 +56,7 @@ export async function refuseLost(checking: Checking): Promise<void> {
   const lost = lostValues({ unset, services, readWith });
   if (lost.length > 0)
     throw lostError(
+      checking,
       `variables that had a value when ${made.name} was last applied are not set`,
       lost,
       used.length > 0,
@@ -77,18 +84,29 @@ async function refusePartlyLost(checking: Checking, used: readonly string[]): Pr
   });
   if (lost.length === 0) return;
   const reason = `the value of secret ${[...affected].join(', ')} would change, and uses variables that are not set`;
-  // The warnings do not name a variable that may be part of a password.
-  const named = lost.filter((variable) =>
-    made.warnings.some(({ message }) => message.includes(unsetVariableMessage(variable))),
-  );
-  if (named.length > 0) throw lostError(reason, named, false);
-  throw new ClusterError('CONFLICT', {
-    reason,
-    todo: 'set them; to keep a literal $, use single quotes in an env file, or $$ in the Compose file',
-  });
+  throw lostError(checking, reason, lost, false);
 }
 
-function lostError(reason: string, lost: readonly string[], canKeep: boolean): ClusterError {
+function lostError(
+  { made, fileName }: Checking,
+  reason: string,
+  all: readonly string[],
+  canKeep: boolean,
+): ClusterError {
+  const warningsWith = (words: string): ComposeProject['warnings'] =>
+    made.warnings.filter(({ message }) => message.includes(words));
+  // The warnings do not name a variable that may be part of a password.
+  const lost = all.filter(
+    (name) => !made.unset.includes(name) || warningsWith(unsetVariableMessage(name)).length > 0,
+  );
+  if (lost.length === 0)
+    return new ClusterError('CONFLICT', {
+      reason,
+      todo: [
+        'set them, or fix these lines:',
+        ...warningNotes(fileName, warningsWith(unnamedVariableMessage)),
+      ].join('\n  '),
+    });
   const keep = canKeep ? ', or keep the stored values of secrets with --keep-secrets' : '';
   return new ClusterError('CONFLICT', {
     reason: `${reason}: ${lost.join(', ')}`,

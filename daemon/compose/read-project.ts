@@ -277,6 +277,7 @@ class Reader {
     const { client } = this;
     return refuseLost({
       made,
+      fileName: this.#file.fileName,
       applied,
       files: client.files,
       variables: this.#texts.variables,

@@ -49,7 +49,7 @@ export function isHarmlessValue(value: string): boolean {
 const password =
   /(:\/\/[^\s:/,]{0,256}:)(?!\d{1,5}[/,?;'])([^\s"]{1,512}?)(?=@[^\s@/,]{0,256}(?:[/,\s]|$))|((?<![a-z])(?:password|passwd)=)([^\s;&'"]{1,512})/gi;
 /** A variable or command that a shell in the container expands, or a template of the application. */
-const expandedLater = /^(\$[A-Za-z_]\w*$|\$[{(]|`|\{\{|%\w+%$|%s$)/;
+const expandedLater = /^(\$[A-Za-z_]\w*$|\$\{\w+(\}$|:?[-?])|\$\(|`|\{\{|%\w+%$|%s$)/;
 
 /** Replaces the passwords in URLs and connection strings. */
 export function replacePasswords(text: string, replace: (password: string) => string): string {
@@ -63,15 +63,21 @@ export function hasPassword(text: string): boolean {
   return replacePasswords(text, () => '') !== text;
 }
 
-/** Longer values are not searched, because that happens once for each of their variables. */
-const scannedCharsMax = 512;
+/** Returns the parts of an entry's value that look secret. */
+export function secretPartsOf(name: string, value: string): readonly string[] {
+  if (isSecretName(name)) return [value];
+  return [...value.matchAll(password)].map((match) => match[2] ?? match[4] ?? '');
+}
 
-/** Whether `$variable` in the value of `name` is probably the rest of a password, as in `pa$word`. */
-export function isPartOfPassword(variable: string, name: string, value: string): boolean {
-  if (value.length > scannedCharsMax) return isSecretName(name);
-  if (value.includes(`\${${variable}`) || !(isSecretName(name) || hasPassword(value))) return false;
-  const isOwnWord = new RegExp(String.raw`(?<![a-zA-Z\d])\$${variable}\b`).test(value);
-  return !(isOwnWord && (/^[A-Z][A-Z\d_]*$/.test(variable) || isSecretName(variable)));
+/** A variable that is a word of its own, as in `Bearer ${key}`. */
+const ownWord = /(?<!\S)\$(\{\w+(:?[-?+][^}]{0,256})?\}|[A-Z][A-Z\d_]*)(?!\S)/g;
+
+/** Lists the variables in an entry's value that may be the rest of a password, as in `pa$word` or `pa${ss}word`. */
+export function variablesInPasswords(name: string, value: string): ReadonlySet<string> {
+  const names = secretPartsOf(name, value).flatMap(
+    (part) => part.replaceAll(ownWord, '').match(/(?<=\$\{?)\w+/g) ?? [],
+  );
+  return new Set(names.filter((one) => !(one.includes('_') && isSecretName(one))));
 }
 
 /** Whether a value is unlikely to appear in other text by chance, as the password `postgres` would. */

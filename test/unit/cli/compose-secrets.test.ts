@@ -174,6 +174,11 @@ test.each([
   ['env_file: .env', 'URL=pg://u:pa$ZQ1@db'],
   ['environment: { PASSWORD: pa$zq1 }', ''],
   ['environment: [PASSWORD=$zq1]', ''],
+  ['environment: [DB_PASSWORD]', 'DB_PASSWORD=pa${zq1}ss'],
+  ['environment: [DB_PASSWORD]', 'DB_PASSWORD=pa!$ZQ1'],
+  ['env_file: .env', 'URL=pg://u:${zq1}ss@db'],
+  ['env_file: .env', `URL=pg://u:pa$zq1@db/${'x'.repeat(600)}`],
+  ["environment: { PASSWORD: 'pa${zq1}' }", ''],
 ])('does not repeat the part of a password after a $ in %s', async (fields, env) => {
   project(fields);
   write('.env', env);
@@ -193,7 +198,66 @@ test('refuses a new password that is cut at a $, without repeating the rest', as
 });
 
 test('names an unset variable that stands for a password', async () => {
-  project("environment: { A_TOKEN: $FIRST, B_TOKEN: 'x${second}', C_TOKEN: $my_token }");
+  project("environment: { A_TOKEN: $FIRST, B_TOKEN: 'Bearer ${second}', C_TOKEN: $my_token }");
   const { said } = await apply();
   for (const name of ['FIRST', 'second', 'my_token']) expect(said).toContain(`variable ${name} is`);
+});
+
+test.each([
+  'PASSWORD=pa${1zq}ss',
+  'PASSWORD=pa${zq1?zq2}ss',
+  'URL=pg://u:pa${zq1 zq2}@db',
+  'URL="pg://u:pa"zq1@db"',
+  'PASSWORD=zq1\nA=${B:?not $PASSWORD}',
+  'PRIVATE_KEY=begin\nabc\nzq1+/zq2',
+])('does not repeat a password in the error for the variables %j', async (env) => {
+  project('env_file: app.env');
+  write('.env', env);
+  write('app.env', env);
+  const { code, said } = await apply();
+  expect([code === 0, said]).toEqual([false, expect.stringContaining('.env, line')]);
+  expect(said).not.toContain('zq');
+});
+
+test.each([
+  'PASSWORD: pa${1zq}ss',
+  'PASSWORD: pa${zq1?zq2}ss',
+  'PASSWORD: !zq12',
+  'PASSWORD: @zq',
+  'PASSWORD: *zq12',
+  'PASSWORD: zq1: zq2',
+  'PASSWORD:zq12\n      B: b',
+  'URL=pg://u:zq12@db\n      B: b',
+])('does not repeat a password in the error for the entry %j', async (entry) => {
+  const fields = `image: demo/db:1\n    environment:\n      A: a\n      ${entry}`;
+  write('compose.yaml', `services:\n  db:\n    ${fields}\n`);
+  const { code, said } = await apply();
+  expect([code === 0, said]).toEqual([false, expect.stringContaining('line 6')]);
+  expect(said).not.toContain('zq');
+});
+
+test('shows the message of a required password', async () => {
+  project("environment: { PASSWORD: '${WORD:?choose one}' }");
+  expect((await apply()).said).toContain('WORD: choose one');
+});
+
+test('does not name the rest of a password as a lost variable', async () => {
+  level = 6;
+  project('environment: { PASSWORD: password }');
+  await apply();
+  project('environment: { PASSWORD: pa$zq1 }');
+  const { code, said } = await apply();
+  expect([code, said]).toEqual([3, expect.stringContaining('compose.yaml, line 2')]);
+  expect(said).not.toContain('zq1');
+});
+
+test.each([
+  ['', "URL='pg://u:${zq1}ss@db'"],
+  ['', 'PASSWORD=zq1\nARGS=--auth=$PASSWORD'],
+  ['PASSWORD: zq1', 'ARGS=--auth=$PASSWORD'],
+])('keeps the password of the entries %j and %j out of the plan', async (entry, env) => {
+  project(`env_file: app.env, environment: { ${entry} }`);
+  write('app.env', env);
+  const { code, said, others } = await apply();
+  expect([code, JSON.stringify(others) + said]).toEqual([0, expect.not.stringContaining('zq')]);
 });

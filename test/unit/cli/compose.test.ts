@@ -157,10 +157,12 @@ test('reports errors in .env and in the Compose file together', async () => {
   write('docker-compose.yml', 'services: { db: { image: "demo/db:$TAG", tyt: true } }');
   const both = await diff(bare);
   expect(both.said).toContain('2 errors');
-  expect(both.said).toContain('.env, line 1: TAG: unexpected "b" after the closing quote');
+  expect(both.said).toContain('.env, line 1: TAG: unexpected text after the closing quote');
   expect(both.said).toContain('line 1: unknown field services.db.tyt; did you mean tty?');
   write('docker-compose.yml', 'services: { db: { image: "demo/db:$TAG" } }');
-  expect((await diff(bare)).said).toContain('.env is not valid: line 1: TAG: unexpected "b" after');
+  expect((await diff(bare)).said).toContain(
+    '.env is not valid: line 1: TAG: unexpected text after',
+  );
 });
 
 test("shows the Compose file's directory as `.` in messages, as the user wrote it", async () => {

@@ -116,9 +116,9 @@ describe('.env', () => {
 
   test('rejects text after a closing quote instead of truncating the value', () => {
     expect(read("A='a'b\nB=\"x\" y # z\nC='C:\\'\nD='e'").errors).toEqual([
-      `1: A: unexpected "b" after the closing quote; escape a quote inside the value as \\'`,
-      `2: B: unexpected "y # z" after the closing quote; escape a quote inside the value as \\"`,
-      `4: C: unexpected "e'" after the closing quote of the value that starts on line 3; escape a quote inside the value as \\'`,
+      `1: A: unexpected text after the closing quote; escape a quote inside the value as \\'`,
+      `2: B: unexpected text after the closing quote; escape a quote inside the value as \\"`,
+      `4: C: unexpected text after the closing quote of the value that starts on line 3; escape a quote inside the value as \\'`,
     ]);
   });
 
@@ -151,7 +151,7 @@ describe('.env', () => {
 
   test('reports the number of each invalid line', () => {
     expect(read('A=1\nwhat is this\nB="open').errors).toEqual([
-      '2: "what is this" is not NAME=value',
+      '2: the line is not NAME=value',
       '3: B: the quote is not closed',
     ]);
   });
