@@ -88,7 +88,19 @@ export function isPlausible(
   );
 }
 
-const laterLists = ['sites', 'values', 'configFiles', 'secrets', 'accounts', 'lacking'] as const;
+/** The inputs that `decidedHash` handles by name, and `approval`, which the validator checks separately. */
+type OtherInput = 'services' | 'roles' | 'numbers' | 'images' | 'storage' | 'changes' | 'approval';
+type LaterList = Exclude<keyof DecidedInputs, OtherInput>;
+
+/** A new input does not compile until it is listed here. Add it at the end, because the order is part of the hash. */
+const laterLists = Object.keys({
+  sites: true,
+  values: true,
+  configFiles: true,
+  secrets: true,
+  accounts: true,
+  lacking: true,
+} satisfies Record<LaterList, true>) as readonly LaterList[];
 
 /** Hashes the part of a plan's inputs that operators control, such as services, roles and images. */
 export function decidedHash(inputs: DecidedInputs, crypto: Crypto): Hash {
