@@ -1,9 +1,10 @@
 /** Stores secrets during `apply`, and reports hosts that cannot get theirs. */
 import { firstOf } from '../../crdt/listed.ts';
+import { startGuardAdvice } from '../../daemon/health/alerts/log-location.ts';
 import { objectRefs } from '../../daemon/health/problem.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { prepareApply } from './operations/apply.ts';
-import { hostStatuses, isOnline, vaultState, unsafeMemory } from './vault/status.ts';
+import { hostStatuses, isOnline, vaultState, unknownVault, unsafeMemory } from './vault/status.ts';
 import { hasVolatileSecrets, volatileMemoryCheck } from './doctor.ts';
 import { exposureHooks } from './operations/exposure.ts';
 import { refuseCredentialInUse } from './credentials.ts';
@@ -99,7 +100,7 @@ export default defineHooks({
             const lost = missing.find((name) =>
               vault.every(({ lacking }) => lacking.includes(name)),
             );
-            const todo = 'run `trellis secret vault`';
+            const todo = reason === unknownVault ? startGuardAdvice : 'run `trellis secret vault`';
             if (reason !== undefined)
               return { host, missing, subject: `secrets on ${host.name}`, cause: reason, todo };
             if (lost === undefined || state === 'offline')
@@ -123,6 +124,20 @@ export default defineHooks({
           return { subject, objects: objectRefs('host', hosts), text, todo };
         });
       },
+    },
+    {
+      code: 'secret-unsaved',
+      severity: 'warn',
+      holdMs,
+      find: (node) =>
+        hostStatuses(node)
+          .filter(({ unsaved }) => unsaved !== undefined)
+          .map(({ host: { name }, unsaved }) => ({
+            subject: name,
+            objects: objectRefs('host', [name]),
+            text: `${name} cannot save its secrets to disk, so it would need the vault after a reboot: ${unsaved}`,
+            todo: `free up space or repair the disk on ${name}; Trellis retries automatically`,
+          })),
     },
   ],
 });

@@ -6,12 +6,13 @@ import { secretBytesMax, type Secret } from '../../../crdt/files/secrets.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { startGuardAdvice } from '../../../daemon/health/alerts/log-location.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { withheldReason } from '../../reboots/service.ts';
 import { createEntry, inBatches, lettersAndDigits, type Entry } from '../vault/entry.ts';
 import { vaultHosts } from '../vault/needs.ts';
-import { hostStatuses, isOnline, vaultState } from '../vault/status.ts';
+import { hostStatuses, isOnline, unknownVault, vaultState } from '../vault/status.ts';
 import type { SecretChange } from './answers.ts';
 import { versionPuts } from '../../../daemon/operations/desired/file-edits.ts';
 
@@ -170,7 +171,7 @@ function unavailable(context: OperationContext, what: string): ClusterError {
   const hosts = vaultHosts(node, context.leases);
   const fail = (reason: string, todo: string): ClusterError =>
     new ClusterError('VAULT_UNAVAILABLE', { what, reason, todo });
-  if (hosts === null) return fail("this host's guard is not responding", 'run `trellis doctor`');
+  if (hosts === null) return fail(unknownVault, `${startGuardAdvice}; or use another host`);
   if (usableHosts(context).length > 0 && vaultState(hostStatuses(node)) === 'closed')
     return fail('the vault is closed', 'run `trellis login` to open it');
   const names = listed(hosts.map(({ name }) => name));

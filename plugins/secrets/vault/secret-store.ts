@@ -26,6 +26,7 @@ import {
   isOnline,
   namesMax,
   secretsTopic,
+  unknownVault,
   unsafeMemory,
   type SecretsFact,
 } from './status.ts';
@@ -55,6 +56,8 @@ export class SecretStore {
   #seen: readonly unknown[] = [];
   /** The IDs of the values that were last saved for the next boot. */
   #saved: string | null = null;
+  /** Why the last attempt to save them failed. */
+  #unsaved: string | null = null;
   #hasPublished = false;
   /** Why values are missing, if that is known. */
   #reason: string | null = null;
@@ -225,14 +228,22 @@ export class SecretStore {
     );
     const risk = absent.length === 0 ? null : await memory.prepare();
     const wanted = risk === null ? absent : absent.filter((id) => !isVolatile(id));
-    const refusal = await this.#fetch(wanted, vault ?? []);
+    const needsVault = vault === null && wanted.some((id) => id !== versionOf(id));
+    const refusal =
+      (await this.#fetch(wanted, vault ?? [])) ??
+      (needsVault && this.#context.isSynced() ? unknownVault : null);
     this.#reason = wanted.length < absent.length ? `${unsafeMemory}: ${risk}` : refusal;
     const persistent = [...own.keys()].filter((id) => memory.has(id) && !isVolatile(id)).toSorted();
     // Until the plan is known, the values from before the reboot must stay.
     if (node.committedPlan()?.isAccepted === true && this.#saved !== persistent.join()) {
-      await this.#copies.saveValues(persistent.flatMap((id) => memory.get(id) ?? []));
+      const entries = persistent.flatMap((id) => memory.get(id) ?? []);
+      await this.#copies.saveValues(entries).catch((error: unknown) => {
+        this.#unsaved = reasonOf(error);
+        throw error;
+      });
       this.#saved = persistent.join();
     }
+    this.#unsaved = null;
     const stored = this.#files.versions();
     const unstored = isVault ? [...inUse.keys()].filter((id) => !stored.has(id)) : [];
     await this.#files.add(unstored.flatMap((id) => memory.get(id) ?? []));
@@ -326,6 +337,7 @@ export class SecretStore {
       lacking: lacking.slice(0, namesMax),
       missing: missing.slice(0, namesMax),
       ...(reason !== null && { reason: reason.slice(0, 500) }),
+      ...(this.#unsaved !== null && { unsaved: this.#unsaved.slice(0, 500) }),
     };
   }
 

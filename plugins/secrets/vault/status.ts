@@ -9,6 +9,9 @@ export const secretsTopic = 'secrets';
 export const namesMax = 100;
 /** Starts the `reason` of a host whose memory for secrets could reach a disk. */
 export const unsafeMemory = 'volatile secrets are refused';
+/** The `reason` of a host that cannot tell which hosts keep the vault. */
+export const unknownVault =
+  "the host's guard is not responding, and only the guard knows which hosts keep the vault";
 
 const names = z.array(z.string().max(200)).max(namesMax);
 
@@ -26,6 +29,8 @@ const factSchema = z.object({
   missing: names,
   /** Why the host cannot get them, if it knows. */
   reason: z.string().max(500).optional(),
+  /** Why the host cannot save its persistent secrets for the next boot. */
+  unsaved: z.string().max(500).optional(),
 });
 
 export type SecretsFact = z.infer<typeof factSchema>;

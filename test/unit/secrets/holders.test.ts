@@ -3,7 +3,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { allOperations, type OperationsDeps } from '../../../daemon/operations/all-operations.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import hooks from '../../../plugins/secrets/hooks.ts';
-import type { SecretsFact } from '../../../plugins/secrets/vault/status.ts';
+import { unknownVault, type SecretsFact } from '../../../plugins/secrets/vault/status.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 
 /** The commands run on h1. */
@@ -17,6 +17,8 @@ const operations = allOperations({
   lifecycle: { cluster: () => ({ node }), leave: () => Promise.resolve(left) },
 } as unknown as OperationsDeps);
 const run = (name: string, params = {}) => runOperation(operations, name, params, { node });
+
+const problems = () => hooks.checks!.flatMap((check) => check.find(node, 0));
 
 function publish(...facts: readonly Partial<SecretsFact>[]): void {
   const all = facts.map((fact, i) => ({
@@ -66,11 +68,32 @@ test('`host remove` warns if the host has the only copy of a value', async () =>
 
 test('no login is requested if the vault hosts cannot keep volatile secrets in memory', () => {
   const reason = 'volatile secrets are refused: cannot mount a ramfs, and the host has swap';
-  const problems = () => hooks.checks!.flatMap((check) => check.find(node, 0));
   publish({ stored: 1, locked: 1, missing: ['key'], reason });
   expect(problems()).toMatchObject([
     { text: expect.stringContaining('has swap'), todo: expect.stringContaining('swap off') },
   ]);
   publish({ stored: 1, locked: 1, missing: ['key'], reason }, { stored: 1, locked: 1 });
   expect(problems()).toMatchObject([{ todo: 'run `trellis login` on any host' }]);
+});
+
+test('a host that cannot save its secrets for the next boot raises an alert', () => {
+  publish({}, { unsaved: 'no space left on device' });
+  expect(problems()).toMatchObject([
+    { text: expect.stringMatching(/^h2 cannot save its secrets.*no space left/) },
+  ]);
+});
+
+test('a host that waits for a secret because its guard is down is told to start the guard', () => {
+  publish({ stored: 1 }, { missing: ['token'], reason: unknownVault });
+  expect(problems()).toMatchObject([
+    { todo: expect.stringContaining('systemctl start trellis-guard') },
+  ]);
+});
+
+test('`secret put` on a host whose guard is down says why it fails and what to run', async () => {
+  const leases = { status: () => null, facts: () => [{ fact: { chosen: {} } }] } as never;
+  const params = { name: 'db', secretValue: 'one' };
+  await expect(runOperation(operations, 'secret/put', params, { node, leases })).rejects.toThrow(
+    /which hosts keep the vault.*systemctl start trellis-guard.*another host/,
+  );
 });

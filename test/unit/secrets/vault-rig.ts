@@ -32,6 +32,8 @@ export class VaultRig {
   voters = ['h1', 'h2', 'h3'];
   /** The hosts whose boot is not accepted. */
   readonly refused = new Set<string>();
+  /** The hosts whose guard does not respond. */
+  readonly withoutGuard = new Set<string>();
   readonly events: string[] = [];
   /** How far the hosts' clocks have been advanced. */
   skippedMs = 0;
@@ -179,10 +181,11 @@ export class VaultRig {
     };
     const stateDir = join(this.dir, name, 'state');
     mkdirSync(stateDir, { recursive: true });
-    const status = () => ({ chosen: { config: { voters: this.voters } } });
+    const chosen = () => ({ chosen: { config: { voters: this.voters } } });
+    const status = () => (this.withoutGuard.has(name) ? null : chosen());
     return {
       member: { node: this.#node(name), roster, network: this.streams(name), logins: { onUnlock } },
-      leases: { link: { status, facts: () => [] } },
+      leases: { link: { status, facts: () => [{ fact: chosen() }] } },
       store: { pluginDir: () => stateDir, identity: { nodeId: self.node, seed: self.key.seed } },
       runDir: join(this.dir, name, 'run'),
       clock: {

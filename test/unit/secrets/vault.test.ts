@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readFileSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { z } from 'zod';
@@ -201,6 +201,23 @@ test('a host that boots alone has its persistent values and mounted files, but n
   expect([readFileSync(file, 'utf8'), statSync(file).mode & 0o777]).toEqual(['one', 0o440]);
   // Without this link, the file would be reported as replaced.
   expect(statSync(`${file}.inode`).ino).toBe(statSync(file).ino);
+});
+
+test('a host reports that it cannot save its values for the next boot, until it can', async () => {
+  const obstacle = join(rig.dir, 'h4', 'state', 'values.age');
+  mkdirSync(obstacle);
+  await arrives('h4', await rig.put('db', 'one'), 'one');
+  await until(() => expect(rig.fact('h4')?.unsaved).toContain('EISDIR'));
+  rmSync(obstacle, { recursive: true });
+  await until(() => expect(rig.fact('h4')).not.toHaveProperty('unsaved'));
+});
+
+test('a host whose guard is down says why it does not accept a per-host value', async () => {
+  rig.withoutGuard.add('h4');
+  await rig.put('token', 'one', 'web', { isPerHost: true, generate: 16 });
+  await until(() => expect(rig.fact('h4')?.reason).toContain('guard is not responding'));
+  rig.withoutGuard.clear();
+  await until(() => expect(rig.fact('h4')?.missing).toEqual([]));
 });
 
 test('hosts set no timers while the environment has no secrets', async () => {
