@@ -114,8 +114,13 @@ function withMissingSecrets(
     fact.state === 'unknown' || fact.isDone === true || (isRunning && fact.isDue !== true);
   const missing =
     desired?.isEnabled !== true || isFine ? [] : (known.missingSecrets?.(desired) ?? []);
-  if (missing.length === 0) return fact;
-  const { lastEnd: _lastEnd, ...rest } = fact;
+  const { lastEnd: _lastEnd, reason: before = '', ...rest } = fact;
+  // At boot, the engine tries to start the container before its volatile secrets exist. The daemon starts it next.
+  const isEarlyAttempt =
+    desired?.hasVolatileSecrets === true &&
+    known.situationOf(fact.instance)?.state !== 'failed' &&
+    before.startsWith('ENGINE_REFUSED');
+  if (missing.length === 0) return isEarlyAttempt ? { ...rest, state: 'waiting' } : fact;
   const missingSecrets = missing.slice(0, secretsNamedMax);
   const reason = `is waiting for secrets: ${missingSecrets.join(', ')}`;
   return { ...(isRunning ? fact : { ...rest, state: 'waiting' }), reason, missingSecrets };

@@ -312,6 +312,23 @@ test('keeps reporting the image name of a container that is being replaced', () 
   expect(factsOf({ view, seen })[0]?.image).toBe(image);
 });
 
+test("does not report the engine's attempt to start a container before its volatile secrets exist", () => {
+  const desired = { service: 'pay', instance: 'pay-0', spec: 's', containerName: 'c', ports: [] };
+  const labels = { 'trellis.instance': 'pay-0', 'trellis.service': 'pay', 'trellis.spec': 's' };
+  const reason = 'ENGINE_REFUSED: error mounting';
+  const seen = [{ id: 'c', name: 'c', labels, state: 'exited', reason, ended: null }];
+  const factWith = (hasVolatileSecrets, situation = null) =>
+    factsOf({
+      view: { instances: [{ ...desired, hasVolatileSecrets }], routes: [] },
+      seen,
+      situationOf: () => situation,
+    })[0];
+  expect(factWith(true).state).toBe('waiting');
+  expect(factWith(true).reason).toBeUndefined();
+  expect(factWith(undefined)).toMatchObject({ state: 'exited', reason });
+  expect(factWith(true, { state: 'failed', reason })).toMatchObject({ state: 'failed', reason });
+});
+
 test('reports a job as done as soon as it exits successfully', () => {
   const desired = { service: 'job', instance: 'job-0', spec: 's', containerName: 'c', ports: [] };
   const labels = { 'trellis.instance': 'job-0', 'trellis.service': 'job', 'trellis.spec': 's' };
