@@ -73,7 +73,12 @@ export function judge(
     const networks = [...new Set([...boot.networks, ...before])].slice(0, networksMax);
     return { entry: { ...entry, boot: { ...entry.boot, networks } }, problem: null };
   }
-  const added = isNew && previous.id !== boot.id ? [rebootOf(previous, request, policy)] : [];
+  // A witness that was offline adopts what the others recorded at the time, because the policy may have changed since.
+  const witnessed = rebootsIn(others.filter(({ isOwn }) => !isOwn)).find(
+    ({ tag }) => tag === tagOf(boot),
+  );
+  const added =
+    isNew && previous.id !== boot.id ? [witnessed ?? rebootOf(previous, request, policy)] : [];
   const all = [...entry.reboots.filter(({ tag }) => !ack.seen.includes(tag)), ...added];
   // Each kind has its own limit, so that expected reboots cannot push out the others.
   const reboots = all.filter(

@@ -124,6 +124,17 @@ describe('two unacknowledged reboots', () => {
     expect([cluster.withheld('h1'), cluster.withheld('h2')]).toEqual([null, null]);
   });
 
+  it('are not counted later by a voter that was offline at the time', async () => {
+    const cluster = await BootCluster.create(4, 'persistent');
+    cluster.voters = ['h1', 'h2'];
+    const boot = await cluster.boot('h4');
+    await cluster.addSecret('volatile');
+    cluster.voters = ['h1', 'h2', 'h3'];
+    await cluster.ask(boot);
+    await cluster.boot('h4');
+    expect(cluster.withheld('h4')).toBeNull();
+  });
+
   it('do not drain the first host that returns from a power failure', async () => {
     const cluster = await BootCluster.create(3, 'volatile');
     for (const name of ['h2', 'h2']) await cluster.boot(name);
