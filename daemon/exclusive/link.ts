@@ -299,7 +299,8 @@ export class LeaseLink implements LeaseApi {
     if (this.#isStopped) return;
     this.#retryTimer?.cancel();
     this.#retryTimer = this.#options.clock.setTimer(this.#retryMs, () => this.#connect());
-    this.#retryMs = Math.min(retryMsMax, this.#retryMs * 2);
+    // A slow backoff, because a guard that is starting becomes ready within a second, and a boot waits for it.
+    this.#retryMs = Math.min(retryMsMax, this.#retryMs * 1.2);
   }
 
   #take(line: string): void {
