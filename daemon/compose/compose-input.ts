@@ -22,7 +22,7 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
     params: run.params,
     isApplied: run.command.words.join(' ') === 'apply' && run.params['dryRun'] !== true,
     files,
-    variables: callerVariables(run),
+    variables: withoutUndefined(run.terminal.env) as Variables,
     call: (name, params) => run.client.call(name, params),
     placeOf: (ground, made, services) => {
       const directory = file.isPipe ? null : file.directory;
@@ -54,10 +54,6 @@ function makeDirectory(directory: string): void {
 
 function allBuilt(images: ProjectImages): ProjectImages {
   return { ...images, builds: images.builds.map((build) => ({ ...build, isFallback: false })) };
-}
-
-function callerVariables({ terminal }: Run): Variables {
-  return withoutUndefined(terminal.env) as Variables;
 }
 
 type Here = Pick<ProjectInput, 'directory' | 'services'>;

@@ -18,7 +18,7 @@ export const namedBytesMax = 32 << 20;
 /** The maximum total size of the files that one desired-state file references. */
 const allBytesMax = 256 << 20;
 
-export interface Packed {
+interface Packed {
   /** The contents in the form that the daemon accepts. */
   readonly body: { readonly text: string } | { readonly blob: string };
   /** A message for the user if the file's encoding or line endings were converted for the upload, or null. */
@@ -59,7 +59,7 @@ export function readNamed(file: string): Buffer {
   throw new ClusterError('INVALID', { reason });
 }
 
-export interface NamedFiles {
+interface NamedFiles {
   readonly sent: readonly SentFile[];
   readonly notes: readonly string[];
   send(run: Run): Promise<void>;

@@ -8,7 +8,8 @@ import { readVariables } from '../../crdt/compose/env-text.ts';
 import { mergeTags } from '../../crdt/compose/merge.ts';
 import { entryOf, textIn } from '../../crdt/compose/nodes.ts';
 import { projectName } from '../../crdt/compose/project-name.ts';
-import { replaceVariables } from '../../crdt/compose/variables.ts';
+import { withoutUndefined } from '../../crdt/compose/reading.ts';
+import { replaceVariables, type Variables } from '../../crdt/compose/variables.ts';
 import { decodeLeniently } from '../../crdt/file/file-text.ts';
 import { FileErrors, parseTree } from '../../crdt/file/file-tree.ts';
 import { composeFile } from '../cli/desired-input.ts';
@@ -19,13 +20,10 @@ export function projectHere(env: Readonly<Record<string, string | undefined>>): 
   if (file === null) return null;
   const directory = path.dirname(file);
   const errors = new FileErrors(file);
-  const own = Object.entries(env).flatMap(([name, value]) =>
-    value === undefined ? [] : [[name, value] as const],
-  );
   try {
     const dotEnv = path.join(directory, '.env');
     const text = existsSync(dotEnv) ? decodeLeniently(readFileSync(dotEnv)) : '';
-    const { ok: variables } = readVariables(text, Object.fromEntries(own));
+    const { ok: variables } = readVariables(text, withoutUndefined(env) as Variables);
     const tree = parseTree(decodeLeniently(readFileSync(file)), errors, { tags: mergeTags });
     const entry = tree === null ? undefined : entryOf(tree, 'name');
     const silent = { unset: () => undefined, error: () => undefined };

@@ -34,7 +34,6 @@ export interface ProjectTexts {
   readonly warnings: readonly ComposeWarning[];
   /** Syntax errors in the env files. */
   readonly errors: readonly FileError[];
-  readonly hasEnvFile: boolean;
 }
 
 /** Collects a project's files and variables. Throws if a specified file is missing. */
@@ -76,16 +75,7 @@ function textsOf(
   { own, read }: { own: readonly ComposeText[]; read: ReturnType<typeof readAllVariables> },
 ): ProjectTexts {
   const { ok: variables, warnings, errors } = read;
-  return {
-    first,
-    more,
-    base,
-    variables,
-    envFiles: own,
-    warnings,
-    errors,
-    hasEnvFile: own.length > 0,
-  };
+  return { first, more, base, variables, envFiles: own, warnings, errors };
 }
 
 function envIn(files: ProjectFiles, base: string): readonly ComposeText[] {

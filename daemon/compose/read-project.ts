@@ -292,12 +292,12 @@ class Reader {
 
   read(as: ReadingAs): ComposeProject {
     const made = this.made(as);
-    const { errors, warnings, hasEnvFile } = this.#texts;
+    const { errors, warnings, envFiles } = this.#texts;
     if ('ok' in made) {
       if (errors[0] === undefined) return made.ok;
       throw fileError(errors[0].file, errors);
     }
-    const more = unsetLines(this.#file, [...warnings, ...made.unset], hasEnvFile);
+    const more = unsetLines(this.#file, [...warnings, ...made.unset], envFiles.length > 0);
     throw fileError(this.#file.fileName, [...errors, ...made.errors], more);
   }
 
@@ -318,13 +318,13 @@ class Reader {
     const sites =
       siteHints.length === 0 ? [] : await this.client.call('site/ls', envOf(this.client));
     const names = new Set((sites as readonly { readonly name: string }[]).map(({ name }) => name));
-    const { warnings: before, hasEnvFile } = this.#texts;
+    const { warnings: before, envFiles } = this.#texts;
     const { fileName } = this.#file;
     const hints = siteHints.filter(({ path }) => !names.has(path));
     return [
       // Remove duplicates, because `.env` can be read twice: for interpolation, and as a service's `env_file`.
       ...new Set(warningNotes(fileName, [...before, ...warnings])),
-      ...(unset.length > 0 && !hasEnvFile ? [noDotEnv(this.#file)] : []),
+      ...(unset.length > 0 && envFiles.length === 0 ? [noDotEnv(this.#file)] : []),
       ...warningNotes(fileName, hints),
     ];
   }

@@ -17,7 +17,7 @@ export interface ProjectSalt {
   readonly names: readonly string[];
 }
 
-export interface NamedArchive {
+interface NamedArchive {
   readonly hash: string;
   readonly archive: Uint8Array;
 }

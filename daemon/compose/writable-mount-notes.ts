@@ -31,14 +31,13 @@ export function writableMountNotes(
   const [directories, files] = [newOf(directoriesOf), newOf(filesOf)];
   const here = (parts: readonly string[]): string =>
     parts.map((part) => localPathOf(part, beside)).join(', ');
-  const there = (parts: readonly string[]): string =>
-    parts.map((part) => `${projectsDir}/${name}/${part}`).join(', ');
+  const there = directories.map((part) => `${projectsDir}/${name}/${part}`).join(', ');
   const find = 'run `trellis storage ls` to find that host';
   return [
     ...(directories.length === 0
       ? []
       : [
-          `container writes to ${here(directories)} go to ${there(directories)} on the host that runs the project, not to this directory: ${find}`,
+          `container writes to ${here(directories)} go to ${there} on the host that runs the project, not to this directory: ${find}`,
         ]),
     ...(files.length === 0
       ? []

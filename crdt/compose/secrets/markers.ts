@@ -6,7 +6,7 @@
 /** Markers are delimited by private-use characters, which command splitting and merging leave alone. */
 const marker = /(\uE000\d+\uE001)/;
 
-export interface MarkedText {
+interface MarkedText {
   /** The variable's name, or SERVICE.NAME for text that was found in a service. */
   readonly name: string;
   readonly isVariable: boolean;

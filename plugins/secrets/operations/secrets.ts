@@ -27,6 +27,7 @@ import { credentialError, credentialUsers, refuseCredentialInUse } from '../cred
 import { exposureWarnings, secretsSeenBy } from './exposure.ts';
 
 const importedMax = 1_000;
+const nothingStored = { storedOn: [], notStoredOn: [] };
 
 export const secretOperations: readonly Operation[] = [
   handle(commands['secret ls'], (context, given) => rowsOf(nodeOf(context, given))),
@@ -71,7 +72,7 @@ export const secretOperations: readonly Operation[] = [
     const values = secrets.map((secret) => ({ secret, value: null }));
     const answer: SecretChange =
       values.length === 0
-        ? { hash: null, changed: 0, secrets: [], storedOn: [], notStoredOn: [] }
+        ? { hash: null, changed: 0, secrets: [], ...nothingStored }
         : await change(context, given, 'renew', await prepareValues(context, values, 'store'));
     const left = seen.filter(({ generate }) => generate === undefined);
     const warnings = [...(answer.warnings ?? []), ...exposureWarnings(seenBy ?? '', left)];
@@ -88,7 +89,7 @@ export const secretOperations: readonly Operation[] = [
     return change(context, given, 'roll back', {
       secrets: [{ name, version: previous, isChanged: true }],
       puts: versionPuts(secret, previous),
-      write: () => Promise.resolve({ storedOn: [], notStoredOn: [] }),
+      write: () => Promise.resolve(nothingStored),
     });
   }),
   handle(commands['secret rm'], (context, given) => {
@@ -160,7 +161,7 @@ async function change(
   if (reason !== '') throw new ClusterError('INVALID', { reason });
   // Check the feature level and the permissions before a value leaves this host.
   tryDocument(context, { message, puts });
-  const stored = given.dryRun ? { storedOn: [], notStoredOn: [] } : await write();
+  const stored = given.dryRun ? nothingStored : await write();
   const users = usersBySecret(node.planInputs({ view: after, without: null }));
   const services = [...new Set(names.flatMap((name) => users.get(name) ?? []))].flatMap(
     (name) => after.services.get(name) ?? [],
