@@ -7,9 +7,10 @@ import type { ConfigFile } from '../files/model.ts';
 import type { ObjectId } from '../ids.ts';
 import type { Described } from '../kinds/field.ts';
 import { findParts } from '../kinds/group.ts';
-import { objectKinds, tableOf, type ObjectKind } from '../kinds/kinds.ts';
+import { listedIn, objectKinds, tableOf } from '../kinds/kinds.ts';
+import type { ObjectKind, ObjectLists } from '../kinds/kinds.ts';
 import { nestedPaths, pathLeaves } from './nested-mounts.ts';
-import { grantSentences, grantsOf } from './objects.ts';
+import { grantSentences, grantsOf, privilegesOfRoles } from './objects.ts';
 import { newGrants, type Grant } from './privilege.ts';
 import { settingPrivilege } from './settings.ts';
 
@@ -23,11 +24,13 @@ interface Draft {
 
 /**
  * Describes each kind of root-level host access that a configuration change grants. An empty list means that a
- * non-admin operator may make the change.
+ * non-admin operator may make the change. `active` has the objects of the active plan, which hosts use even after
+ * they were removed from the document.
  */
 export function privilegesOfPuts(
   puts: readonly LeafPut[],
   document: LeafSource,
+  active: Partial<ObjectLists> = {},
 ): readonly string[] {
   const changes = puts.filter(
     ({ object, pointer, value }) =>
@@ -62,7 +65,27 @@ export function privilegesOfPuts(
     ...sentences,
     ...systemFilesUsing(inputs, document),
     ...newlyNested(withOtherPaths, document),
+    ...throughNewRoles(changes, document, active),
   ];
+}
+
+function throughNewRoles(
+  changes: readonly LeafPut[],
+  document: LeafSource,
+  active: Partial<ObjectLists>,
+): readonly string[] {
+  const roles = changes.flatMap(({ object, pointer, value }) => {
+    const [group, , field, role = ''] = segmentsOf(pointer);
+    if (object !== 'settings' || group !== 'hosts' || field !== 'roles') return [];
+    // Deleting `false` restores a role that the host got from its invitation.
+    return value === true || document.leaf(object, pointer) === false ? role : [];
+  });
+  if (roles.length === 0) return [];
+  const drafts = [...document.objectIds()].flatMap((id) => draftOf(document.leaves(id)) ?? []);
+  return privilegesOfRoles(roles, (kind) => [
+    ...drafts.flatMap((one) => (one.kind === kind ? [{ ...one.fields, name: one.name }] : [])),
+    ...listedIn(active, kind),
+  ]);
 }
 
 function newlyNested(
@@ -173,5 +196,10 @@ const relevantLeaves: ReadonlySet<string> = new Set([
  */
 export function mayGrantPrivilege(pointer: string): boolean {
   const [first = '', , third] = segmentsOf(pointer);
-  return relevantLeaves.has(first) || third === 'meta' || settingPrivilege(pointer, true) !== null;
+  return (
+    relevantLeaves.has(first) ||
+    third === 'meta' ||
+    third === 'roles' ||
+    settingPrivilege(pointer, true) !== null
+  );
 }

@@ -40,6 +40,22 @@ export function grantSentences(
   return describeGrants(grants).map((phrase) => `${subject} ${phrase}`);
 }
 
+/** Describes the privileges of these objects that only an admin may extend to a host, by giving it one of `roles`. */
+export function privilegesOfRoles(
+  roles: readonly string[],
+  objects: (kind: ObjectKind) => readonly Pick<Named, 'name'>[],
+): readonly string[] {
+  const sentences = objectKinds.flatMap((kind) =>
+    objects(kind).flatMap((one) => {
+      const grants = grantsOf(kind, one).filter(
+        ({ role }) => role !== undefined && roles.includes(role),
+      );
+      return grantSentences(kind, one.name, grants);
+    }),
+  );
+  return [...new Set(sentences)];
+}
+
 /** Describes the privileges that objects have in `after` but in none of the `before` versions. */
 export function newPrivileges(
   after: Partial<ObjectLists>,

@@ -14,6 +14,8 @@ export interface Grant {
    * admin permission again.
    */
   readonly detail?: string;
+  /** A role that only an admin may give to a host, because the host gets this privilege with it. */
+  readonly role?: string | undefined;
 }
 
 /**

@@ -1,5 +1,5 @@
 /**
- * Runs every operation, whoever the caller is: looks it up, authorizes the caller, validates parameters, enforces the
+ * Runs every operation for every caller: looks it up, authorizes the caller, validates parameters, enforces the
  * timeout, and writes the audit entry and log line.
  *
  * Authorization comes before parameter validation, so that errors reveal nothing to unauthenticated clients. Mutations
@@ -214,6 +214,7 @@ export class Bus {
       node: host.node(),
       caller,
       isViewer: caller.via !== 'socket' && !this.#hasPermission(caller, 'operator'),
+      isAdmin: this.#hasPermission(caller, 'admin'),
       clock,
       log,
       signal,

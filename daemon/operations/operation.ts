@@ -80,6 +80,7 @@ export interface OperationContext {
   readonly caller: Caller;
   /** Whether the caller has read-only access, so that values that may contain passwords must be hidden. */
   readonly isViewer?: boolean;
+  readonly isAdmin?: boolean;
   readonly clock: Clock;
   readonly log: Log;
   /** Aborted when the caller disconnects or the daemon stops. */

@@ -134,7 +134,7 @@ function validateEdit(
 
 /** Checks that only admins make edits that give root-level access to hosts, whichever command the edit comes from. */
 function checkPrivileges(
-  { roster, documents }: LocalWriteParts,
+  { roster, documents, plans }: LocalWriteParts,
   session: EditSession,
   env: string,
   edit: Edit,
@@ -143,7 +143,8 @@ function checkPrivileges(
   const undeclared = edit.puts
     .filter(({ object, pointer }) => object === 'settings' && !isDeclaredSetting(pointer))
     .map(({ pointer }) => `the setting ${pointer} is not supported by this release`);
-  const privileges = privilegesOfPuts(edit.puts, documents.document(`env/${env}`));
+  const active = plans.current(env)?.committed.inputs;
+  const privileges = privilegesOfPuts(edit.puts, documents.document(`env/${env}`), active);
   const [first, ...more] = [...privileges, ...undeclared];
   if (first === undefined) return null;
   const others = more.length === 0 ? '' : `, and ${more.length} more`;

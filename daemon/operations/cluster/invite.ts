@@ -1,7 +1,9 @@
 /** Operations that create, list, watch and revoke invitations for new hosts. */
 import { z } from 'zod';
 import { hex, type SessionId } from '../../../crdt/ids.ts';
+import { listedIn, objectsOf } from '../../../crdt/kinds/kinds.ts';
 import { levelOf, levelPointer, provenInvitesLevel } from '../../../crdt/levels.ts';
+import { privilegesOfRoles } from '../../../crdt/privileges/objects.ts';
 import type { InviteRecord } from '../../../crdt/records.ts';
 import { ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
@@ -121,6 +123,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       const roles = rolesToGive(node, given.roles);
       const meta = given.hold ? withHold(node, given.meta) : given.meta;
       const { session, sign } = signerOf(cluster, context, 'inviting a host');
+      if (context.isAdmin !== true) refusePrivilegedRoles(node, roles, session.operator);
       const made = createInvite({
         clusterId: node.clusterId,
         session: session.id,
@@ -155,6 +158,16 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       };
     },
   });
+}
+
+function refusePrivilegedRoles(node: NodeApi, roles: readonly string[], operator: string): void {
+  const [privilege] = privilegesOfRoles(roles, (kind) => [
+    ...objectsOf(node.envView(), kind).values(),
+    ...listedIn(node.committedPlan()?.inputs ?? {}, kind),
+  ]);
+  if (privilege === undefined) return;
+  const action = `invite a host with a role that grants privileges (${privilege})`;
+  throw new ClusterError('FORBIDDEN', { operator, action });
 }
 
 function withHold(node: NodeApi, meta: Record<string, string>): Record<string, string> {

@@ -2,6 +2,7 @@
 import { reportInvalid } from '../../../crdt/file/field-reader.ts';
 import type { Kind, Named, ObjectSpec } from '../../../crdt/kinds/field.ts';
 import { flag, isTexts, nameOf, oneLeaf } from '../../../crdt/kinds/forms.ts';
+import type { Grant } from '../../../crdt/privileges/privilege.ts';
 import { formatKey, keysMax, parseKeys, storedKeys } from './keys.ts';
 
 export interface Account extends Named {
@@ -27,6 +28,11 @@ export function isOnHost({ role }: AccountSpec, roles: readonly string[]): boole
 
 export function describeHosts({ role }: Pick<AccountSpec, 'role'>): string {
   return role === undefined ? 'all hosts' : `hosts with role ${role}`;
+}
+
+function grantOf(account: AccountSpec, what: string, key = ''): Grant {
+  const { name, role } = account;
+  return { what, item: describeHosts(account), detail: `${name} ${key}`, role };
 }
 
 const keys = oneLeaf<readonly string[]>({
@@ -76,9 +82,7 @@ export const accountKind: Kind<Account, AccountSpec, 'accounts'> = {
       default: false,
       change: 'nothing',
       privilege: (hasSudo: boolean, account: AccountSpec) =>
-        hasSudo
-          ? [{ what: 'can use sudo', item: describeHosts(account), detail: account.name }]
-          : [],
+        hasSudo ? [grantOf(account, 'can use sudo')] : [],
     },
     keys: {
       title: 'keys',
@@ -91,11 +95,7 @@ export const accountKind: Kind<Account, AccountSpec, 'accounts'> = {
       change: 'nothing',
       // The empty line stands for the user, which is created even without keys.
       privilege: (lines: readonly string[], account: AccountSpec) =>
-        ['', ...lines].map((line) => ({
-          what: 'can log in with SSH',
-          item: describeHosts(account),
-          detail: `${account.name} ${line}`,
-        })),
+        ['', ...lines].map((line) => grantOf(account, 'can log in with SSH', line)),
     },
   },
 };

@@ -76,6 +76,28 @@ test('only an admin can add an account, a key, sudo or hosts', async () => {
   expect(await names()).not.toContain('dora');
 });
 
+test("only an admin can give a host an account's role", async () => {
+  const otto = (call: string, params: object) => world.call(call, params, { operator: 'otto' });
+  const message = expect.stringContaining('account finn can log in with SSH: hosts with role ops');
+  const onH3 = { roles: ['ops'], hosts: ['h3'] };
+  const expectRefusals = async (): Promise<void> => {
+    await expect(otto('role/add', onH3)).rejects.toMatchObject({ code: 'FORBIDDEN', message });
+    await expect(otto('invite/create', { roles: ['ops'] })).rejects.toMatchObject({ message });
+  };
+  await apply({ finn: { keys: [key], role: 'ops' } });
+  await expectRefusals();
+  await world.call('invite/create', { roles: ['ops'] });
+  await world.call('role/add', onH3);
+  await otto('role/rm', onH3);
+  await otto('invite/create', { roles: ['web'] });
+
+  // The active plan still has the account.
+  await apply({}, 'anna', { prune: true, noPlan: true });
+  await expectRefusals();
+  await apply({});
+  await otto('role/add', onH3);
+});
+
 test('renaming an account is a new privilege', () => {
   const object = 'a1' as ObjectId;
   const leaves = objectToLeaves('account', { name: 'dora', keys: [key] });

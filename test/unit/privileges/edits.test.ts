@@ -203,6 +203,21 @@ describe('a host that receives an edit', () => {
     expect(leaves(1)).toMatchObject({ '/hostPaths/~1x': '/mnt/photos' });
   });
 
+  test.each([
+    [null, true],
+    // Without the override, the host has the roles of its invitation again.
+    [false, null],
+  ])("ignores an operator's change of an account's role from %s to %s", async (from, to) => {
+    const { world, admin, unchecked } = await cluster(2);
+    const role = (value: LeafValue) =>
+      put({ [`/hosts/${'1'.repeat(32)}/roles/web`]: value }, 'settings');
+    await admin([...named('account', { '/role': 'web' }), ...role(from)]);
+    world.rounds(3);
+    unchecked(role(to));
+    world.rounds(3);
+    expect(world.peer(1).events).toEqual(['edit.forbidden']);
+  });
+
   test('ignores an edit that claims to predate the feature level increase', async () => {
     const { world, admin, unchecked, leaves } = await cluster(2, 6);
     await admin([levelPut(knownLevel)]);
