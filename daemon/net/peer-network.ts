@@ -88,7 +88,7 @@ export function createNetwork(options: NetworkOptions): PeerNetwork {
 
 export class PeerNetwork implements Network {
   readonly self: NodeId;
-  /** Identifies this start of the daemon. Run IDs sort by their start time. */
+  /** Identifies this start of the daemon. */
   readonly run: string;
   readonly blobs: BlobPeers;
   readonly #options: NetworkOptions;
@@ -118,7 +118,7 @@ export class PeerNetwork implements Network {
     this.#limits = { ...defaultLimits, ...options.limits };
     this.self = hex(keyPairFromSeed(options.seed).publicKey) as NodeId;
     const { clusterId, random } = options;
-    this.run = Date.now().toString(16).padStart(12, '0') + hex(random.bytes(8));
+    this.run = hex(random.bytes(8));
     this.#hello = { clusterId, min: protocolMin, max: protocolMax, run: this.run };
     this.#admission = new ConnectionAdmission({
       limits: this.#limits,

@@ -4,17 +4,28 @@
  */
 import type { NodeId } from '../../crdt/ids.ts';
 
-export class Duplicates {
-  readonly #runs = new Map<NodeId, readonly string[]>();
+const runsMax = 16;
 
-  /** Notes a new connection. Returns the run ID of the daemon that started later, if two are running. */
-  note(node: NodeId, run: string): string | null {
-    const before = this.#runs.get(node) ?? [];
-    if (before[0] === run) return null;
-    this.#runs.set(node, [run, ...before.slice(0, 2)]);
-    const [other = '', earlier, earliest] = before;
+interface Runs {
+  /** The runs of the last three connections, newest first. */
+  readonly recent: readonly string[];
+  /** The runs in the order in which they first connected. */
+  readonly seen: readonly string[];
+}
+
+export class Duplicates {
+  readonly #runs = new Map<NodeId, Runs>();
+
+  /** Notes a new connection. If two daemons are running, returns their run IDs. The one seen first is the original. */
+  note(node: NodeId, run: string): { readonly original: string; readonly copy: string } | null {
+    const before = this.#runs.get(node) ?? { recent: [], seen: [] };
+    const [other = '', earlier, earliest] = before.recent;
+    if (other === run) return null;
+    const seen = [...new Set([...before.seen, run])].slice(-runsMax);
+    this.#runs.set(node, { recent: [run, ...before.recent.slice(0, 2)], seen });
     // One return could be a handshake that was delayed during a restart, so both must have returned.
     if (run !== earlier || other !== earliest) return null;
-    return run > other ? run : other;
+    const isFirst = seen.indexOf(run) < seen.indexOf(other);
+    return isFirst ? { original: run, copy: other } : { original: other, copy: run };
   }
 }

@@ -23,7 +23,7 @@ export type Sighting = z.infer<typeof sightingSchema>;
 
 const factSchema = z.object({
   machines: z.array(sightingSchema).max(sightingsMax),
-  /** The run IDs of daemons that use the key of a daemon that started earlier and is still running. */
+  /** The run IDs of daemons that use the key of a daemon that connected earlier and is still running. */
   duplicates: z.array(line).max(sightingsMax),
 });
 

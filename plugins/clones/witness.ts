@@ -42,10 +42,13 @@ export class Witness {
     const { node, network } = this.#context.member;
     const duplicates = new Duplicates();
     network.onSession((peer, run) => {
-      const later = duplicates.note(peer, run);
-      if (later === null || this.#isEnforced !== true || this.#duplicates.includes(later)) return;
-      this.#context.log.warn('clone.detected', { node: peer, run: later });
-      this.#duplicates = [...this.#duplicates, later].slice(-sightingsMax);
+      const found = duplicates.note(peer, run);
+      if (found === null || this.#isEnforced !== true) return;
+      const { original, copy } = found;
+      // Another witness may have seen them in the opposite order, and one of the two must stay.
+      if (this.#duplicates.includes(copy) || duplicateRuns(node).includes(original)) return;
+      this.#context.log.warn('clone.detected', { node: peer, run: copy });
+      this.#duplicates = [...this.#duplicates, copy].slice(-sightingsMax);
       this.#publish();
     });
     this.#contacts.read();

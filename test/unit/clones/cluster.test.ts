@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test, onTestFinished } from 'vitest';
 import { heldKey } from '../../../crdt/held-hosts.ts';
 import { hex, type NodeId } from '../../../crdt/ids.ts';
 import { keyPairFromSeed } from '../../../daemon/crypto.ts';
+import { silentLog } from '../../../daemon/logger.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import type { HostRow } from '../../../daemon/operations/hosts/host-answers.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
@@ -131,12 +132,35 @@ test.each([
   ['abac', ''],
   ['abacdc', ''],
   ['abab', 'b'],
-  ['bbaba', 'b'],
+  ['bbaba', 'a'],
+  ['ababab', 'bbb'],
+  ['abcbcabab', 'cb'],
   ['ababc', 'b'],
 ])('connections from the runs %s name these duplicates: "%s"', (runs, expected) => {
   const duplicates = new Duplicates();
-  const named = runs.split('').map((one) => duplicates.note('n' as NodeId, one) ?? '');
+  const named = runs.split('').map((one) => duplicates.note('n' as NodeId, one)?.copy ?? '');
   expect(named.join('')).toBe(expected);
+});
+
+test.each([
+  [[], ['a']],
+  [['b'], []],
+])('a witness never contradicts another: if %j is named, it names %j', async (named, expected) => {
+  const dir = mkdtempSync(join(tmpdir(), 'trellis-clones-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const onSession = (note: (peer: NodeId, run: string) => void): void => void (connect = note);
+  let connect: Parameters<typeof onSession>[0] | undefined;
+  node.doc.edit(session.id, 'level', [levelPut(7)]);
+  node.setFact('clones', 'h1', { machines: [], duplicates: named });
+  node.setFact('clones', 'h2', { machines: [], duplicates: [] });
+  new Witness({
+    member: { node, network: { onSession }, addresses: { apiOf: () => null } },
+    store: { stateDir: dir, pluginDir: () => dir, identity: { incarnation: 1 } },
+    log: silentLog,
+  } as unknown as HostContext).start();
+  for (const one of 'bababa') connect?.(node.host('h3').node, one);
+  expect(node.fact('clones', node.host('h2').node)?.value).toMatchObject({ duplicates: expected });
+  await eventually(() => existsSync(join(dir, 'contacts.json')), { withinMs: 10_000 });
 });
 
 test('a member that is named as a duplicate quarantines itself only once it has seen its key in use', async () => {
