@@ -33,9 +33,8 @@ export default definePlanHooks({
   },
   warnings: (before, after) => {
     const known = new Set(before === null ? [] : warningsOf(before));
-    const lost = after.hosts
-      .map(({ name }) => name)
-      .filter((host) => hasRootKey(before, host) && !hasRootKey(after, host));
+    const [had, has] = [hostsWithRootKey(before), hostsWithRootKey(after)];
+    const lost = after.hosts.flatMap(({ name }) => (had.has(name) && !has.has(name) ? name : []));
     return [
       ...warningsOf(after).filter((warning) => !known.has(warning)),
       ...(lost.length === 0
@@ -79,13 +78,9 @@ function warningsOf(inputs: PlanInputs): readonly string[] {
   });
 }
 
-function hasRootKey(inputs: PlanInputs | null, host: string): boolean {
-  const roles = inputs?.accounts && inputs.hosts.find(({ name }) => name === host)?.roles;
-  return (inputs?.accounts ?? []).some(
-    (one) =>
-      (one.hasSudo || one.name === 'root') &&
-      one.keys.length > 0 &&
-      roles !== undefined &&
-      isOnHost(one, roles),
+function hostsWithRootKey(inputs: PlanInputs | null): ReadonlySet<string> {
+  const accounts = (inputs?.accounts ?? []).filter(
+    ({ name, hasSudo, keys }) => (hasSudo || name === 'root') && keys.length > 0,
   );
+  return new Set(accounts.flatMap((account) => hostsOf(account, inputs)));
 }

@@ -9,11 +9,10 @@ import { clonesTopic } from './sightings.ts';
 
 const peersMax = 16;
 
-export interface Contacts {
-  readonly caPem: string;
-  /** The 'address:port' of each member's HTTPS API. */
-  readonly peers: readonly string[];
-}
+/** `peers` has the 'address:port' of each member's HTTPS API. */
+const schema = z.object({ caPem: z.string(), peers: z.array(z.string()) });
+
+type Contacts = z.infer<typeof schema>;
 
 export function contactsFile(store: Pick<Store, 'pluginDir'>): LatestFile {
   return new LatestFile(join(store.pluginDir(clonesTopic), 'contacts.json'));
@@ -29,6 +28,5 @@ export function contactsOf({ node, addresses, caPem }: LocalMember): Contacts {
 }
 
 export function readContacts(file: LatestFile): Contacts {
-  const schema = z.object({ caPem: z.string(), peers: z.array(z.string()) });
   return schema.safeParse(jsonOrNull(file.read())).data ?? { caPem: '', peers: [] };
 }

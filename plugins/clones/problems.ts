@@ -6,7 +6,7 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import { isRunning, sightingsOf } from './sightings.ts';
 import type { HostNote } from '../../daemon/operations/hosts/host-answers.ts';
 
-export type Finder = (node: NodeApi, host: HostView, nowMs: number) => HostNote | null;
+type Finder = (node: NodeApi, host: HostView, nowMs: number) => HostNote | null;
 
 export const cloneBeside: Finder = (node, host) => {
   const [first, ...more] = isRunning(host) ? sightingsOf(node, host) : [];

@@ -27,9 +27,7 @@ export function stateOn(
 }
 
 export function hostsWith(node: NodeApi, account: Account): readonly HostView[] {
-  return envMembers(node)
-    .filter(({ roles }) => isOnHost(account, roles))
-    .toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  return envMembers(node).filter(({ roles }) => isOnHost(account, roles));
 }
 
 /**

@@ -13,7 +13,7 @@ export interface PublicKey {
 }
 
 export const keysMax = 32;
-export const keyTextCharsMax = 65_536;
+const keyTextCharsMax = 65_536;
 const keyCharsMax = 3_000;
 const commentCharsMax = 200;
 const rsaBytesMin = 256;
