@@ -71,10 +71,10 @@ export interface ContainerRuntime {
     options: {
       signal: AbortSignal;
       /**
-       * Whether to pull the image from its registry if the engine does not have it; 'anew' always pulls. Defaults to
-       * false.
+       * Whether to pull the image from its registry if the engine does not have it; 'always' pulls in any case.
+       * Defaults to false.
        */
-      mayPull?: boolean | 'anew';
+      mayPull?: boolean | 'always';
       /** The platform to pull the image for. Defaults to this host's platform. */
       platform?: string;
       onProgress: (what: string, doneBytes: number, totalBytes: number) => void;

@@ -37,7 +37,7 @@ export function createHostTools(options: {
     auditLines: (max) => options.audit().newest(max),
     auditFault: (seen) => options.audit().fault(seen),
     auditHeadsOf: (node) => options.life()?.member.auditHeads.of(node) ?? [],
-    strangerLines: (max) => options.audit().strangers.newest(max),
+    unauthenticatedLines: (max) => options.audit().unauthenticated.newest(max),
     probe: tryConnect,
     tryProgram,
     installCommand,

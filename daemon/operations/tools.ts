@@ -30,7 +30,7 @@ export interface HostTools {
   missingParts(paths: readonly string[]): readonly string[] | null;
   /** Returns this host's audit log lines, newest first. */
   auditLines(max: number): readonly AuditLine[];
-  strangerLines(max: number): readonly UnauthenticatedLine[];
+  unauthenticatedLines(max: number): readonly UnauthenticatedLine[];
   /**
    * Verifies this host's audit log, including against the line hashes that other hosts have recorded. Returns the
    * problem, or null.

@@ -49,7 +49,7 @@ export interface StoredFact {
  * The result of receiving a status record: the stored record if it was new, or otherwise the reason why it was not
  * stored.
  */
-export type FactOutcome = StoredFact | 'known' | 'stranger' | 'rejected';
+export type FactOutcome = StoredFact | 'known' | 'not-member' | 'rejected';
 
 /** The version of a status record: the run counter of the daemon that published it, and a sequence number. */
 export type FactVersion = readonly [number, number];
@@ -134,7 +134,7 @@ export class Facts {
     if (!topicPattern.test(record.topic) || record.incarnation > incarnationMax)
       return this.#reject();
     const owner = hex(record.owner) as NodeId;
-    if (!isMember(owner)) return 'stranger';
+    if (!isMember(owner)) return 'not-member';
     const topics = this.#byOwner.get(owner);
     const known = topics?.get(record.topic);
     if (known !== undefined && !isNewer(versionOf(record), versionOf(known.record))) return 'known';

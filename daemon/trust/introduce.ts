@@ -124,8 +124,8 @@ function chainTo(
 }
 
 /**
- * Collects the records needed to verify an invitation: the session that signed it, that session's operator, and whoever
- * added that operator.
+ * Collects the records needed to verify an invitation: the session that signed it, that session's operator, and the
+ * operators who added them.
  */
 function issuerChain(shown: Map<string, SignedBytes>, name: string): readonly SignedBytes[] {
   const signed = shown.get(name);

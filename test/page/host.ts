@@ -347,7 +347,7 @@ function toolsOf(
     rescanInventory: notSimulated,
     missingParts: () => [],
     auditLines: () => [],
-    strangerLines: () => [],
+    unauthenticatedLines: () => [],
     auditFault: async () => null,
     auditHeadsOf: () => [],
     probe: async () => null,

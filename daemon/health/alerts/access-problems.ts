@@ -49,8 +49,8 @@ export class AccessProblems {
   }
 
   /**
-   * Returns the commands that lock out whoever stole a login's keys. Omits the command for a host or operator that was
-   * already removed.
+   * Returns the commands that lock out an attacker who stole a login's keys. Omits the command for a host or operator
+   * that was already removed.
    */
   #lockoutCommands(operator: string, from: string): string {
     const members = [...this.#roster.members().values()].map(({ record }) => record.name);

@@ -44,7 +44,7 @@ export interface AuditLogOptions {
 
 export class AuditLog {
   readonly #options: AuditLogOptions;
-  readonly strangers: UnauthenticatedLog;
+  readonly unauthenticated: UnauthenticatedLog;
   #fd: number;
   #bytes: number;
   #head: AuditHead;
@@ -54,7 +54,7 @@ export class AuditLog {
   constructor(options: AuditLogOptions) {
     this.#options = options;
     mkdirSync(options.dir, { recursive: true, mode: 0o700 });
-    this.strangers = new UnauthenticatedLog(options);
+    this.unauthenticated = new UnauthenticatedLog(options);
     const path = join(options.dir, fileName);
     const opened = readTail(path);
     this.#head = opened.head ??
@@ -77,7 +77,7 @@ export class AuditLog {
    */
   append(entry: AuditEntry): void {
     if (isUnauthenticated(entry)) {
-      this.strangers.note(entry);
+      this.unauthenticated.note(entry);
       return;
     }
     const { host, clock, log } = this.#options;
@@ -151,7 +151,7 @@ export class AuditLog {
 
   /** Closes the log; safe to call twice. Entries appended afterwards are lost and logged as errors. */
   close(): void {
-    this.strangers.write();
+    this.unauthenticated.write();
     if (this.#fd >= 0) closeSync(this.#fd);
     this.#fd = -1;
   }

@@ -44,7 +44,7 @@ function auditRows(tools: HostTools, max: number): readonly AuditRow[] {
 }
 
 function unauthenticatedRows(tools: HostTools, max: number): readonly StrangerRow[] {
-  return tools.strangerLines(max).map(({ atWallMs, asked, address, outcome, count }) => ({
+  return tools.unauthenticatedLines(max).map(({ atWallMs, asked, address, outcome, count }) => ({
     at: isoOf(atWallMs),
     asked,
     address,

@@ -128,7 +128,7 @@ async function refreshFromRegistry(
 ): Promise<ImageRow | null> {
   const entry = node.envView().images.get(image);
   try {
-    const row = await pushImage(context, image, { mayPull: 'anew', platform });
+    const row = await pushImage(context, image, { mayPull: 'always', platform });
     return row.manifest === entry?.manifest ? null : row;
   } catch (error) {
     context.signal.throwIfAborted();

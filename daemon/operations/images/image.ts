@@ -113,7 +113,7 @@ export async function pushImage(
   {
     mayPull = false,
     platform: wanted,
-  }: { readonly mayPull?: boolean | 'anew'; readonly platform?: string | undefined } = {},
+  }: { readonly mayPull?: boolean | 'always'; readonly platform?: string | undefined } = {},
 ): Promise<ImageRow> {
   const runtime = runtimeOf(context);
   context.progress(

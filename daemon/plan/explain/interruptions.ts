@@ -42,9 +42,9 @@ function interruptionOf(
   judged: readonly InstanceAction<RunningInstance>[],
   after: Planned,
 ): Interruption | null {
-  const recreated = judged.filter(({ action }) => action === 'anew');
+  const recreated = judged.filter(({ action }) => action === 'recreated');
   const stopping = [
-    ...judged.filter(({ action }) => !['stays', 'moves', 'anew'].includes(action)),
+    ...judged.filter(({ action }) => !['stays', 'moves', 'recreated'].includes(action)),
     ...recreated.slice(0, missingAtOnce(service, recreated.length, after)),
   ];
   const back = stopping.filter(({ action }) => action !== 'ends');

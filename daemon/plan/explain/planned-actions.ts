@@ -49,7 +49,7 @@ export interface PlacedInstance {
  * The planned action for an instance. With `moves`, it keeps running until its replacement is ready. With
  * `handed-over`, it stops before it starts on another host.
  */
-type PlannedAction = 'stays' | 'moves' | 'anew' | 'handed-over' | 'ends';
+type PlannedAction = 'stays' | 'moves' | 'recreated' | 'handed-over' | 'ends';
 
 export interface InstanceAction<T extends PlacedInstance = PlacedInstance> {
   readonly instance: T;
@@ -167,9 +167,9 @@ function instancePredictor(
     // A removed host stops its instances immediately, without waiting for replacements.
     if (isMoved && !members.has(instance.host)) return action('handed-over', hostIsGone);
     if (isMoved)
-      return action(bound.has(service.id) ? 'anew' : 'moves', 'it moves to another host');
+      return action(bound.has(service.id) ? 'recreated' : 'moves', 'it moves to another host');
     return isRecreated(service, instance)
-      ? action('anew', 'its configuration changed')
+      ? action('recreated', 'its configuration changed')
       : action('stays', '');
   };
 }
@@ -295,7 +295,7 @@ function withFollowers<T extends PlacedInstance>(
       const why = `it is recreated with the new address of ${other.service}`;
       out.set(
         name,
-        own.map((one) => (one.action === 'stays' ? { ...one, action: 'anew', why } : one)),
+        own.map((one) => (one.action === 'stays' ? { ...one, action: 'recreated', why } : one)),
       );
       return true;
     });

@@ -92,7 +92,7 @@ function stepOf(
   const host = names.get(instance.host);
   if (host === undefined || isNowhere) return null;
   const base = { service, slot, ...(lease === null ? {} : { lease }), reason };
-  if (action === 'anew') return { ...base, kind: 'update', effect: 'anew', host };
+  if (action === 'recreated') return { ...base, kind: 'update', effect: 'anew', host };
   return action === 'handed-over'
     ? { ...base, kind: 'move', effect: 'move', from: host, host: '' }
     : null;

@@ -50,7 +50,7 @@ export class ImagePushes {
     const { mayPull = false } = options;
     const isGiven = await names.isGiven(reference);
     const isHere = !isGiven && (await local.idOf(reference)) !== null;
-    if (mayPull === 'anew' || (mayPull && !isHere)) await pulls.byName(reference, options);
+    if (mayPull === 'always' || (mayPull && !isHere)) await pulls.byName(reference, options);
     if (isHere || mayPull === false) return await this.#pushLocal(reference, options);
     try {
       return await this.#pushLocal(reference, options);

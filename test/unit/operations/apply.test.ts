@@ -573,7 +573,7 @@ services:
     const runtimeWith = (more: RunOptions['runtime'] & object = {}, asked: string[] = []) => ({
       localImageId: (image: string) => Promise.resolve(local.get(image) ?? null),
       compareImage: () => Promise.resolve('older' as const),
-      pushImage: (reference: string, { mayPull = false }: { mayPull?: boolean | 'anew' }) => {
+      pushImage: (reference: string, { mayPull = false }: { mayPull?: boolean | 'always' }) => {
         asked.push(`${reference} ${mayPull}`);
         const id = mayPull === false ? (local.get(reference) ?? '') : 'sha256:far';
         if (reference.startsWith('none') && mayPull !== false)
@@ -619,15 +619,15 @@ services:
       expect(await looked('x:1')).toEqual(['x:1 true', 'x:1']);
       expect(await looked('x:1')).toEqual([]);
       // The pulled image is unchanged, so nothing is pushed.
-      expect(await looked('x:1', 'always')).toEqual(['x:1 anew']);
-      expect(await looked('x:1', 60_000)).toEqual(['x:1 anew']);
+      expect(await looked('x:1', 'always')).toEqual(['x:1 always']);
+      expect(await looked('x:1', 60_000)).toEqual(['x:1 always']);
       sinceMs = Date.now() - 50_000;
       expect(await looked('x:1', 60_000)).toEqual([]);
       sinceMs -= 20_000;
-      expect(await looked('x:1', 60_000)).toEqual(['x:1 anew']);
+      expect(await looked('x:1', 60_000)).toEqual(['x:1 always']);
       local.set('none:1', 'sha256:1');
-      expect(await looked('none:1', 'always')).toEqual(['none:1 anew', 'none:1 false', 'none:1']);
-      expect(await looked('none:1', 'always')).toEqual(['none:1 anew']);
+      expect(await looked('none:1', 'always')).toEqual(['none:1 always', 'none:1 false', 'none:1']);
+      expect(await looked('none:1', 'always')).toEqual(['none:1 always']);
     });
 
     test('requires an image to exist already if its pull policy is never', async () => {

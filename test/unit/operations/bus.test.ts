@@ -458,7 +458,7 @@ describe('audit log', () => {
     expect(existsSync(file)).toBe(false);
     await clock.advance(60_000);
     expect(readFileSync(file, 'utf8').trim().split('\n')).toHaveLength(65);
-    const counted = log.strangers.newest(100);
+    const counted = log.unauthenticated.newest(100);
     expect(counted.reduce((sum, { count }) => sum + count, 0)).toBe(100_000);
     expect(counted.at(-1)).toMatchObject({
       asked: 'operator login',

@@ -29,7 +29,7 @@ const line: AuditLine = {
 const outsider = { v: 1, atWallMs: 0, asked: 'operator login', address: '10.0.0.9' } as const;
 const tools = {
   auditLines: () => [line],
-  strangerLines: () => [{ ...outsider, outcome: 'LOGIN_REFUSED', count: 3 }],
+  unauthenticatedLines: () => [{ ...outsider, outcome: 'LOGIN_REFUSED', count: 3 }],
 } as Partial<HostTools> as HostTools;
 const all = [
   ...applyOperations,

@@ -104,7 +104,7 @@ describe('status facts', () => {
 
   test('rejects facts that are forged, too large, over the topic limit, or from non-members or other clusters', () => {
     const facts = factsOf(h1);
-    expect(facts.accept(signedFact(h2, {}), 0, 0, () => false)).toBe('stranger');
+    expect(facts.accept(signedFact(h2, {}), 0, 0, () => false)).toBe('not-member');
     const forged = signedFact(h3, { owner: h2.keys.publicKey });
     expect(facts.accept(forged, 0, 0, anybody)).toBe('rejected');
     expect(facts.accept(signedFact(h2, { clusterId: '0'.repeat(32) }), 0, 0, anybody)).toBe(
