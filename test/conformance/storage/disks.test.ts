@@ -241,7 +241,11 @@ test('replaces a storage directory from the lower layer of an overlay with a rep
   await until(() => expect(a.row()).toMatchObject({ isInSync: true, version: b.row()?.version }));
   await rig.hold(a, 2);
   put(a, 'n', '2');
-  await until(() => expect(b.row()).toMatchObject({ isInSync: true, epoch: 2, version: 1 }));
+  // A file that changed just before a scan gets a second version at the next one.
+  await until(() => {
+    expect(a.row()?.version).toBeGreaterThan(0);
+    expect(b.row()).toMatchObject({ isInSync: true, epoch: 2, version: a.row()?.version });
+  });
   await rig.hold(b, 3);
   expect(b.failures).toEqual([]);
   expect(get(b, 'n')).toBe('2');
