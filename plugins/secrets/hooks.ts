@@ -81,7 +81,7 @@ export default defineHooks({
               ({ host, locked }) => locked > 0 && withheldReason(node, host.id) === null,
             )
               ? 'run `trellis login` on any host'
-              : 'run `trellis host ack HOST` for a vault host that `trellis host ls` reports, then `trellis login`',
+              : 'log in, run `trellis host ack HOST` for a vault host that `trellis host ls` reports, and run `trellis login` again',
           },
         ];
       },

@@ -317,15 +317,15 @@ test("does not report the engine's attempt to start a container before its volat
   const labels = { 'trellis.instance': 'pay-0', 'trellis.service': 'pay', 'trellis.spec': 's' };
   const reason = 'ENGINE_REFUSED: error mounting';
   const seen = [{ id: 'c', name: 'c', labels, state: 'exited', reason, ended: null }];
-  const factWith = (hasVolatileSecrets, situation = null) =>
+  const factWith = (hasVolatileSecrets: boolean, situation: object | null = null) =>
     factsOf({
       view: { instances: [{ ...desired, hasVolatileSecrets }], routes: [] },
       seen,
       situationOf: () => situation,
-    })[0];
-  expect(factWith(true).state).toBe('waiting');
-  expect(factWith(true).reason).toBeUndefined();
-  expect(factWith(undefined)).toMatchObject({ state: 'exited', reason });
+    } as unknown as InstanceFactSources)[0];
+  expect(factWith(true)?.state).toBe('waiting');
+  expect(factWith(true)?.reason).toBeUndefined();
+  expect(factWith(false)).toMatchObject({ state: 'exited', reason });
   expect(factWith(true, { state: 'failed', reason })).toMatchObject({ state: 'failed', reason });
 });
 
