@@ -13,7 +13,7 @@ import type { Grants, Holder } from './plan/leases/leases.ts';
 import type { Damage } from './ports.ts';
 import type { ClusterError } from './errors.ts';
 import type { Problem } from './health/problem.ts';
-import type { ApprovalRequest } from '../crdt/approval.ts';
+import type { ApprovalMark, ApprovalRequest } from '../crdt/approval.ts';
 
 export interface EditReceipt {
   /** The hash that identifies the edit, or null if nothing had to change. */
@@ -68,6 +68,7 @@ export interface PastEdit {
   readonly opCount: number;
   readonly message: string;
   readonly atWallMs: number;
+  readonly approval?: ApprovalMark;
 }
 
 /** One field that an edit wrote, with its earlier and current state. */

@@ -29,6 +29,8 @@ interface Checking {
   readonly applied: Desired;
   readonly files: ProjectFiles;
   readonly variables: Variables;
+  /** Whether `--keep-secrets` was given. */
+  readonly isKeeping: boolean;
   /** Converts the project again. Returns null if the result is invalid. */
   read(trial: Trial): ComposeProject | null;
   diff(params: Params): Promise<DiffAnswer>;
@@ -39,9 +41,11 @@ export async function refuseLost(checking: Checking): Promise<void> {
   const { made, applied, variables } = checking;
   const { services } = applied;
   const used = secretsUsedBy(services);
+  const missing = used.filter(
+    (name) => name.startsWith(`${made.name}.`) && !made.secrets.values.has(name),
+  );
   // A variable with a default is not reported as unset, but its default must not replace a stored secret.
-  const dropped = used
-    .filter((name) => name.startsWith(`${made.name}.`) && !made.secrets.values.has(name))
+  const dropped = missing
     .map(withoutProject)
     .filter((name) => /^\w+$/.test(name) && !Object.hasOwn(variables, name))
     .filter((name) => !made.secrets.matched.has(name));
@@ -59,7 +63,7 @@ export async function refuseLost(checking: Checking): Promise<void> {
       checking,
       `variables that had a value when ${made.name} was last applied are not set`,
       lost,
-      used.length > 0,
+      missing.length > 0 && !checking.isKeeping,
     );
   await refusePartlyLost({ ...checking, files }, used);
 }

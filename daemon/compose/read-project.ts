@@ -281,6 +281,7 @@ class Reader {
       applied,
       files: client.files,
       variables: this.#texts.variables,
+      isKeeping: client.params['keepSecrets'] === true,
       read: (trial) => {
         const tried = this.made(as, trial);
         return 'ok' in tried ? tried.ok : null;

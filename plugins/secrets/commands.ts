@@ -9,12 +9,13 @@ import {
   mutation,
   hostFlag,
 } from '../../daemon/cli/flags.ts';
-import { edited } from '../../daemon/cli/views/edits.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
-import { changeText, secretTable, vaultText } from './cli/views.ts';
+import { changeText, removalText, secretList, vaultText } from './cli/views.ts';
 import type { SecretChange, SecretRow, VaultAnswer } from './operations/answers.ts';
 
 const secretName = { name: 'NAME', param: 'name', complete: 'secret', min: 1, max: 200 } as const;
+
+const secretNames = { ...secretName, param: 'names', isMany: true, countMax: 1_000 } as const;
 
 const volatileFlag = {
   name: 'volatile',
@@ -26,9 +27,10 @@ export default section('desired state', {
   'secret ls': command({
     summary: 'List secrets, their versions and what uses them',
     ...reads,
-    examples: ['trellis secret ls'],
+    positionals: [{ ...secretName, name: 'PREFIX', param: 'prefix', isOptional: true }],
+    examples: ['trellis secret ls', 'trellis secret ls shop.'],
     answer: typed<readonly SecretRow[]>(),
-    view: secretTable,
+    view: secretList,
   }),
   'secret put': command({
     summary: 'Set the value of a secret and update the services that use it',
@@ -92,9 +94,7 @@ export default section('desired state', {
   'secret renew': command({
     summary: 'Generate new values for secrets that are declared with `generate`',
     ...changes,
-    positionals: [
-      { ...secretName, param: 'names', isMany: true, isOptional: true, countMax: 1_000 },
-    ],
+    positionals: [{ ...secretNames, isOptional: true }],
     flags: [
       {
         ...hostFlag('Renew all that this host could read, also after `trellis host remove`'),
@@ -116,10 +116,10 @@ export default section('desired state', {
     view: changeText,
   }),
   'secret rm': command({
-    summary: 'Remove a secret that was created with `trellis secret put`',
-    about: 'The vault keeps the value for a day, during which the removal can be undone.',
+    summary: 'Remove secrets that were created with `trellis secret put`',
+    about: 'The vault keeps the values for a day, during which the removal can be undone.',
     ...changes,
-    positionals: [secretName],
+    positionals: [secretNames],
     flags: [
       {
         name: 'force',
@@ -130,7 +130,7 @@ export default section('desired state', {
     ],
     examples: ['trellis secret rm old-token'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: removalText,
     confirm: confirmDryRun,
   }),
   'secret vault': command({

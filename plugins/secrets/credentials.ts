@@ -1,5 +1,4 @@
 /** The secrets that Trellis itself uses: credentials for image registries and for the DNS hook. */
-import { isUtf8 } from 'node:buffer';
 import { isRegistrySecret, parseRegistryLogin } from '../../crdt/containers/registries.ts';
 import { registrySecretNames } from '../../crdt/containers/registries.ts';
 import type { Secret } from '../../crdt/files/secrets.ts';
@@ -11,6 +10,7 @@ import { rolesOfHost } from '../../daemon/plan/files/host-secrets.ts';
 import { previousVersionsOf } from '../../daemon/plan/rollout/rollout-records.ts';
 import { orderingBalancers, parseHookVariables } from '../sites/service.ts';
 import { usersBySecret } from './users.ts';
+import { isText } from './vault/entry.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
@@ -67,17 +67,23 @@ export function credentialUsers(
   return users;
 }
 
-/** Throws CONFLICT if Trellis uses the secret. `isForced` overrides this for registries, whose images may be public. */
-export function refuseCredentialInUse(node: NodeApi, name: string, isForced: boolean): void {
+/** Throws CONFLICT if Trellis uses one of the secrets. `isForced` overrides this for registries, whose images may be public. */
+export function refuseCredentialsInUse(
+  node: NodeApi,
+  names: readonly string[],
+  isForced: boolean,
+): void {
   const view = node.envView();
-  const isForHook = name === view.siteSettings?.acmeDnsSecret;
-  const users = credentialUsers(view, node.planInputs()).get(name) ?? [];
-  if (users.length === 0 || (isForced && !isForHook)) return;
+  const ofHook = view.siteSettings?.acmeDnsSecret;
+  const users = credentialUsers(view, node.planInputs());
+  const name = names.find((one) => users.has(one) && (!isForced || one === ofHook));
+  if (name === undefined) return;
   throw new ClusterError('CONFLICT', {
-    reason: `secret ${name} is used by ${firstOf(users)}`,
-    todo: isForHook
-      ? 'run `trellis env set acme.dnsSecret off` first'
-      : 'add --force if the hosts can pull without it',
+    reason: `secret ${name} is used by ${firstOf(users.get(name) ?? [])}`,
+    todo:
+      name === ofHook
+        ? 'run `trellis env set acme.dnsSecret off` first'
+        : 'add --force if the hosts can pull without it',
   });
 }
 
@@ -87,7 +93,7 @@ export function credentialError(
   inputs: () => PlanInputs,
   { name, value }: { readonly name: string; readonly value: Uint8Array },
 ): string | null {
-  const text = isUtf8(value) && !value.includes(0) ? Buffer.from(value).toString() : '';
+  const text = isText(value) ? Buffer.from(value).toString() : '';
   if (name === view.siteSettings?.acmeDnsSecret) {
     const parsed = parseHookVariables(text);
     if ('fault' in parsed) return `secret ${name} is used by acme.dnsSecret, but ${parsed.fault}`;

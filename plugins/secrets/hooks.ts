@@ -7,7 +7,7 @@ import { prepareApply } from './operations/apply.ts';
 import { hostStatuses, isOnline, vaultState, unknownVault, unsafeMemory } from './vault/status.ts';
 import { hasVolatileSecrets, volatileMemoryCheck } from './doctor.ts';
 import { exposureHooks } from './operations/exposure.ts';
-import { refuseCredentialInUse } from './credentials.ts';
+import { refuseCredentialsInUse } from './credentials.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { withheldReason } from '../reboots/service.ts';
 
@@ -21,7 +21,7 @@ export default defineHooks({
     const node = nodeOf(context);
     const name = node.envView().siteSettings?.acmeDnsSecret ?? '';
     if (node.envView().secrets.has(name) && !secrets.some((one) => one.name === name))
-      refuseCredentialInUse(node, name, false);
+      refuseCredentialsInUse(node, [name], false);
     return Promise.resolve();
   },
   ...exposureHooks,

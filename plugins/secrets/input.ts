@@ -38,7 +38,7 @@ export function parseSecretsFile(
 function lineError(one: EnvLine, prefix: string, all: readonly EnvLine[]): string | null {
   if (one.value === null) return `is not a valid NAME=value line; ${quoting}`;
   if (envWarnings([one], '').length > 0)
-    return 'has a value with $ or #; put the value in single quotes';
+    return `has a value with $ or #; put the value of ${one.name} in single quotes`;
   if (one.value === '')
     return 'has an empty value; remove the line, or store it with `trellis secret put --exact`';
   const first = all.find(({ name }) => name === one.name);

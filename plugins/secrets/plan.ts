@@ -8,15 +8,20 @@ import { changedFields } from '../../daemon/plan/explain/version-diff.ts';
 import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
 import { usersBySecret } from './users.ts';
 
+const rowsMax = 20;
+
 export default definePlanHooks({
   explain: (before, after) => {
     const [was, is] = [before, after].map((one) => new Map(one?.secrets?.map((s) => [s.name, s])));
-    return [...new Set([...was!.keys(), ...is!.keys()])].toSorted().flatMap((name) => {
+    const rows = [...new Set([...was!.keys(), ...is!.keys()])].toSorted().flatMap((name) => {
       const what = describeChange(was!.get(name), is!.get(name));
       const users = usersBySecret(after).get(name) ?? [];
       const how = users.length === 0 ? '' : `used by ${firstOf(users)}`;
       return what === null ? [] : { name: `secret ${name}`, what, how };
     });
+    if (rows.length <= rowsMax + 1) return rows;
+    const rest = { name: `${rows.length - rowsMax} more secrets`, what: 'change', how: '' };
+    return [...rows.slice(0, rowsMax), rest];
   },
   warnings: (before, after) => {
     const known = new Set(before === null ? [] : warningsOf(before));

@@ -51,12 +51,20 @@ const password =
 /** A variable or command that a shell in the container expands, or a template of the application. */
 const expandedLater = /^(\$[A-Za-z_]\w*$|\$\{\w+(\}$|:?[-?])|\$\(|`|\{\{|%\w+%$|%s$)/;
 
-/** Replaces the passwords in URLs and connection strings. */
+/** A password hash in the format of crypt(3) or htpasswd, such as `$2a$12$…`. */
+const passwordHash =
+  /\$(?:[1567y]|2[abxy]?|gy|apr1|argon2(?:id|i|d)|scrypt|pbkdf2[a-z\d-]{0,10})\$(?:[\w=,./+-]{1,128}\$){1,3}[A-Za-z\d./+=]{16,256}/g;
+
+/** Replaces password hashes, and the passwords in URLs and connection strings. */
 export function replacePasswords(text: string, replace: (password: string) => string): string {
-  return text.replaceAll(password, (whole, ...groups: readonly (string | undefined)[]) => {
-    const [head = '', value = ''] = groups[0] === undefined ? groups.slice(2) : groups;
-    return expandedLater.test(value) || isHarmlessValue(value) ? whole : head + replace(value);
-  });
+  const replaced = text.replaceAll(
+    password,
+    (whole, ...groups: readonly (string | undefined)[]) => {
+      const [head = '', value = ''] = groups[0] === undefined ? groups.slice(2) : groups;
+      return expandedLater.test(value) || isHarmlessValue(value) ? whole : head + replace(value);
+    },
+  );
+  return replaced.replaceAll(passwordHash, (hash) => replace(hash));
 }
 
 export function hasPassword(text: string): boolean {

@@ -210,8 +210,14 @@ function changeLines(
 }
 
 function appliedLine(data: ApplyAnswer, isNow: boolean): string {
-  if (data.dryRun)
-    return `dry run: ${count(data.changes.length + (data.more ?? 0), 'field')} would change`;
+  if (data.dryRun) {
+    const [fields, secrets] = [data.changes.length + (data.more ?? 0), data.secrets?.length ?? 0];
+    const parts = [
+      ...(fields > 0 || secrets === 0 ? [count(fields, 'field')] : []),
+      ...(secrets > 0 ? [count(secrets, 'secret')] : []),
+    ];
+    return `dry run: ${listed(parts)} would change`;
+  }
   const isHurried = isNow && (data.plan?.services ?? []).length > 0;
   if (data.hash === null)
     return isHurried

@@ -14,6 +14,9 @@ import type { ViewContext } from '../view.ts';
 import { jobPairs } from './jobs.ts';
 import { editedText, instanceTable, planLines } from './parts.ts';
 import { isServiceHealthy } from '../../operations/services/health-classes.ts';
+import { firstOf } from '../../../crdt/listed.ts';
+
+const secretsNamedMax = 5;
 
 export function instanceList(rows: readonly InstanceRow[], { style }: ViewContext): string {
   const steps = rows.flatMap(({ condition, awaitedSecrets }) =>
@@ -48,7 +51,7 @@ export function serviceShow(data: ServiceDetails, { style }: ViewContext): strin
       ...(data.job === undefined ? [] : jobPairs(data.job, style)),
       ['instances', counts(data, style)],
       ['ports', data.ports.map(portText).join(', ')],
-      ['secrets', (data.secrets ?? []).map(secretText).join(', ')],
+      ['secrets', firstOf((data.secrets ?? []).map(secretText), secretsNamedMax)],
       ['changed', data.change === undefined ? '' : changedText(data.change)],
     ],
     style,

@@ -17,7 +17,7 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { handle } from '../handle.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 
-type Removed = 'service' | 'file' | 'secret';
+type Removed = 'service' | 'file';
 
 export const removeOperations: readonly Operation[] = [
   handle(serviceCommands['service rm'], (context, given) =>
@@ -33,18 +33,7 @@ export async function removeObject(
 ): Promise<EditAnswer> {
   const node = nodeOf(context, given);
   const view = node.envView();
-  const object = objectsOf(view, kind).get(name);
-  if (object === undefined)
-    throw new ClusterError('NOT_FOUND', { kind, name, list: `trellis ${kind} ls` });
-  if (object.source !== commandSource)
-    throw new ClusterError('CONFLICT', {
-      reason: `${kind} ${name} belongs to ${object.source}`,
-      todo: 'delete it from the file and run `trellis apply --prune`, or run `trellis down` to remove the whole project',
-    });
-  const puts: LeafPut[] = [
-    { object: object.id, pointer: '/deleted', value: true },
-    { object: 'names', pointer: pointerOf(kind, name), value: null },
-  ];
+  const puts = removalPuts(view, kind, name);
   const users = usersOf(view, kind, name);
   const reason =
     users.length > 0
@@ -59,9 +48,27 @@ export async function removeObject(
   return await editAndPlan(context, { ...given, actions: [message] }, { message, puts });
 }
 
+/** Returns the writes that remove an object. Throws NOT_FOUND, or CONFLICT if a file defines it. */
+export function removalPuts(
+  view: EnvView,
+  kind: Removed | 'secret',
+  name: string,
+): readonly LeafPut[] {
+  const object = objectsOf(view, kind).get(name);
+  if (object === undefined)
+    throw new ClusterError('NOT_FOUND', { kind, name, list: `trellis ${kind} ls` });
+  if (object.source !== commandSource)
+    throw new ClusterError('CONFLICT', {
+      reason: `${kind} ${name} belongs to ${object.source}`,
+      todo: 'delete it from the file and run `trellis apply --prune`, or run `trellis down` to remove the whole project',
+    });
+  return [
+    { object: object.id, pointer: '/deleted', value: true },
+    { object: 'names', pointer: pointerOf(kind, name), value: null },
+  ];
+}
+
 function usersOf(view: EnvView, kind: Removed, name: string): readonly string[] {
-  // `newFileErrors` finds the users of a secret.
-  if (kind === 'secret') return [];
   const uses = (one: Service): boolean =>
     kind === 'file'
       ? (one.files ?? []).some(({ file }) => file === name)

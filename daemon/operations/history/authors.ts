@@ -24,7 +24,8 @@ export async function authorsOf(
   const turn = createYielder();
   for (const edit of node.past.edits()) {
     if (open.size === 0) break;
-    if (edit.doc !== envDoc(node)) continue;
+    // A withdrawal only restores the values that were deployed all along.
+    if (edit.doc !== envDoc(node) || edit.approval?.action === 'withdraw') continue;
     for (const { object, pointer, value } of node.past.writes(edit)) {
       const field = open.get(object);
       if (field?.pointer !== pointer || field.value !== value) continue;

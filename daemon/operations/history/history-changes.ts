@@ -66,7 +66,12 @@ function isRemoval({ pointer, value }: LeafPut): boolean {
  * Whether a field write appears in the history. Writes that only set a new object's name or source, or that repeat the
  * previous value, do not.
  */
-function isVisibleChange({ object, pointer, value, before }: PastChange): boolean {
+export function isVisibleChange({
+  object,
+  pointer,
+  value,
+  before,
+}: Omit<PastChange, 'now'>): boolean {
   if (isInternal({ object, pointer })) return false;
   if (before === null && (pointer === '/name' || pointer === '/source')) return false;
   return before === undefined || !equalLeaves(before, value);

@@ -18,7 +18,7 @@ import type { Approvals, ChangeBy, EditReceipt, NodeApi } from '../../node-api.t
 import type { PendingApproval } from '../edit-answers.ts';
 import { editDocument } from '../edit-document.ts';
 import { isoOf } from '../format-time.ts';
-import { isInternal, valueChange } from '../history/history-changes.ts';
+import { isVisibleChange, valueChange } from '../history/history-changes.ts';
 import type { Field, Subjects } from '../history/subjects.ts';
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
@@ -106,7 +106,9 @@ export function describePending(
   subjects: Subjects,
   pending: Pending,
 ): PendingApproval {
-  const changes = pending.changes.filter((change) => !isInternal(change));
+  const changes = pending.changes.filter((change) =>
+    isVisibleChange({ ...change, value: change.now }),
+  );
   return {
     id: pending.id,
     signedBy: [...new Set(pending.requests.map(({ operator }) => operator))],

@@ -2,6 +2,8 @@
  * Evaluates the condition of instances and services, and explains why they are not in their desired state. All of
  * `status`, `ps`, `apply --wait`, alerts and `doctor` use it, so they report the same thing in the same words.
  */
+import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
+import type { HostView } from '../../../crdt/model.ts';
 import { logLocation } from '../../health/alerts/log-location.ts';
 import type { InstanceRow, WorkState, AwaitedSecrets } from './service-answers.ts';
 import { registrySecretNames } from '../../../crdt/containers/registries.ts';
@@ -298,6 +300,9 @@ interface StartFailure {
   todo(seen: SeenInstance): string;
 }
 
+const unusableSecret =
+  /^CONFLICT: (secret \S+ is not text|a template cannot be rendered with the values of )/;
+
 /** Classifies a start failure by the error code at the beginning of the reason. Returns null for other reasons. */
 function startFailureOf(reason: string | null): StartFailure | null {
   const [, code = ''] = /^([A-Z][A-Z_]+): /.exec(reason ?? '') ?? [];
@@ -305,7 +310,8 @@ function startFailureOf(reason: string | null): StartFailure | null {
   // the next host.
   const isPort = code === 'START_FAILED' && /: port \S+ is in use by /.test(reason ?? '');
   const isPart = missingHostResource(reason) !== null;
-  const known = startFailures[isPort ? 'PORT_TAKEN' : isPart ? 'PART_MISSING' : code];
+  const other = unusableSecret.test(reason ?? '') ? 'SECRET_UNUSABLE' : code;
+  const known = startFailures[isPort ? 'PORT_TAKEN' : isPart ? 'PART_MISSING' : other];
   return known === undefined ? null : { words: plain(reason ?? ''), ...known };
 }
 
@@ -367,6 +373,11 @@ const startFailures: Readonly<Record<string, Omit<StartFailure, 'words'>>> = {
     todo: () =>
       "provide the missing directory or device on an eligible host, or remove it from the service's file",
   },
+  SECRET_UNUSABLE: {
+    isLasting: true,
+    todo: () =>
+      'set another value with `trellis secret put`, or mount the secret with `secrets` instead',
+  },
   CONTAINER_FOREIGN: {
     isLasting: true,
     todo: ({ host }) => `rename or remove that container on ${host}`,
@@ -414,6 +425,8 @@ export interface SeenSlot {
   readonly isUnheard?: true;
   /** Why no host is eligible, if the slot could not be placed. */
   readonly whyNowhere: string | null;
+  /** The hosts that were considered, if the slot could not be placed. */
+  readonly hosts?: readonly HostView[];
   /** The instances on live hosts. For an exclusive service, only the one on the lease holder. */
   readonly instances: readonly SeenInstance[];
   /** The data on an unreachable host that the instance needs in order to start. */
@@ -460,7 +473,10 @@ export function evaluateSlot(slot: SeenSlot): Evaluation {
     const todo =
       role === undefined
         ? 'run `trellis plan` to see why'
-        : `add the role to a host: \`trellis role add ${role} --host HOST\``;
+        : missingRoleAdvice(
+            slot.hosts ?? [],
+            `add the role to a host: \`trellis role add ${role} --host HOST\``,
+          );
     return { state: 'down', cause, todo, host: null, isLasting: true };
   }
   if (slot.host.isGone) {

@@ -1,12 +1,15 @@
 /** Formats the output of the `secret` commands. */
-import { count } from '../../../crdt/listed.ts';
+import { count, listed } from '../../../crdt/listed.ts';
 import { listView, recordTable, when } from '../../../daemon/cli/layout.ts';
 import type { ViewContext } from '../../../daemon/cli/view.ts';
 import { editedText, planLines } from '../../../daemon/cli/views/parts.ts';
+import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import type { SecretChange, SecretRow, VaultAnswer } from '../operations/answers.ts';
 import { formerHostNote, secretType, vaultStates } from '../wording.ts';
 
-export const secretTable = listView<SecretRow>(
+const namedMax = 10;
+
+const secretTable = listView<SecretRow>(
   'no secrets; create one with `trellis secret put NAME`',
   (row, style) => ({
     NAME: row.name,
@@ -20,6 +23,26 @@ export const secretTable = listView<SecretRow>(
         : row.description.replaceAll(/\s+/g, ' '),
   }),
 );
+
+export function secretList(rows: readonly SecretRow[], context: ViewContext): string {
+  const { prefix } = context.params;
+  return rows.length === 0 && typeof prefix === 'string'
+    ? `no secret has a name that starts with ${prefix}`
+    : secretTable(rows, context);
+}
+
+export function removalText(
+  { hash, warnings = [], seenBy }: EditAnswer,
+  { style, params }: ViewContext,
+): string {
+  const names = [...new Set(params['names'] as readonly string[])];
+  const removed = `removed ${names.length === 1 ? 'secret' : 'secrets'} ${listed(names, namedMax)}`;
+  return [
+    ...warnings.map((text) => style.warn(`warning: ${text}`)),
+    `${removed}; to undo this within a day, run \`trellis history undo ${hash?.slice(0, 12)}\``,
+    ...(seenBy === undefined ? [] : [`received by ${seenBy.join(', ')}`]),
+  ].join('\n');
+}
 
 export function changeText(data: SecretChange, { style }: ViewContext): string {
   const { planned = null, dryRun, secrets, storedOn, notStoredOn } = data;

@@ -2,13 +2,14 @@
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { secretsInTexts } from '../../../crdt/file/templates.ts';
 import { secretNameError, type Secret } from '../../../crdt/files/secrets.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { newFileErrors, versionPuts } from '../../../daemon/operations/desired/file-edits.ts';
-import { removeObject } from '../../../daemon/operations/desired/remove-objects.ts';
+import { removalPuts } from '../../../daemon/operations/desired/remove-objects.ts';
 import { tryDocument } from '../../../daemon/operations/edit-document.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
 import { authorsOf } from '../../../daemon/operations/history/authors.ts';
@@ -16,21 +17,23 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import { objectIds } from '../../../daemon/operations/object-ids.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
+import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
 import { changeServices, type Change } from '../../../daemon/operations/services/service-change.ts';
 import commands from '../commands.ts';
 import { usersBySecret } from '../users.ts';
+import { isText } from '../vault/entry.ts';
 import { hostStatuses, isOnline } from '../vault/status.ts';
 import type { SecretChange, SecretRow } from './answers.ts';
 import { decodeValue, prepareValues, type PreparedValues } from './new-values.ts';
 import { waitForHostFiles } from '../../files/service.ts';
-import { credentialError, credentialUsers, refuseCredentialInUse } from '../credentials.ts';
+import { credentialError, credentialUsers, refuseCredentialsInUse } from '../credentials.ts';
 import { exposureWarnings, secretsSeenBy } from './exposure.ts';
 
 const importedMax = 1_000;
 const nothingStored = { storedOn: [], notStoredOn: [] };
 
 export const secretOperations: readonly Operation[] = [
-  handle(commands['secret ls'], (context, given) => rowsOf(nodeOf(context, given))),
+  handle(commands['secret ls'], (context, given) => rowsOf(nodeOf(context, given), given.prefix)),
   handle(commands['secret put'], (context, given) => {
     const value = decodeValue(given.name, given.secretValue, given.encoding);
     return putValues(context, given, new Map([[given.name, value]]));
@@ -93,8 +96,20 @@ export const secretOperations: readonly Operation[] = [
     });
   }),
   handle(commands['secret rm'], (context, given) => {
-    refuseCredentialInUse(nodeOf(context, given), given.name, given.force);
-    return removeObject(context, given, { kind: 'secret', name: given.name });
+    const node = nodeOf(context, given);
+    const names = [...new Set(given.names)];
+    const puts = names.flatMap((name) => removalPuts(node.envView(), 'secret', name));
+    const users = usersBySecret(node.planInputs());
+    const used = names.find((name) => users.has(name));
+    if (used !== undefined)
+      throw new ClusterError('CONFLICT', {
+        reason: `secret ${used} is used by ${firstOf(users.get(used) ?? [])}`,
+        todo: 'remove it from the files that refer to it, and apply them first',
+      });
+    refuseCredentialsInUse(node, names, given.force);
+    const message = `remove secret ${firstOf(names)}`.slice(0, 400);
+    const actions = names.map((name) => `remove secret ${name}`);
+    return editAndPlan(context, { ...given, actions }, { message, puts });
   }),
 ];
 
@@ -118,6 +133,7 @@ async function putValues(
     refuseUnsuitable(name, known, given.volatile);
     const reason = credentialError(node.envView(), () => node.planInputs(), { name, value });
     if (reason !== null) throw new ClusterError('INVALID', { reason });
+    if (!isText(value)) refuseBinary(node, name);
     if (known !== undefined) return { secret: known, value };
     const spec = { name, ...(given.volatile && { isVolatile: true as const }) };
     const id = newId('secret', name);
@@ -144,6 +160,15 @@ function refuseUnsuitable(name: string, known: Secret | undefined, isVolatile: b
       reason: `secret ${name} already exists and is persistent`,
       todo: 'declare it with `volatile: true` in a file, and apply that file first',
     });
+}
+
+function refuseBinary(node: NodeApi, name: string): void {
+  const user = [...node.envView().services.values()].find(({ env, command, health }) =>
+    secretsInTexts([...Object.values(env), ...command, ...(health?.command ?? [])]).includes(name),
+  );
+  if (user === undefined) return;
+  const reason = `the new value of secret ${name} is not text, but ${user.name} uses it in a variable or command`;
+  throw new ClusterError('INVALID', { reason });
 }
 
 /** Stores prepared values, records their versions, and rolls them out. */
@@ -175,10 +200,10 @@ async function change(
   return { ...answer, secrets, ...stored };
 }
 
-async function rowsOf(node: NodeApi): Promise<readonly SecretRow[]> {
-  const secrets = [...node.envView().secrets.values()].toSorted((a, b) =>
-    a.name < b.name ? -1 : 1,
-  );
+async function rowsOf(node: NodeApi, prefix = ''): Promise<readonly SecretRow[]> {
+  const secrets = [...node.envView().secrets.values()]
+    .filter(({ name }) => name.startsWith(prefix))
+    .toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const authors = await authorsOf(
     node,
     secrets.flatMap(({ id, version }) =>

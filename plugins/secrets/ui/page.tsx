@@ -152,7 +152,7 @@ function actionsFor(row: SecretRow): readonly (readonly [string, Action])[] {
   return [
     ...(generate === null ? [] : action('Renew', 'secret/renew', { names: [name] }, 'Renewed')),
     ...(previous === null ? [] : action('Roll back', 'secret/rollback', { name }, 'Rolled back')),
-    ...(isRemovable ? action('Remove', 'secret/rm', { name }, 'Removed') : []),
+    ...(isRemovable ? action('Remove', 'secret/rm', { names: [name] }, 'Removed') : []),
   ];
 }
 

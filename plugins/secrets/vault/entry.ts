@@ -1,4 +1,5 @@
 /** One value of a secret, in the form in which hosts store and exchange it. */
+import { isUtf8 } from 'node:buffer';
 import { hash, hkdfSync } from 'node:crypto';
 import { z } from 'zod';
 import { encode } from '../../../crdt/codec.ts';
@@ -66,4 +67,9 @@ export function inBatches<Item extends { readonly value: { readonly length: numb
     Math.floor((bytes += value.length + overheadBytes) / bytesMax),
   );
   return [...batches.values()];
+}
+
+/** Whether a value can be used in a variable, command or template. */
+export function isText(value: Uint8Array): boolean {
+  return isUtf8(value) && !value.includes(0);
 }

@@ -1,12 +1,11 @@
 /** Gives this host's values to the plugins that create containers and write files. */
-import { isUtf8 } from 'node:buffer';
 import { join } from 'node:path';
 import { refTo, type SecretRef } from '../../../crdt/files/secrets.ts';
 import { renderWithSecrets } from '../../../daemon/plan/files/file-content.ts';
 import { PluginError } from '../../api.ts';
 import type { SecretContent, SecretSource, Credential } from '../../secrets-api.ts';
 import type { BootCopies } from './boot-copies.ts';
-import { entryIdOf } from './entry.ts';
+import { entryIdOf, isText } from './entry.ts';
 import type { Memory } from './memory.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { Masker } from '../../shared/masker.ts';
@@ -56,7 +55,7 @@ export class HostSecretSource implements SecretSource {
 
   textOf(secret: SecretRef): string {
     const value = this.#valueOf(secret);
-    if (isUtf8(value) && !value.includes(0)) return Buffer.from(value).toString();
+    if (isText(value)) return Buffer.from(value).toString();
     throw conflict(
       `secret ${secret.name} is not text, so it cannot be used in a variable, command or template`,
       'mount it with `secrets` instead',
@@ -94,6 +93,7 @@ export class HostSecretSource implements SecretSource {
   }
 }
 
+/** `conditions.ts` recognizes unusable values by the beginning of `reason`. */
 function conflict(reason: string, todo: string): PluginError {
   return new PluginError('CONFLICT', { reason, todo }, reason);
 }

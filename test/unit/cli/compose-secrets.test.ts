@@ -160,6 +160,18 @@ test('with --keep-secrets, sends the same project from a directory that has no v
   expect(JSON.parse(kept.text)).toEqual(JSON.parse(first.text));
 });
 
+test('recommends --keep-secrets only if it would keep a missing secret', async () => {
+  project('environment: [DB_PASSWORD, MODE]');
+  write('.env', 'DB_PASSWORD=zq1\nMODE=fast');
+  await apply();
+  const withoutAdvice = 'are not set: MODE; set it in .env; write';
+  write('.env', 'DB_PASSWORD=zq1');
+  expect((await apply()).said).toContain(withoutAdvice);
+  remove('.env');
+  expect((await apply()).said).toContain('with --keep-secrets');
+  expect((await apply('--keep-secrets')).said).toContain(withoutAdvice);
+});
+
 test('with --keep-secrets, refuses a missing variable in a field that needs its value', async () => {
   project("environment: [API_TOKEN], labels: { a: '$API_TOKEN' }");
   write('.env', 'API_TOKEN=zq1');

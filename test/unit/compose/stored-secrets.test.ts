@@ -40,11 +40,23 @@ describe('a guess', () => {
     ['redis://:a/b+c=@cache', 'redis://:*@cache'],
     ['amqp://a:one@h1,amqp://b:two@h2', 'amqp://a:*@h1,amqp://b:*@h2'],
     ['Server=db;Password=one;Pooling=true', 'Server=db;Password=*;Pooling=true'],
+    ['$2a$12$R9h/cIPz0gi.URNNX3kh2OPST9/PgBkqquzi.Ss7KIUgO2t0jWMUW', '*'],
+    ['anna:$apr1$H6uskkkW$IgXLP6ewTrSuBkTrqE8wj/', 'anna:*'],
+    ['$argon2id$v=19$m=65536,t=3,p=4$c29tZXNhbHQ$RdescudvJCsgt3ub+b+dWRWJTmaaJObG', '*'],
+    ['echo $1$2$THE_NAME_OF_A_LONG_VARIABLE', 'echo $1$2$THE_NAME_OF_A_LONG_VARIABLE'],
     ['http://web:8080/users/@anna', 'http://web:8080/users/@anna'],
     ['mysql --password=$ROOT_PASSWORD', 'mysql --password=$ROOT_PASSWORD'],
   ])('finds the passwords in %s', (text, hidden) =>
     expect(replacePasswords(text, () => '*')).toBe(hidden),
   );
+
+  test('takes a password hash for a secret, whatever its name', () => {
+    const variables = {
+      ADMIN_HASH: '$2a$12$R9h/cIPz0gi.URNNX3kh2OPST9/PgBkqquzi.Ss7KIUgO2t0jWMUW',
+    };
+    const { secrets } = convert('environment: [ADMIN_HASH]', { variables });
+    expect(secrets).toEqual({ 'shop.ADMIN_HASH': variables.ADMIN_HASH });
+  });
 
   test('leaves empty values, switches and paths readable', () => {
     const env = `{ A_PASSWORD: '', ALLOW_EMPTY_PASSWORD: 'yes', TLS_KEY: /etc/tls/key.pem, B_TOKEN: '$NONE' }`;

@@ -310,6 +310,20 @@ describe('a pending change', () => {
     expect(await world.call('service/ls')).toMatchObject([{ name: 'site', healthy: 2 }]);
   });
 
+  test('to a secret is shown without internal fields, and withdrawing it does not count as setting a value', async () => {
+    await start();
+    const put = (secretValue: string) => request(world, 'secret/put', { name: 'key', secretValue });
+    const created = await put('one');
+    expect((await pending())?.changes.map(({ field }) => field).toSorted()).toEqual([
+      'kind',
+      'version',
+    ]);
+    await approve(world, created);
+    const [{ setBy }] = await world.call<[{ setBy: unknown }]>('secret/ls');
+    await world.call('plan/withdraw', { id: await put('two') });
+    expect(await world.call('secret/ls')).toMatchObject([{ setBy }]);
+  });
+
   test('can be withdrawn, which also voids its signature', async () => {
     await start();
     const text =

@@ -94,8 +94,8 @@ describe('a registry secret', () => {
     const name = 'registry.docker.io';
     await put(name, 'ann:pw');
     expect(await usedBy(name)).toEqual(['image postgres:17']);
-    await expect(run('secret/rm', { name })).rejects.toThrow(/image postgres:17.*--force/);
-    await run('secret/rm', { name, force: true });
+    await expect(run('secret/rm', { names: [name] })).rejects.toThrow(/image postgres:17.*--force/);
+    await run('secret/rm', { names: [name], force: true });
     expect(hostsWith(name)).toEqual([]);
   });
 });
@@ -118,9 +118,11 @@ describe("the DNS hook's secret", () => {
     await set('dns');
     expect(await usedBy('dns')).toEqual(['setting acme.dnsSecret']);
     await expect(put('dns', 'CF_API_TOKEN=x\nPATH=/srv')).rejects.toThrow('line 2 sets a variable');
-    await expect(run('secret/rm', { name: 'dns', force: true })).rejects.toThrow('dnsSecret off');
+    await expect(run('secret/rm', { names: ['dns'], force: true })).rejects.toThrow(
+      'dnsSecret off',
+    );
     await set('off');
-    await run('secret/rm', { name: 'dns' });
+    await run('secret/rm', { names: ['dns'] });
   });
 
   test('cannot be pruned while it is set', async () => {

@@ -3,6 +3,10 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { SecretRef } from '../../../crdt/files/secrets.ts';
 import { systemCrypto } from '../../../daemon/crypto.ts';
+import {
+  evaluateInstance,
+  type SeenInstance,
+} from '../../../daemon/operations/services/conditions.ts';
 import { renderWithSecrets } from '../../../daemon/plan/files/file-content.ts';
 import { decidedHash } from '../../../daemon/replication/plans/plan-pointer.ts';
 import { withSecretValues } from '../../../plugins/docker/containers/secret-values.ts';
@@ -233,7 +237,66 @@ test('a secret cannot be removed or pruned while a service uses it', async () =>
   await cluster.put('token', 'value');
   await cluster.apply('secrets: { session: { generate: 16 } }', { source: 'secrets' });
   await cluster.apply(app('secrets: [token, session]'));
-  await expect(cluster.run('secret/rm', { name: 'token' })).rejects.toThrow('app');
+  await expect(cluster.run('secret/rm', { names: ['token'] })).rejects.toThrow(
+    'secret token is used by app',
+  );
   await expect(cluster.apply('', { source: 'secrets', prune: true })).rejects.toThrow('app');
   expect([...cluster.node.envView().secrets.keys()]).toHaveLength(2);
+});
+
+test('`secret rm` removes all the given secrets or none, and prints the command that restores them', async () => {
+  for (const name of ['a', 'b']) await cluster.put(name, 'value');
+  expect((await cluster.cli(['secret', 'rm', 'a', 'c', '--yes'])).exit).not.toBe(0);
+  expect(cluster.node.envView().secrets.size).toBe(2);
+  expect((await cluster.cli(['secret', 'rm', 'a', 'b', 'a', '--yes'])).output).toMatch(
+    /^removed secrets a and b; .*`trellis history undo [0-9a-f]{12}`/,
+  );
+  expect(cluster.node.envView().secrets.size).toBe(0);
+});
+
+test('a secret that a variable uses cannot get a binary value', async () => {
+  await cluster.put('key', 'value');
+  await cluster.put('mounted', 'value');
+  await cluster.apply(app('env: { A: "{{secret.key}}" }, secrets: [mounted]'));
+  await expect(cluster.put('key', 'a\0')).rejects.toThrow('is not text, but app uses it');
+  await cluster.put('mounted', 'a\0');
+});
+
+test('a dry run counts the secrets that would get a new value', async () => {
+  const text = 'secrets: { key: { generate: 8 } }';
+  await cluster.apply('secrets: { key: {} }', { source: 'a' });
+  const input = `apiVersion: trellis/v1\n${text}`;
+  const args = ['apply', '-f', '-', '--source', 'a', '--dry-run'];
+  expect((await cluster.cli(args, { input })).output).toContain(
+    '1 field and 1 secret would change',
+  );
+});
+
+test('many secrets are abbreviated, and `secret ls` filters them by prefix', async () => {
+  const names = Array.from({ length: 100 }, (_, i) => `key${i}`);
+  const input = names.map((name) => `${name}=value\n`).join('');
+  const lines = async (...args: string[]): Promise<string[]> =>
+    (await cluster.cli(args, { input })).output.trimEnd().split('\n');
+  expect((await lines('secret', 'import', '-')).slice(20, -2)).toEqual([
+    expect.stringContaining('80 more secrets'),
+  ]);
+  expect(await lines('secret', 'ls', 'key9')).toHaveLength(12);
+  expect(await lines('secret', 'ls', 'x')).toEqual(['no secret has a name that starts with x']);
+  await cluster.apply(app(`secrets: [${names.join()}]`));
+  expect(await lines('service', 'show', 'app')).toContainEqual(
+    expect.stringMatching(/^secrets .* and 95 more$/),
+  );
+});
+
+test.each([
+  'secret big is not text, so it cannot be used in a variable, command or template',
+  'a template cannot be rendered with the values of big',
+])('an instance fails permanently if %s', (reason) => {
+  const seen = { instance: 'app-0', host: 'h1', state: 'failed', lastEnd: null, restarts: 0 };
+  expect(
+    evaluateInstance({ ...seen, reason: `CONFLICT: ${reason}` } as SeenInstance),
+  ).toMatchObject({
+    cause: `app-0 on h1 cannot start: ${reason}`,
+    isLasting: true,
+  });
 });

@@ -119,7 +119,7 @@ describe('secret import', () => {
   });
 
   test.each<[string | Buffer, string]>([
-    ['A=1\nB=x$hunter2\n', 'line 2 has a value with $ or #; put the value in single quotes'],
+    ['A=1\nB=x$hunter2\n', 'line 2 has a value with $ or #; put the value of B in single quotes'],
     ['A=1\nB= #hunter2\n', 'line 2 has a value with $ or #'],
     ['A=1\nB="hunter2\n', 'line 2 is not a valid NAME=value line'],
     ['A=1\nhunter2\n', 'line 2 is not a valid NAME=value line'],

@@ -114,7 +114,7 @@ test('the history shows versions, and an undo restores the previous value', asyn
   expect(shown).not.toContain('-value');
   await world.call('history/undo', { hash });
   expect(version()).toBe(first);
-  const removal = await world.call<SecretChange>('secret/rm', { name: 'stripe' });
+  const removal = await world.call<SecretChange>('secret/rm', { names: ['stripe'] });
   await world.call('history/undo', { hash: removal.hash });
   expect(version()).toBe(first);
 });
