@@ -113,6 +113,8 @@ export interface Kind<
 > {
   /** The property under which files, views and plans list objects of this kind. */
   readonly section: Section;
+  /** Set if a plan names all objects with the same new privilege in one sentence. Its verb must suit a plural. */
+  readonly groupsPrivileges?: true;
   /** The section name in files, if it differs from `section`. */
   readonly inFile?: string;
   /** One sentence for the file format reference. */

@@ -2,6 +2,7 @@
 import type { Described, Named } from '../kinds/field.ts';
 import { listedIn, objectKinds, tableOf } from '../kinds/kinds.ts';
 import type { ObjectKind, ObjectLists } from '../kinds/kinds.ts';
+import { listed } from '../listed.ts';
 import { describeGrants, newGrants, type Grant } from './privilege.ts';
 
 export interface FieldGrant extends Grant {
@@ -66,9 +67,30 @@ export function newPrivileges(
     if (privileged.length === 0) return [];
     const earlier = before.flatMap((lists): readonly Named[] => listedIn(lists, kind));
     const byId = Map.groupBy(earlier, ({ id }) => id);
-    return privileged.flatMap((object) => {
+    const added = privileged.map((object) => {
       const granted = (byId.get(object.id) ?? []).flatMap((one) => grantsOf(kind, one));
-      return grantSentences(kind, object.name, newGrants(grantsOf(kind, object), granted));
+      return { name: object.name, grants: newGrants(grantsOf(kind, object), granted) };
     });
+    return tableOf(kind).groupsPrivileges === true
+      ? groupedSentences(kind, added)
+      : added.flatMap(({ name, grants }) => grantSentences(kind, name, grants));
+  });
+}
+
+/** Returns one sentence for each privilege, which names all objects that have it. */
+function groupedSentences(
+  kind: ObjectKind,
+  objects: readonly { readonly name: string; readonly grants: readonly Grant[] }[],
+): readonly string[] {
+  const all = objects.flatMap(({ name, grants }) =>
+    describeGrants(grants).map((phrase) => ({ name, phrase })),
+  );
+  const byPhrase = Map.groupBy(all, ({ phrase }) => phrase);
+  return [...byPhrase.keys()].toSorted().map((phrase) => {
+    const names = byPhrase
+      .get(phrase)!
+      .map(({ name }) => name)
+      .toSorted();
+    return `${names.length === 1 ? kind : tableOf(kind).section} ${listed(names, Infinity)} ${phrase}`;
   });
 }

@@ -1,4 +1,5 @@
 /** Gives each host its accounts, and describes the changes to accounts in a plan. */
+import { missingRoleAdvice } from '../../crdt/held-hosts.ts';
 import { count, firstOf, listed } from '../../crdt/listed.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
@@ -32,11 +33,10 @@ export default definePlanHooks({
     });
   },
   warnings: (before, after) => {
-    const known = new Set(before === null ? [] : warningsOf(before));
     const [had, has] = [hostsWithRootKey(before), hostsWithRootKey(after)];
     const lost = after.hosts.flatMap(({ name }) => (had.has(name) && !has.has(name) ? name : []));
     return [
-      ...warningsOf(after).filter((warning) => !known.has(warning)),
+      ...unusableWarnings(before, after),
       ...(lost.length === 0
         ? []
         : [
@@ -67,15 +67,35 @@ function describeChange(was: Account | undefined, is: Account | undefined): stri
   ].join(', ');
 }
 
-function warningsOf(inputs: PlanInputs): readonly string[] {
-  return (inputs.accounts ?? []).flatMap((account) => {
-    const { name, role, keys } = account;
-    if (keys.length === 0)
-      return `account ${name} has no keys: add one with \`trellis account add ${name} FILE\``;
-    return role === undefined || hostsOf(account, inputs).length > 0
-      ? []
-      : `account ${name} is on no host, because none has the role ${role}: run \`trellis role add ${role} --host HOST\``;
-  });
+/** Warns about the accounts that the plan makes unusable, with one line for each cause. */
+function unusableWarnings(before: PlanInputs | null, after: PlanInputs): readonly string[] {
+  const known = new Map(before?.accounts?.map((one) => [one.name, lackOf(one, before)]));
+  const changed = (after.accounts ?? []).filter(
+    (one) => lackOf(one, after) !== known.get(one.name),
+  );
+  const warnings = [...Map.groupBy(changed, (one) => lackOf(one, after))].flatMap(
+    ([lack, accounts]) => {
+      if (lack === null) return [];
+      const { name, role } = accounts[0]!;
+      const names = listed(accounts.map((one) => one.name).toSorted());
+      const [subject, has, is, example] =
+        accounts.length === 1
+          ? [`account ${name}`, 'has', 'is', name]
+          : [`accounts ${names}`, 'have', 'are', 'NAME'];
+      if (lack === 'keys')
+        return `${subject} ${has} no keys: add one with \`trellis account add ${example} FILE\``;
+      const todo = missingRoleAdvice(after.hosts, `run \`trellis role add ${role} --host HOST\``);
+      return `${subject} ${is} on no host, because none has the role ${role}: ${todo}`;
+    },
+  );
+  return warnings.toSorted();
+}
+
+/** Returns what an account lacks in order to be used, or null. */
+function lackOf(account: Account, inputs: PlanInputs): 'keys' | `role ${string}` | null {
+  if (account.keys.length === 0) return 'keys';
+  const { role } = account;
+  return role === undefined || hostsOf(account, inputs).length > 0 ? null : `role ${role}`;
 }
 
 function hostsWithRootKey(inputs: PlanInputs | null): ReadonlySet<string> {

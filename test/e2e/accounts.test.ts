@@ -165,6 +165,45 @@ test(
 );
 
 test(
+  'a locked password is reported if sshd does not use PAM',
+  async () => {
+    await setSshdConfig(`UsePAM no\n${sshdConfig}`);
+    await onServer('useradd -m -s /bin/bash lena');
+    const add = ['account', 'add', 'lena', '/root/laptop.pub', '--role', 'web', '--wait'];
+    expect((await cluster.trellis(0, add)).stderr).toMatch(/on h2, lena cannot log in.*UsePAM/);
+    expect(await ssh('lena', 'laptop')).toBe('denied');
+    await onServer("usermod --password '*' lena");
+    expect(await ssh('lena', 'laptop')).toBe('lena');
+    await setSshdConfig(sshdConfig);
+    await account('rm', 'lena');
+  },
+  timeoutMs,
+);
+
+test(
+  'a socket-activated sshd survives a new account, and is left alone when a key changes',
+  async () => {
+    const mainPid = (): Promise<string> => onServer('systemctl show -p MainPID ssh.service');
+    await onServer('systemctl disable --now ssh.service; systemctl enable --now ssh.socket');
+    try {
+      await expectUnmanagedLogins();
+      await account('add', 'sven', '/root/laptop.pub', '--role', 'web');
+      expect((await onServer('systemctl is-active ssh.service')).trim()).toBe('active');
+      expect(await ssh('sven', 'laptop')).toBe('sven');
+      const before = await mainPid();
+      await account('add', 'sven', '/root/desktop.pub');
+      expect([await ssh('sven', 'desktop'), await mainPid()]).toEqual(['sven', before]);
+      await account('rm', 'sven');
+      await expectUnmanagedLogins();
+    } finally {
+      await onServer(`systemctl disable --now ssh.socket; systemctl stop ssh.service
+        systemctl enable --now ssh.service`);
+    }
+  },
+  timeoutMs,
+);
+
+test(
   "keys go to the user's own file if sshd ignores the drop-in, and AllowUsers is reported",
   async () => {
     await setSshdConfig(`AllowUsers root olga anna\n${sshdConfig.replace(/^Include .*$/m, '')}`);

@@ -14,7 +14,14 @@ import { accountsTopic, versionOf } from '../schema/status.ts';
 import type { AccountFault, AccountsFact, DesiredAccount } from '../schema/status.ts';
 import * as sshd from './sshd.ts';
 import { setSudoers, sudoersFile, sudoersOf } from './sudo.ts';
-import { createUser, fault, findUser, placeFile, hasLoginShell } from './system.ts';
+import {
+  createUser,
+  fault,
+  findUser,
+  placeFile,
+  hasLoginShell,
+  isPasswordLocked,
+} from './system.ts';
 import { ownKeysFile, setOwnKeys } from './user-keys.ts';
 
 interface State {
@@ -90,6 +97,7 @@ class HostAccounts {
     const dirs = [sshd.keysDir, dirname(sshd.dropInFile)];
     const paths = [
       '/etc/passwd',
+      '/etc/shadow',
       '/etc/group',
       '/etc/ssh/sshd_config',
       dirname(sudoersFile),
@@ -131,7 +139,7 @@ class HostAccounts {
     } catch (error) {
       const todo =
         error instanceof PluginError
-          ? String(error.details['todo'])
+          ? String(error.details['todo'] ?? 'check `systemctl status ssh`')
           : 'make sure that the daemon runs as root, and that /etc is writable';
       this.#faults.push({ item, accounts, reason: reasonOf(error), todo });
       return false;
@@ -180,7 +188,12 @@ class HostAccounts {
     const settings = await sshd.settingsFor(name);
     if (sshd.readsOurKeys(settings)) ownFiles.delete(name);
     else ownFiles.set(name, ownKeysFile(user, settings));
-    const setting = await sshd.blockingSetting(user, settings);
+    const setting = await sshd.blockingSetting(user, settings, await isPasswordLocked(name));
+    if (setting === 'UsePAM')
+      throw fault(
+        `${name} cannot log in, because their password is locked and sshd's setting UsePAM is off`,
+        `run \`usermod --password '*' ${name}\`, which allows keys but no password`,
+      );
     if (setting !== null)
       throw fault(
         `${name} cannot log in, because sshd's setting ${setting} does not allow it`,

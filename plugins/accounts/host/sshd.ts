@@ -7,7 +7,7 @@ import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { readText } from '../../shared/atomic-file.ts';
 import { installCommand } from '../../shared/packages.ts';
-import { runTool } from '../../shared/tools.ts';
+import { mustRunTool, runTool } from '../../shared/tools.ts';
 import { fault, linesOf, outputOf, placeFile, type User } from './system.ts';
 
 export const keysDir = '/etc/ssh/trellis';
@@ -85,14 +85,30 @@ export async function placeDropIn(lines: readonly string[]): Promise<boolean> {
 export async function reloadSshd(): Promise<void> {
   const [file = 'none'] = (await settingsFor('root')).get('pidfile') ?? [];
   const pid = Number(file === 'none' ? 0 : await readText(file));
-  if (pid > 0 && (await readText(`/proc/${pid}/comm`)) === 'sshd\n') process.kill(pid, 'SIGHUP');
+  if (!(pid > 0) || (await readText(`/proc/${pid}/comm`)) !== 'sshd\n') return;
+  if (!(await isSocketActivated(pid))) return void process.kill(pid, 'SIGHUP');
+  // After SIGHUP, this sshd would try to bind the port that systemd holds, and exit. A restart keeps the port and the
+  // sessions open. Resetting the count of starts keeps many changes in a row from reaching systemd's start limit.
+  await mustRunTool('systemctl', ['reset-failed', 'ssh.service']);
+  await mustRunTool('systemctl', ['try-restart', 'ssh.service']);
+}
+
+async function isSocketActivated(pid: number): Promise<boolean> {
+  if ((await runTool('systemctl', ['is-active', 'ssh.socket'])).code !== 0) return false;
+  const main = await mustRunTool('systemctl', ['show', '--value', '-p', 'MainPID', 'ssh.service']);
+  return Number(main) === pid;
 }
 
 /** Returns the setting that keeps a user from logging in with a key, or null if none is known to. */
-export async function blockingSetting(user: User, settings: Settings): Promise<string | null> {
+export async function blockingSetting(
+  user: User,
+  settings: Settings,
+  isLocked: boolean,
+): Promise<string | null> {
   const values = (key: string): readonly string[] => settings.get(key) ?? [];
   if (values('pubkeyauthentication')[0] === 'no') return 'PubkeyAuthentication';
   if (user.uid === 0 && values('permitrootlogin')[0] === 'no') return 'PermitRootLogin';
+  if (isLocked && values('usepam')[0] !== 'yes') return 'UsePAM';
   const groups = (await runTool('id', ['-Gn', user.name])).stdout.trim().split(' ');
   for (const [kind, names] of Object.entries({ Users: [user.name], Groups: groups })) {
     const isMatch = (entry: string): boolean => names.some((name) => patternOf(entry).test(name));

@@ -61,6 +61,10 @@ export async function findUser(name: string): Promise<User | null> {
   return { name, uid: Number(uid), gid: Number(gid), home, shell };
 }
 
+export async function isPasswordLocked(name: string): Promise<boolean> {
+  return (await runTool('getent', ['shadow', name])).stdout.startsWith(`${name}:!`);
+}
+
 export function hasLoginShell({ shell }: User): boolean {
   return !/\/(nologin|false)$/.test(shell);
 }

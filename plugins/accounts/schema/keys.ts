@@ -2,6 +2,7 @@
  * Converts SSH public keys, as people paste them, to single `authorized_keys` lines. Errors never quote the input,
  * because it may be a private key or a password.
  */
+import { readNetwork } from '../../../crdt/addresses/networks.ts';
 
 export interface PublicKey {
   /** The `authorized_keys` options, or ''. */
@@ -91,6 +92,8 @@ function firstKey(text: string): { readonly key: PublicKey; readonly rest: strin
     return anotherKey.test(text)
       ? 'has text before a key that is not an authorized_keys option such as from="192.0.2.0/24" or restrict'
       : 'has a line that is not an SSH public key such as `ssh-ed25519 AAAA… anna@laptop`: use the contents of a .pub file';
+  if (!sourcesIn(options).every(isValidSource))
+    return 'has a from= option with a network that sshd rejects: write the first address of the network, such as 192.0.2.0/24 instead of 192.0.2.1/24';
   const fieldCount = fieldCounts.get(type);
   if (fieldCount === undefined)
     return 'contains a DSA key, a certificate or another unsupported type of key: create a key with `ssh-keygen -t ed25519`';
@@ -117,6 +120,19 @@ function firstKey(text: string): { readonly key: PublicKey; readonly rest: strin
   const words = (isWrapped ? others.pop()! : line).trim().replaceAll(/ +/g, ' ');
   const comment = Array.from(words).slice(0, commentCharsMax).join('').trim();
   return { key: { options, type, data: btoa(bytes), comment }, rest: others.join('\n') };
+}
+
+function sourcesIn(options: string): readonly string[] {
+  const all = options.match(new RegExp(option, 'gi')) ?? [];
+  return all.flatMap((one) => /^from="(.*)"$/i.exec(one)?.[1]?.split(',') ?? []);
+}
+
+/** sshd rejects the whole key if a network has host bits set. An entry without a prefix length may be any pattern. */
+function isValidSource(source: string): boolean {
+  const [address = '', length] = source.replace(/^!/, '').split('/');
+  if (length === undefined) return true;
+  const first = readNetwork(`${address}/${length}`)?.split('/')[0];
+  return first !== undefined && first === readNetwork(address)?.split('/')[0];
 }
 
 /** Decodes the base64 at the start of a text, ignoring white space. Each character of the result is one byte. */

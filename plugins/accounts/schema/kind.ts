@@ -61,6 +61,7 @@ export const accountKind: Kind<Account, AccountSpec, 'accounts'> = {
     'Users who can log in to hosts with SSH. A missing user is created; an existing one only gets the keys and the sudo rule.',
   countMax: accountsMax,
   level: 7,
+  groupsPrivileges: true,
   readName: (name) => (namePattern.test(name) ? { name } : { fault: nameRule }),
   otherNames: { key: 'keys', sshKeys: 'keys', ssh_authorized_keys: 'keys', roles: 'role' },
   fields: {

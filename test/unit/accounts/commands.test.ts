@@ -98,6 +98,21 @@ test("only an admin can give a host an account's role", async () => {
   await otto('role/add', onH3);
 });
 
+test('a plan for many accounts has one line for each privilege and warning', async () => {
+  const people = Object.fromEntries(
+    ['u3', 'u1', 'u4', 'u2'].map((name) => [name, { sudo: true, role: 'none' }]),
+  );
+  expect(await apply(people, 'anna', { dryRun: true })).toMatchObject({
+    plan: {
+      powers: [
+        'accounts u1, u2, u3 and u4 can log in with SSH: hosts with role none',
+        'accounts u1, u2, u3 and u4 can use sudo: hosts with role none',
+      ],
+      warnings: [expect.stringContaining('accounts u1, u2, u3 and 1 more have no keys')],
+    },
+  });
+});
+
 test('renaming an account is a new privilege', () => {
   const object = 'a1' as ObjectId;
   const leaves = objectToLeaves('account', { name: 'dora', keys: [key] });

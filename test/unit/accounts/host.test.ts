@@ -24,5 +24,16 @@ test.each([
   ['permitrootlogin', 'no', 'PermitRootLogin'],
 ])('with %s %s, the setting that blocks root is %s', async (key, value, setting) => {
   const root = await findUser('root');
-  expect(await blockingSetting(root!, new Map([[key, [value]]]))).toBe(setting);
+  expect(await blockingSetting(root!, new Map([[key, [value]]]), false)).toBe(setting);
+});
+
+test('a locked password blocks a user unless sshd uses PAM', async () => {
+  const root = await findUser('root');
+  const withPam = (...values: string[]) =>
+    blockingSetting(root!, new Map([['usepam', values]]), true);
+  expect([await withPam('no'), await withPam(), await withPam('yes')]).toEqual([
+    'UsePAM',
+    'UsePAM',
+    null,
+  ]);
 });

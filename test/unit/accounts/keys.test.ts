@@ -22,7 +22,8 @@ function read(text: string): readonly string[] | string {
 const [key, other] = [sampleKey(1), sampleKey(2)];
 const rsa = keyOf('ssh-rsa', 3, 385);
 const wrap = (text: string, end: string): string => text.replaceAll(/.{70}/g, `$&${end}`);
-const options = 'restrict,from="192.0.2.0/24",command="echo \\"a  b\\""';
+const options =
+  'restrict,from="192.0.2.0/24,!192.0.2.1,2001:DB8:0::/48,*.example.com",command="echo \\"a  b\\""';
 
 test.each([
   ['a byte order mark and CRLF', `\ufeff${key} anna@pc\r\n`, [`${key} anna@pc`]],
@@ -59,6 +60,9 @@ test.each([
   [`hunter2 ${key}`, 'not an authorized_keys option'],
   [`command="a\nhunter2" ${key}`, 'not an authorized_keys option'],
   [`command="hunter2\\" ${key}`, 'not an authorized_keys option'],
+  [`from="10.44.0.1/24" ${key}`, 'from= option'],
+  [`restrict,FROM="hunter2,!2001:db8::1/64" ${key}`, 'from= option'],
+  [`from="10.44.0.0/33" ${key}`, 'from= option'],
   [`${key} anna${other} ben`, 'two keys on one line'],
   [`${key.slice(0, -9)} anna@pc`, 'incomplete'],
   [`${key}AAAA`, 'incomplete'],
