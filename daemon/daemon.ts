@@ -2,6 +2,7 @@
  * The daemon process. It locks the state directory, serves the unix socket from startup, and implements `init`, `join`
  * and `leave` (`Lifecycle`). Everything that exists only while the host is a member is in `member/lifecycle.ts`.
  */
+import { isHeld } from '../crdt/held-hosts.ts';
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
@@ -211,6 +212,7 @@ export class Daemon implements Lifecycle, MachineControl {
       hostId,
       hostName: member.name,
       roles: member.roles,
+      ...(isHeld(member.meta) ? { isHeld: true } : {}),
       peer,
     };
   }

@@ -1,11 +1,11 @@
 /** What the clones plugin offers to other plugins. */
+import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { pointerOf } from '../../crdt/document/pointer.ts';
 import { heldKey, isHeld } from '../../crdt/held-hosts.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
-import { editDocument } from '../../daemon/operations/edit-document.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { confirmationPointer } from './schema.ts';
@@ -23,12 +23,11 @@ export function quarantineReason(node: NodeApi, id: HostId): string | null {
   return `${host.name} is quarantined because it started on another machine`;
 }
 
-/** Releases a held host, and confirms a quarantined machine as the same host. Returns the actions taken. */
-export async function acknowledgeMachine(
+/** Returns the actions and writes that accept a held host, and confirm a quarantined machine as the same host. */
+export function acknowledgeMachine(
   context: OperationContext,
   host: HostView,
-  options: { dryRun: boolean },
-): Promise<readonly string[]> {
+): { readonly actions: readonly string[]; readonly puts: readonly LeafPut[] } {
   const steps = [];
   if (isHeld(host.meta)) {
     const pointer = pointerOf('hosts', host.id, 'meta', heldKey);
@@ -49,8 +48,6 @@ export async function acknowledgeMachine(
     steps.push({ action, pointer: confirmationPointer(host.id), value: first.machine });
   }
   const actions = steps.map(({ action }) => action);
-  if (options.dryRun || steps.length === 0) return actions;
   const puts = steps.map(({ pointer, value }) => ({ object: 'settings' as const, pointer, value }));
-  await editDocument(context, { message: actions.join('; '), puts });
-  return actions;
+  return { actions, puts };
 }

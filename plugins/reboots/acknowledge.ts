@@ -1,5 +1,6 @@
 /** `trellis host ack`, and the part that `trellis alert ack` adds for alerts about reboots. */
 import type { LeafPut } from '../../crdt/document/leaves.ts';
+import { isHeld } from '../../crdt/held-hosts.ts';
 import { count } from '../../crdt/listed.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { problemId } from '../../daemon/health/problem.ts';
@@ -27,9 +28,10 @@ export async function acknowledgeHost(
   const status = bootStatus(node, host);
   const own = actionsFor(status);
   const puts = own.length === 0 ? [] : [ackPut(context, status)];
-  const ofMachine = await acknowledgeMachine(context, host, { dryRun: given.dryRun === true });
-  const options = { ...given, noPlan: true, actions: [...ofMachine, ...own] };
-  return await editAndPlan(context, options, { message: `acknowledge host ${host.name}`, puts });
+  const ofMachine = acknowledgeMachine(context, host);
+  const options = { ...given, noPlan: !isHeld(host.meta), actions: [...ofMachine.actions, ...own] };
+  const message = ofMachine.actions.join('; ') || `acknowledge host ${host.name}`;
+  return await editAndPlan(context, options, { message, puts: [...ofMachine.puts, ...puts] });
 }
 
 function actionsFor({ host: { name }, reboots, withheld }: BootStatus): readonly string[] {

@@ -153,7 +153,8 @@ describe("a copy of a member's disk", { timeout: 200_000 }, () => {
 
     const ticket = await cluster.trellis(h1, ['invite', '--json', '--hold', '--role', 'web']);
     host(h4).writeFile('/run/ticket', ticket.stdout, 0o600);
-    await cluster.json(h4, ['join', '--code-file', '/run/ticket']);
+    const joined = await cluster.json(h4, ['join', '--code-file', '/run/ticket']);
+    expect(joined).toMatchObject({ isHeld: true });
     await cluster.waitReady(4, [h1]);
     const show = (): Promise<HostRow> => cluster.ask(h1, 'host/show', { host: 'h4' });
     expect(await show()).toMatchObject({ roles: [], notes: [{ label: 'held' }] });

@@ -71,6 +71,11 @@ export function joinedCluster(data: JoinOutcome): string {
       (data.roles.length === 0
         ? 'with no roles'
         : `with the ${data.roles.length === 1 ? 'role' : 'roles'} ${data.roles.join(', ')}`),
+    ...(data.isHeld === true
+      ? [
+          `${data.hostName} is held: it gets no roles, secrets or vote until an operator runs \`trellis host ack ${data.hostName}\``,
+        ]
+      : []),
     ...removedContainerLines(data.ended),
   ].join('\n');
 }

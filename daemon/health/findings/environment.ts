@@ -1,4 +1,5 @@
 /** Findings that concern the whole environment: voters, roles, conflicts, the plan, the configuration and notices. */
+import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
 import { listed, count } from '../../../crdt/listed.ts';
 import type { ConflictRow } from '../../operations/history/history-answers.ts';
@@ -65,7 +66,7 @@ function isolationWarning({ self, hosts }: Situation): string | null {
     : `${self} can reach only ${received} of ${hosts.length} hosts and may itself be disconnected`;
 }
 
-export function roleFindings({ roles, hosts }: Situation): Draft[] {
+export function roleFindings({ roles, hosts, world }: Situation): Draft[] {
   const dead = hosts.flatMap(({ name, state }) => (state === 'dead' ? [name] : []));
   return roles
     .filter((role) => role.live < role.minHosts && !isShortByDeath(role, dead))
@@ -75,7 +76,10 @@ export function roleFindings({ roles, hosts }: Situation): Draft[] {
       subject: name,
       objects: objectRefs('role', [name]),
       text: `too few hosts with this role are online: ${live} (minimum ${minHosts})`,
-      todo: `add the role to another host: \`trellis role add ${name} --host HOST\``,
+      todo: missingRoleAdvice(
+        world.node.hosts(),
+        `add the role to another host: \`trellis role add ${name} --host HOST\``,
+      ),
     }));
 }
 

@@ -134,6 +134,8 @@ export interface JoinOutcome {
   readonly hostId: string;
   readonly hostName: string;
   readonly roles: readonly string[];
+  /** Set if the host gets no roles, secrets or vote until an operator accepts it. */
+  readonly isHeld?: true;
   /** The peer that admitted this host. */
   readonly peer: string;
   /**

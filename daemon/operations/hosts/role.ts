@@ -1,4 +1,5 @@
 /** The operations behind the `trellis role` commands. */
+import { isHeld } from '../../../crdt/held-hosts.ts';
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
@@ -94,9 +95,17 @@ async function change(
   );
   for (const role of operationHooks.flatMap((hooks) => hooks.roles ?? [])) known.add(role);
   const missing = isAdd ? roles.filter((role) => !known.has(role)) : [];
-  if (missing.length === 0) return answer;
-  const warning = `role ${missing.join(', ')} does not exist yet; define it in a file or run \`trellis role create\``;
-  return { ...answer, warnings: [...(answer.warnings ?? []), warning] };
+  const warnings = hosts
+    .filter(({ meta }) => isAdd && isHeld(meta))
+    .map(
+      ({ name }) =>
+        `${name} is held, so it gets no roles until you run \`trellis host ack ${name}\``,
+    );
+  if (missing.length > 0)
+    warnings.push(
+      `role ${missing.join(', ')} does not exist yet; define it in a file or run \`trellis role create\``,
+    );
+  return { ...answer, warnings: [...(answer.warnings ?? []), ...warnings] };
 }
 
 function chosenRoles(node: NodeApi, given: Change, command: string): readonly string[] {

@@ -51,7 +51,10 @@ export function slotsOf(
     };
   });
   const files = seen.nowhere.length === 0 ? null : seen.filesAwaited(null);
-  const nowhere = seen.nowhere.map((one) => placeless(service, one));
+  const nowhere = seen.nowhere.map((one) => ({
+    ...placeless(service, one),
+    hosts: [...seen.hosts.values()],
+  }));
   return [...placed, ...nowhere.map((slot) => (files === null ? slot : { ...slot, files }))];
 }
 

@@ -3,6 +3,7 @@
  * Recommendations are never applied automatically; each names the command that applies it. All functions in this module
  * are pure.
  */
+import { isHeld } from '../../../crdt/held-hosts.ts';
 import { listed, count } from '../../../crdt/listed.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -119,7 +120,10 @@ export function adviceForSpare(
 
 export function spareHosts({ hosts }: PlanInputs): readonly PlanHost[] {
   return hosts
-    .filter(({ roles, isAlive, isDrained }) => roles.length === 0 && isAlive && !isDrained)
+    .filter(
+      ({ roles, meta, isAlive, isDrained }) =>
+        roles.length === 0 && !isHeld(meta) && isAlive && !isDrained,
+    )
     .slice(0, hostsTriedMax);
 }
 

@@ -2,6 +2,7 @@
  * Reports per-host services that run nowhere because no host matches them. The plan itself does not list them as
  * unplaceable.
  */
+import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs, Unplaceable } from '../../../crdt/plan.ts';
 import { isDrainedReason, unreachableReason, obstaclesOf } from '../placement/eligibility.ts';
@@ -15,10 +16,10 @@ export function missingRoleWarnings(
   const known = new Set(before === null ? [] : servicesWithoutHosts(before).map(({ id }) => id));
   return servicesWithoutHosts(inputs)
     .filter(({ id }) => !known.has(id))
-    .map(
-      ({ name, role }) =>
-        `${name} cannot run anywhere: no host has the role ${role}; add it to a host with \`trellis role add ${role} --host HOST\``,
-    );
+    .map(({ name, role }) => {
+      const add = `add it to a host with \`trellis role add ${role} --host HOST\``;
+      return `${name} cannot run anywhere: no host has the role ${role}; ${missingRoleAdvice(inputs.hosts, add)}`;
+    });
 }
 
 function servicesWithoutHosts({ services, hosts }: PlanInputs): PlanInputs['services'] {

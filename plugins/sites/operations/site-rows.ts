@@ -1,4 +1,5 @@
 /** Finds sites by name, and computes the status of each site in the active plan from the reports of its load balancers. */
+import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
 import { balancerTopic, readBalancerFact, type BalancerFact } from '../schema/balancer-fact.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -61,7 +62,7 @@ export function siteStatuses(node: NodeApi, nowMs: number): readonly SiteStatus[
       service: one.site.service,
       port: one.port?.container ?? null,
       balancers: hosts.map(({ host }) => host),
-      ...overall(one, hosts),
+      ...overall(node, one, hosts),
       tls: one.tls,
       certificate,
       url: urlOf(one, certificate),
@@ -142,6 +143,7 @@ function onHost(
 }
 
 function overall(
+  node: NodeApi,
   { role }: ResolvedSite,
   hosts: readonly SiteHostStatus[],
 ): Pick<SiteRow, 'state' | 'reason' | 'todo'> {
@@ -149,7 +151,10 @@ function overall(
     return {
       state: 'down',
       reason: `no host has role ${role}`,
-      todo: `assign the role with \`trellis role add ${role} --host HOST\``,
+      todo: missingRoleAdvice(
+        node.hosts(),
+        `assign the role with \`trellis role add ${role} --host HOST\``,
+      ),
     };
   const others = hosts.filter(({ state }) => state !== 'serving');
   const worst = others.find(({ state }) => state === 'down') ?? others[0];
