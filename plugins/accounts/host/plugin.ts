@@ -137,10 +137,11 @@ class HostAccounts {
       await step();
       return true;
     } catch (error) {
-      const todo =
+      const advice =
         error instanceof PluginError
-          ? String(error.details['todo'] ?? 'check `systemctl status ssh`')
+          ? error.details['todo']
           : 'make sure that the daemon runs as root, and that /etc is writable';
+      const todo = typeof advice === 'string' ? advice : 'check `systemctl status ssh`';
       this.#faults.push({ item, accounts, reason: reasonOf(error), todo });
       return false;
     }
