@@ -9,4 +9,7 @@ export const plugins: readonly string[] = [
   'reboots', // Reboot alerts, and one release of secrets per boot
   'secrets', // The vault and the delivery of secrets
   'accounts', // Users, SSH keys and sudo on hosts
+  'backups', // Backups of storage with restic
+  'cluster-backup', // Backup and restore of the configuration, operators and secrets
+  'upgrade', // Rolling upgrades of Trellis itself
 ];

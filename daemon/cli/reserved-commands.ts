@@ -11,8 +11,6 @@ export const reservedCommands: readonly string[] = [
   'change',
   'branch',
   'release',
-  'backup',
-  'upgrade',
   'task',
   'hw',
   'mirror',
