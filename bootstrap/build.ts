@@ -19,7 +19,8 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Metafile, type Plugin } from 'esbuild';
-import { version } from '../daemon/version.ts';
+import { version as sourceVersion } from '../daemon/version.ts';
+import { buildVersion } from './build-version.ts';
 import { installParts } from './join-script.ts';
 import { buildPage } from './page-build.ts';
 import { writeArchive, type Bundle } from './archive.ts';
@@ -53,6 +54,7 @@ const shareFiles = [
 
 /** Builds `<outDir>/trellis-<version>-linux-<arch>.tar.gz`. Takes about 6 seconds of CPU time. */
 export async function buildBundle(outDir: string): Promise<Bundle> {
+  const version = buildVersion();
   const work = await mkdtemp(path.join(os.tmpdir(), 'trellis-build-'));
   try {
     await layOut(work, version);
@@ -120,7 +122,7 @@ const banner = [
 export async function buildProgram(
   name: Program,
   outfile: string,
-  release = version,
+  release = sourceVersion,
 ): Promise<string[]> {
   const { metafile } = await build({
     entryPoints: [path.join(root, programs[name])],

@@ -5,14 +5,14 @@
  */
 import { mkdir, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
-import { version } from '../daemon/version.ts';
+import { buildVersion } from './build-version.ts';
 import { layOutPrograms } from './build.ts';
 
 const dir = path.join(import.meta.dirname, '../dist/package');
 const draft = `${dir}.${process.pid}`;
 await mkdir(draft, { recursive: true });
 try {
-  await layOutPrograms(draft, version);
+  await layOutPrograms(draft, buildVersion());
   await rm(dir, { recursive: true, force: true });
   await rename(draft, dir);
 } finally {

@@ -1,0 +1,41 @@
+/** Identifies the build that this process runs, and how it was installed. */
+import { existsSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { version } from './version.ts';
+
+export type InstalledBy = 'bundle' | 'deb' | 'npm' | 'container' | 'source';
+
+export interface Build {
+  readonly version: string;
+  /** The hash in `bundle.json`. Null for the npm package and a source checkout, which have no such file. */
+  readonly content: string | null;
+  /** The directory of the build, with symbolic links resolved. */
+  readonly home: string;
+  /** The CPU architecture: 'x64' or 'arm64'. */
+  readonly arch: string;
+  readonly installedBy: InstalledBy;
+}
+
+/** Where the Debian package and the `Dockerfile` put the bundle. */
+const packagedHomes = new Map<string, InstalledBy>([
+  ['/usr/lib/trellis', 'deb'],
+  ['/usr/local/lib/trellis/current', 'container'],
+]);
+
+let running: Build | undefined;
+
+/** Returns this process's build. Call it at startup, because a package upgrade replaces the files in `home`. */
+export function runningBuild(): Build {
+  return (running ??= buildAt(path.dirname(import.meta.dirname)));
+}
+
+export function buildAt(home: string): Build {
+  const build = { version, home, arch: process.arch };
+  const manifest = path.join(home, 'bundle.json');
+  if (!existsSync(manifest)) {
+    const installedBy = existsSync(path.join(home, 'VERSION')) ? 'npm' : 'source';
+    return { ...build, content: null, installedBy };
+  }
+  const { content } = JSON.parse(readFileSync(manifest, 'utf8')) as { content: string };
+  return { ...build, content, installedBy: packagedHomes.get(home) ?? 'bundle' };
+}
