@@ -11,6 +11,8 @@ run=/run/trellis
 etc=/etc/trellis
 log=/var/log/trellis.log
 units=/etc/systemd/system
+# Contains the directory name of the build that `trellis upgrade rollback` returns to.
+previous_file=$prefix/.previous
 
 say() { printf 'trellis: %s\n' "$*" >&2; }
 
@@ -167,7 +169,9 @@ place_bundle() {
     # shellcheck disable=SC2086
     "$1/bin/trellis" $program --version >/dev/null || fail 1 'the bundle does not run on this machine; see the output above'
   done
-  home=$prefix/$version
+  content=$(sed -n 's/.*"content": *"\([0-9a-f]\{8\}\).*/\1/p' "$1/bundle.json")
+  [ -n "$content" ] || fail 1 'the bundle has no valid bundle.json'
+  home=$prefix/$version-$content
   replaced=
   on_failure undo_place
   if [ -e "$home" ]; then
@@ -212,11 +216,22 @@ unpack() {
   mv "$1" "$staging/trellis/bundle.tar.gz"
 }
 
-# Removes older versions and leftover files once the new version works.
+# Once the new build works, keeps the build that it replaced and removes all others.
 drop_other_versions() {
   rm -rf "$staging" ${replaced:+"$replaced"}
+  case $previous_link in
+    "$home/bin/trellis") ;;
+    "$prefix"/*/bin/trellis) basename "${previous_link%/bin/trellis}" >"$previous_file" ;;
+  esac
+  # A fixed path for the installer of the current build.
+  printf '#!/bin/sh\nexec sh "$(dirname "$(readlink -f %s)")/../share/install.sh" "$@"\n' "$link" >"$prefix/install.sh"
+  drop_unused_builds
+}
+
+drop_unused_builds() {
+  kept=$(cat "$previous_file" 2>/dev/null) || kept=
   for other in "$prefix"/* "$prefix"/.replaced-* "$prefix"/.new-*; do
-    case $other in "$home" | "$prefix/engine-packages") continue ;; esac
+    case $other in "$home" | "$prefix/$kept") continue ;; esac
     [ ! -d "$other" ] || rm -rf "$other"
   done
 }

@@ -4,6 +4,8 @@
 
 systemd_units='trellis-shutdown.service trellis.service trellis-containers.service trellis-guard.service
 trellis-firewall.service trellis-forwarding.service trellis-secrets.service trellis-guard.slice'
+# Written by install-upgrade.sh.
+rollback_unit=trellis-rollback.service
 
 service_kind() {
   if [ -d /run/systemd/system ] && have systemctl; then echo systemd
@@ -26,10 +28,8 @@ start_service() {
     systemd)
       mkdir "$work/units"
       for unit in $systemd_units; do [ ! -e "$units/$unit" ] || cp "$units/$unit" "$work/units/"; done
-      write_systemd_units
-      systemctl daemon-reload
-      systemctl enable --quiet trellis-firewall.service trellis-forwarding.service trellis-secrets.service
-      systemctl enable --quiet --now --no-block trellis-guard.service trellis-containers.service trellis.service trellis-shutdown.service
+      install_systemd_units
+      systemctl start --no-block trellis-guard.service trellis-containers.service trellis.service trellis-shutdown.service
       ;;
     openrc)
       write_openrc_script
@@ -39,6 +39,16 @@ start_service() {
     none) start_detached ;;
   esac
   wait_until 30 'the daemon' daemon_answers_or_died
+}
+
+# Writes and enables the units without starting or stopping any.
+install_systemd_units() {
+  write_systemd_units
+  for unit in $systemd_units; do
+    case $unit in *.service) set -- "$@" "$unit" ;; esac
+  done
+  systemctl enable --quiet --no-reload "$@"
+  systemctl daemon-reload
 }
 
 daemon_answers_or_died() {

@@ -3,6 +3,7 @@
 #
 #   install.sh [--bundle FILE] [--name CLUSTER] [--advertise IP] [--no-engine] [--force]
 #   install.sh uninstall [--engine]
+#   install.sh units                  rewrite the systemd units without starting anything
 #
 # --name also creates a single-host cluster. Without it, run `trellis init --name NAME` later. Installing from a source
 # checkout builds the bundle first, which requires Node and npm. An unpacked bundle needs nothing else.
@@ -23,7 +24,7 @@ min_engine=20.10
 ports='7440 7441 8443'
 
 usage() {
-  sed -n '2,8s/^# \{0,1\}//p' "$0" >&2
+  sed -n '2,9s/^# \{0,1\}//p' "$0" >&2
   exit 2
 }
 
@@ -63,7 +64,7 @@ unpack_bundle() {
   if [ -z "$bundle" ]; then
     have node || fail 1 'building from source requires node (18 or newer) and npm; install them, or specify a bundle with --bundle'
     say 'building the bundle from this source checkout'
-    node "$here/run.mjs" build >&2
+    node "$here/run.mjs" build --bundle-only >&2
     bundle=$(ls -t "$here/../dist"/trellis-*-linux-"$arch".tar.gz | head -n 1)
   fi
   [ -r "$bundle" ] || fail 2 "cannot read $bundle"
@@ -94,13 +95,19 @@ how_to_stop() {
   esac
 }
 
+refuse_package() {
+  [ ! -e /usr/lib/trellis/bundle.json ] ||
+    fail 3 'Trellis is installed from the Debian package on this host; upgrade it with `apt install ./FILE.deb`, or uninstall it with `apt purge trellis`'
+}
+
 install_host() {
   read_options "$@"
   need_root
+  refuse_package
   begin
   if [ -x "$link" ] && daemon_answers; then
     [ -z "$name" ] || fail 3 'Trellis is already running on this host; check it with: trellis info'
-    fail 3 "Trellis is already running on this host. To install another release, stop the daemon (containers keep running) and run this again: $(how_to_stop)"
+    fail 3 "Trellis is already running on this host. To install another release, run \`trellis upgrade --to BUNDLE\`, or stop the daemon (containers keep running) and run this again: $(how_to_stop)"
   fi
   check_advertise
   require_minimums
@@ -128,6 +135,7 @@ uninstall_host() {
     *) usage ;;
   esac
   need_root
+  refuse_package
   packages=$(cat "$prefix/engine-packages" 2>/dev/null) || packages=
   program_packages=$(cat "$prefix/program-packages" 2>/dev/null | tr '\n' ' ') || program_packages=
   if [ -e "$state/cluster.json" ] && [ -t 0 ]; then
@@ -139,6 +147,11 @@ uninstall_host() {
     "$link" leave --yes --force >&2 || say 'leaving the cluster failed; continuing to uninstall'
   fi
   set +e
+  if [ -e "$units/$rollback_unit" ]; then
+    rm -f "$prefix/.upgrade/armed"
+    systemctl stop trellis-upgrade 2>/dev/null
+    remove_systemd_unit "$rollback_unit"
+  fi
   stop_service
   stop_balancer
   if [ "$(readlink "$link" 2>/dev/null | cut -c "1-${#prefix}")" = "$prefix" ]; then rm -f "$link"; fi
@@ -157,8 +170,12 @@ uninstall_host() {
   say 'removed Trellis'
 }
 
+# `sh /usr/local/lib/trellis/*/share/install.sh` passes the scripts of the other builds as arguments.
+while case ${1-} in "$prefix"/*/share/install.sh) true ;; *) false ;; esac do shift; done
+
 case ${1-} in
   uninstall) shift; uninstall_host "$@" ;;
+  units) need_root; refuse_package; install_systemd_units ;;
   -h | --help) usage ;;
   *) install_host "$@" ;;
 esac

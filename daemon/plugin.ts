@@ -46,6 +46,8 @@ export interface HostContext {
   requestReconcile(filter?: (plugin: string) => boolean): void;
   /** Whether a freshly started daemon has heard from the other hosts, or has stopped waiting for them. */
   isSynced(): boolean;
+  /** Returns the current problems of this host's plugins. */
+  faults(): readonly Symptom[];
 }
 
 export type QuarantineContext = Pick<HostContext, 'store' | 'machine' | 'clock' | 'log'>;
@@ -64,6 +66,8 @@ export interface HostPart {
   wrap?(running: RunningPlugin, part: HostPart): RunningPlugin;
   /** Services that are available even while the plugin is not running, by their keys. */
   readonly services?: Readonly<Record<string, object>>;
+  /** Returns the blobs that the plugin needs, so that they are not garbage-collected. */
+  neededBlobs?(): readonly string[];
   /** Work that does not depend on the desired state. It starts after all plugins and stops before them. */
   readonly background?: {
     start?(): void;

@@ -39,7 +39,7 @@ import { collectBlobs } from './member/blob-collection.ts';
 
 export interface WorkloadOptions extends Omit<
   HostContext,
-  'find' | 'requestReconcile' | 'isSynced'
+  'find' | 'requestReconcile' | 'isSynced' | 'faults'
 > {
   readonly blobs: BlobTransfer;
   readonly random: Random;
@@ -140,6 +140,7 @@ export class Workload {
       find: (key) => this.find(key),
       requestReconcile: (filter = () => true) => this.#reconciler?.requestSome(filter),
       isSynced: () => this.#initialSync.isOver(),
+      faults: () => this.faults(),
     };
     const parts = daemonPlugins.flatMap((plugin) => plugin.host?.(context) ?? []);
     for (const [key, service] of parts.flatMap(({ services = {} }) => Object.entries(services)))
@@ -182,7 +183,9 @@ export class Workload {
     this.#attachLeases();
     this.#reconciler.request();
     this.#copies.start();
-    this.#stopCollecting = collectBlobs(member.node, blobs, clock, log);
+    this.#stopCollecting = collectBlobs(member.node, blobs, { clock, log }, () =>
+      this.#parts.flatMap((part) => part.neededBlobs?.() ?? []),
+    );
     this.load.start();
     for (const { background } of this.#parts) background?.start?.();
   }

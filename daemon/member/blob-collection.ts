@@ -20,11 +20,11 @@ const graceMs = 60 * 60_000;
 export function collectBlobs(
   node: NodeApi,
   blobs: BlobTransfer,
-  clock: Clock,
-  log: Log,
+  { clock, log }: { readonly clock: Clock; readonly log: Log },
+  neededByPlugins: () => readonly string[],
 ): () => void {
   return every(clock, collectIntervalMs, () => {
-    const needed = blobsToKeep(node, blobs);
+    const needed = new Set([...blobsToKeep(node, blobs), ...neededByPlugins()]);
     blobs
       .collect((hash) => needed.has(hash), graceMs)
       .then(
