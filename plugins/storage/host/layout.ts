@@ -9,6 +9,7 @@
  * - `next`: a replica being transferred.
  * - `whole`: a finished transfer that is about to become the replica. `old` is the previous one.
  * - `snapshot`: on the primary, a consistent copy of constantly changing data (see `plugins/storage/host/rsync/staging.ts`).
+ * - `backup`: hard links to the files that a running backup reads. `restore`: a backup that is being downloaded.
  * - `btrfs`: with snapshots, replaces the directories above (see `plugins/storage/host/btrfs/subvolumes.ts`).
  * - `aside-…`: quarantined data that a new primary does not include, or that was in the way.
  */
@@ -57,6 +58,8 @@ export class Layout {
   readonly copy: string;
   readonly next: string;
   readonly snapshot: string;
+  readonly backup: string;
+  readonly restored: string;
   readonly #work: string;
   readonly #stateFile: string;
   readonly #whole: string;
@@ -84,6 +87,8 @@ export class Layout {
     this.#whole = join(this.#work, 'whole');
     this.#old = join(this.#work, 'old');
     this.snapshot = join(this.#work, 'snapshot');
+    this.backup = join(this.#work, 'backup');
+    this.restored = join(this.#work, 'restore');
     this.asides = new Quarantine(this.#work);
     this.#id = id;
   }

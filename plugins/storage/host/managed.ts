@@ -2,12 +2,14 @@
  * Manages one storage on this host, as primary or standby, including changes of role and replication method. One
  * operation runs at a time. Decisions are based on `state`, which is written to disk before any files change.
  */
-import { mkdir } from 'node:fs/promises';
+import { lstat, mkdir, rm } from 'node:fs/promises';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { ReplicationMethod, StorageVersion } from '../../../crdt/facts/storage-fact.ts';
 import { replicatedName } from '../../../crdt/storage-path.ts';
 import type { DesiredInstance, DesiredStorage, PluginContext } from '../../api.ts';
 import { reasonOf } from '../../shared/reason.ts';
+import { withView, type StorageView } from './backup-view.ts';
 import { ImageRecord } from './btrfs/images.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
@@ -15,8 +17,21 @@ import { CopyError } from './copy-error.ts';
 import { oneAtATime } from './files.ts';
 import { Layout } from './layout.ts';
 import { Methods, openSubvolumes } from './methods.ts';
-import type { HostParts, IncomingRequest, Replicator, StorageParts } from './replicator.ts';
-import { epochElsewhere, StorageStatus, type StorageRow, type Active } from './storage-status.ts';
+import { replaceData, swapDirectory, type Replacement } from './replace-data.ts';
+import type {
+  HostParts,
+  IncomingRequest,
+  KeptData,
+  Replicator,
+  StorageParts,
+} from './replicator.ts';
+import {
+  epochElsewhere,
+  pollIntervalMs,
+  StorageStatus,
+  type StorageRow,
+  type Active,
+} from './storage-status.ts';
 import { freshState, withKnownVersion, type StorageState } from './state.ts';
 import type { Eligibility } from '../../storage-api.ts';
 import { lostCode } from './directory-identity.ts';
@@ -45,6 +60,9 @@ export class ManagedStorage {
   /** The version that the previous primary sent after it had stopped its services. */
   #settled: StorageVersion | null = null;
   #copying: AbortController | null = null;
+  /** Set while a backup reads the storage. */
+  #viewing: AbortController | null = null;
+  #isReplacing = false;
   /** True until it has been checked whether an old replica from before a change of replication method can be deleted. */
   #mayHaveConverted = true;
   /** True if the primary's last response said that its directory is missing. */
@@ -66,6 +84,8 @@ export class ManagedStorage {
     const { id, driver } = desired;
     const layout = new Layout(path, id);
     if (driver === 'local') await layout.clearOther();
+    for (const left of [layout.backup, layout.restored])
+      await rm(left, { recursive: true, force: true });
     const elsewhere = epochElsewhere(desired, context.self.hostId);
     await openSubvolumes(layout, desired, elsewhere);
     if (driver === 'local') await mkdir(path, { recursive: true, mode: 0o700 });
@@ -162,6 +182,8 @@ export class ManagedStorage {
   async activate(epoch: number): Promise<boolean> {
     if (this.#desired.driver === 'local' || this.#status.activeEpoch >= epoch) return false;
     this.#abortTransfer('this host is becoming the primary');
+    // The view shares its files with the replica, to which the services are about to write.
+    if (this.method === 'rsync') this.#viewing?.abort(new Error('this host became the primary'));
     return await this.#alone(async () => {
       if (this.#status.activeEpoch >= epoch) return false;
       const { clock } = this.#context;
@@ -237,6 +259,37 @@ export class ManagedStorage {
       await this.withSnapshots('primary', (snapshots) => snapshots.take('before-update'));
   }
 
+  async withView<T>(work: (view: StorageView) => Promise<T>): Promise<T> {
+    if (this.#viewing !== null) throw new Error('another backup of it is in progress');
+    this.#viewing = new AbortController();
+    const signal = AbortSignal.any([this.#viewing.signal, this.#stop.signal]);
+    try {
+      if (this.hasCopy) {
+        // Get the writes that were made just before the backup. With snapshots, they arrive after the primary's next poll.
+        if (this.method === 'snapshots') await delay(1.2 * pollIntervalMs);
+        await this.follow(this.method === 'rsync');
+      }
+      return await withView(this.#parts, this.#replicator, signal, work);
+    } finally {
+      this.#viewing = null;
+    }
+  }
+
+  async replaceData(replacement: Replacement): Promise<KeptData> {
+    if (this.#isReplacing) throw new Error('another restore of it is in progress');
+    this.#isReplacing = true;
+    try {
+      // Choose the method of uninitialized storage now, so that the data is written to its final place.
+      await this.#alone(async () => {
+        const isNew = this.#desired.driver === 'sync' && this.#status.newest.epoch === 0;
+        if (isNew && this.#state.role === 'none') await this.#methods.chooseForNewStorage();
+      });
+      return await replaceData(this.#parts, () => this.#replicator, replacement);
+    } finally {
+      this.#isReplacing = false;
+    }
+  }
+
   /** Changes the primary's replication method. Standbys switch automatically. */
   async convert(to: ReplicationMethod): Promise<void> {
     this.#assertPrimary();
@@ -298,6 +351,15 @@ export class ManagedStorage {
    */
   async restore(quarantined: string): Promise<void> {
     await this.#alone(async () => {
+      if (this.#desired.driver === 'local') {
+        const { path } = await this.#layout.asides.get(quarantined);
+        if (
+          !(await lstat(path)).isDirectory() ||
+          (await Subvolumes.find(this.#layout.path)) !== null
+        )
+          throw new Error(`${quarantined} cannot be swapped in; copy its files from ${path}`);
+        return void (await swapDirectory(this.#parts, path));
+      }
       this.#assertPrimary();
       try {
         await this.#replicator.restore(quarantined);

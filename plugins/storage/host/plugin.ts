@@ -16,6 +16,7 @@ import type {
   PluginContext,
   ReconcileOutcome,
 } from '../../api.ts';
+import type { StorageView } from './backup-view.ts';
 import { Changes } from './btrfs/changes.ts';
 import { defaultPoolDirectory } from './btrfs/pool.ts';
 import type { ListedSnapshot } from './btrfs/replicator.ts';
@@ -29,7 +30,8 @@ import { VersionTracker } from './version-tracker.ts';
 import { Layout } from './layout.ts';
 import { ManagedStorage } from './managed.ts';
 import type { StoragePorts } from './ports.ts';
-import type { HostParts } from './replicator.ts';
+import type { Replacement } from './replace-data.ts';
+import type { HostParts, KeptData } from './replicator.ts';
 import { CopyTool, toolFailure } from './rsync/copy-tool.ts';
 import { writeRelay } from './rsync/copy.ts';
 import type { RunningStorage } from './running-storage.ts';
@@ -414,6 +416,17 @@ class Storage implements RunningStorage {
     await (await this.#mustHave(id)).convert(to);
     await this.#paths.scanQuarantine();
     this.#publish();
+  }
+
+  async withView<T>(id: ObjectId, work: (view: StorageView) => Promise<T>): Promise<T> {
+    return await (await this.#mustHave(id)).withView(work);
+  }
+
+  async replaceData(id: ObjectId, replacement: Replacement): Promise<KeptData> {
+    const kept = await (await this.#expected(id)).replaceData(replacement);
+    await this.#paths.scanQuarantine();
+    this.#publish();
+    return kept;
   }
 
   async #mustHave(id: string): Promise<ManagedStorage> {

@@ -39,6 +39,12 @@ export interface IncomingRequest {
   readonly messages: AsyncIterator<Uint8Array>;
 }
 
+/** Where the replaced data is kept: the label of a snapshot, or the name of quarantined data. Empty if there was none. */
+export interface KeptData {
+  readonly snapshot?: string;
+  readonly quarantined?: string;
+}
+
 /**
  * A replication method. The caller must hold the storage's lock, except for `serve` and `stop`. Methods update
  * `status.state` and save it.

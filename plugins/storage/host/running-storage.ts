@@ -2,6 +2,9 @@
 import type { ReplicationMethod } from '../../../crdt/facts/storage-fact.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { DesiredView, RunningPlugin, PluginKey } from '../../api.ts';
+import type { StorageView } from './backup-view.ts';
+import type { Replacement } from './replace-data.ts';
+import type { KeptData } from './replicator.ts';
 import type { ListedSnapshot } from './btrfs/replicator.ts';
 import type { Snapshot } from './btrfs/snapshots.ts';
 import { storageDriver, type StorageDriver } from '../../storage-api.ts';
@@ -36,4 +39,8 @@ export interface RunningStorage extends RunningPlugin, StorageDriver {
   rollBack(id: ObjectId, name: string): Promise<Snapshot>;
   /** On the primary: changes the replication method. The `progress` field of the status row shows the current step. */
   convert(id: ObjectId, to: ReplicationMethod): Promise<void>;
+  /** Runs `work` with a view of the storage's files on this host, which is the primary or a standby. One at a time. */
+  withView<T>(id: ObjectId, work: (view: StorageView) => Promise<T>): Promise<T>;
+  /** Replaces the data on the primary, or on any host of an uninitialized storage. Services under its lease restart. */
+  replaceData(id: ObjectId, replacement: Replacement): Promise<KeptData>;
 }

@@ -138,11 +138,9 @@ function assertMayRestore(
       "apply the project's file again, then restore using the storage's name",
     );
   const { name } = storage;
-  if (storage.driver !== 'sync')
-    refuse(`${name} is not replicated`, `move the files to ${storage.path} manually`);
   const world = leaseWorld(context, given);
   const holder = holderOfStorage(world, name);
-  const isElsewhere = holder?.host !== host.id;
+  const isElsewhere = storage.isExclusive && holder?.host !== host.id;
   const users = usersOf(node, storage);
   if (!isElsewhere && users.length === 0) return;
   const who = holder === null ? 'no host' : hostName(world, holder.host);
@@ -169,7 +167,7 @@ function assertMayRestore(
  * Returns the commands that stop these services and those that start them again. If the services make up a whole
  * Compose project, there is one command of each kind.
  */
-function stopStartCommands(
+export function stopStartCommands(
   node: NodeApi,
   project: string,
   users: readonly string[],
@@ -184,7 +182,7 @@ function stopStartCommands(
 }
 
 /** Returns the services that are running on the storage or could start at any time. */
-function usersOf(node: NodeApi, { name }: Storage): readonly string[] {
+export function usersOf(node: NodeApi, { name }: Storage): readonly string[] {
   const running = new Set(
     instanceRows(node, {}).flatMap(({ service, state }) => (state === 'running' ? [service] : [])),
   );

@@ -93,7 +93,7 @@ function beginPut(node: NodeApi, storage: Storage, host: HostView): LeafPut {
   return { object: storage.id, pointer: '/begin', value };
 }
 
-function assertMayInitialize(node: NodeApi, storage: Storage, host: HostView): void {
+export function assertMayInitialize(node: NodeApi, storage: Storage, host: HostView): void {
   const refuse = (reason: string, todo: string): never => {
     throw new ClusterError('CONFLICT', { reason, todo });
   };

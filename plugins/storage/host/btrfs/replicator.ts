@@ -1,7 +1,8 @@
 /** Implements replication with btrfs snapshots: promotion and demotion, and the operator's snapshot commands. */
 import { lstat, realpath } from 'node:fs/promises';
 import type { DirectoryIdentity } from '../directory-identity.ts';
-import type { IncomingRequest, Replicator, StorageParts } from '../replicator.ts';
+import { hasEntries } from '../files.ts';
+import type { IncomingRequest, KeptData, Replicator, StorageParts } from '../replicator.ts';
 import { rootsOf } from '../roots.ts';
 import type { Active } from '../storage-status.ts';
 import { promoted, type StorageState } from '../state.ts';
@@ -176,6 +177,24 @@ export class SnapshotReplicator implements Replicator {
       await this.#replaceLive(this.subvolumes.filesOf(name));
       return before;
     });
+  }
+
+  /** Makes a subvolume the live data, while no service uses it. The replaced data is kept. */
+  async replaceWith(source: string): Promise<KeptData> {
+    const { status, context } = this.#parts;
+    const hasData = await hasEntries(this.subvolumes.live);
+    if (status.state.role !== 'active') {
+      const kept = hasData
+        ? await this.subvolumes.setAside(this.subvolumes.live, 'replaced')
+        : null;
+      await this.subvolumes.replaceLive(source);
+      return kept === null ? {} : { quarantined: kept };
+    }
+    const time = new Date(context.clock.wallMs()).toISOString().replaceAll(/[-:]|\..*/g, '');
+    // Take a manual snapshot, because the other kinds are deleted when the disk fills up.
+    const kept = hasData ? await this.take('manual', `before-restore-${time}`) : null;
+    await this.#replaceLive(source);
+    return kept === null ? {} : { snapshot: kept.label };
   }
 
   async #replaceLive(source: string): Promise<void> {

@@ -6,6 +6,7 @@
  * - `live`: the writable data, bind-mounted at the path on the primary only.
  * - `next`: data that is about to replace `live`.
  * - `import`: files being copied from a plain directory, which the next attempt resumes.
+ * - `backup`: the snapshot that a running backup reads. `restore`: a backup that is being downloaded.
  * - `snapshots/NAME/files`: a read-only snapshot, named `NAME+partial` until it is complete.
  * - `aside-…`: quarantined data, linked from `.NAME.trellis`.
  */
@@ -32,6 +33,8 @@ export class Subvolumes {
   readonly live: string;
   readonly next: string;
   readonly imported: string;
+  readonly backup: string;
+  readonly restored: string;
   /** The btrfs image file that contains the subvolumes, or null if they are on a btrfs partition. */
   readonly pool: Pool | null;
   readonly #snapshots: string;
@@ -45,6 +48,8 @@ export class Subvolumes {
     this.live = join(directory, 'live');
     this.next = join(directory, 'next');
     this.imported = join(directory, 'import');
+    this.backup = join(directory, 'backup');
+    this.restored = join(directory, 'restore');
     this.#snapshots = join(directory, 'snapshots');
     this.#old = join(directory, 'old');
     this.#probe = join(directory, 'probe');
@@ -97,7 +102,7 @@ export class Subvolumes {
       await removeIfEmpty(this.live);
       if (await isSubvolume(this.next)) await rename(this.next, this.live);
     }
-    await deleteSubvolumes([this.next, this.#old, this.#probe]);
+    await deleteSubvolumes([this.next, this.#old, this.#probe, this.backup, this.restored]);
     for (const name of await readdir(this.#snapshots)) {
       if (name === `${durable}${partialSuffix}`) await this.commit(durable ?? '');
       else if (name.endsWith(partialSuffix) || !(await isSubvolume(this.filesOf(name))))
@@ -171,9 +176,11 @@ export class Subvolumes {
     await deleteSubvolumes([this.live]);
   }
 
-  /** Quarantines a writable snapshot of `source` until an operator discards it. */
-  async setAside(source: string, name: string): Promise<void> {
-    await snapshot(source, await this.#asides.addLink(this.directory, name), 'writable');
+  /** Quarantines a writable snapshot of `source` until an operator discards it, and resolves to its name. */
+  async setAside(source: string, name: string): Promise<string> {
+    const target = await this.#asides.addLink(this.directory, name);
+    await snapshot(source, target, 'writable');
+    return basename(target);
   }
 
   /** Rejects with NoRoomError if `bytes` of new data do not fit. */
@@ -223,6 +230,7 @@ export class Subvolumes {
           await this.setAside(this.filesOf(name), `snapshot-${label || `${epoch}-${version}`}`);
       await this.remove(await readdir(this.#snapshots));
     }
+    await deleteSubvolumes([this.backup, this.restored]);
     if (await this.hasLive()) return;
     await deleteSubvolumes([this.next, this.#old, this.#probe, this.imported]);
     await setFstabEntry(this.path, null);

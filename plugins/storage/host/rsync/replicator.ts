@@ -57,6 +57,11 @@ export class RsyncReplicator implements Replicator {
     return this.#primary.serve(incoming);
   }
 
+  /** On the primary: updates the staging copy, which pauses the services briefly, and keeps it unchanged during `work`. */
+  withStagingCopy<T>(work: () => Promise<T>): Promise<T> {
+    return this.#primary.staging.lend(this.#parts.status.state.version, work);
+  }
+
   async restore(quarantined: string): Promise<void> {
     const { status, layout } = this.#parts;
     await this.#primary.staging.drop();
