@@ -209,11 +209,30 @@ export interface Storage {
   /** The number of hourly and daily snapshots to keep. The defaults are 24 and 7. */
   readonly keepHourly?: number;
   readonly keepDaily?: number;
+  readonly backup?: BackupSettings;
   readonly isExclusive: boolean;
   readonly lease?: LeaseSettings;
   readonly placement: Service['placement'];
   /** The feature level that a host needs to use the storage. Omitted if every host can. */
   readonly needs?: number;
+}
+
+/** Where and when a storage is backed up. The defaults are in `kinds/backup.ts`. */
+export interface BackupSettings {
+  readonly repository: string;
+  readonly schedule?: string;
+  readonly timeZone?: string;
+  readonly keep?: Retention;
+}
+
+/** How many backups to keep, by the names of restic's `--keep-…` options. */
+export interface Retention {
+  readonly last?: number;
+  readonly hourly?: number;
+  readonly daily?: number;
+  readonly weekly?: number;
+  readonly monthly?: number;
+  readonly yearly?: number;
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Reads and exports the replication settings of a project's storage, which are in the top-level `x-trellis` of a
- * Compose file.
+ * Reads and exports the replication and backup settings of a project's storage, which are in the top-level `x-trellis`
+ * of a Compose file.
  */
 import { FieldReader } from '../file/field-reader.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
@@ -15,6 +15,7 @@ const fields = {
   interval: 'intervalMs',
   keepHourly: 'keepHourly',
   keepDaily: 'keepDaily',
+  backup: 'backup',
 } as const;
 
 export const replicationKeys = Object.keys(fields);

@@ -5,8 +5,9 @@ import type { FieldReader } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import type { HostId } from '../ids.ts';
 import type { LeafValue } from '../document/leaves.ts';
-import type { Storage, StorageInit } from '../objects.ts';
+import type { BackupSettings, Storage, StorageInit } from '../objects.ts';
 import { storagePathProblem } from '../storage-path.ts';
+import { backupForm } from './backup.ts';
 import type { Form, Kind, ObjectSpec } from './field.ts';
 import { flag, isText, isWhole, mark, nameOf, oneLeaf, oneOf, time, whole } from './forms.ts';
 import { leaseForm, type LeaseSpec } from './lease.ts';
@@ -18,7 +19,7 @@ type ReplicationField = 'replication' | 'intervalMs' | 'keepHourly' | 'keepDaily
 export interface StorageSpec
   extends
     ObjectSpec,
-    Partial<Pick<Storage, 'driver' | 'isExclusive' | 'begin' | ReplicationField>> {
+    Partial<Pick<Storage, 'driver' | 'isExclusive' | 'begin' | 'backup' | ReplicationField>> {
   readonly role: string;
   readonly path: string;
   readonly isShared?: boolean;
@@ -184,6 +185,18 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       form: whole({ min: 0, max: 90 }),
       level: 7,
       privilege: 'none',
+    },
+    backup: {
+      title: 'backup settings',
+      about: 'Backs the storage up to a repository on a schedule.',
+      example: '{ repository: offsite }',
+      form: backupForm,
+      level: 7,
+      change: 'nothing',
+      privilege: ({ repository }: BackupSettings, { path }: Partial<StorageSpec>) =>
+        typeof path === 'string' && needsAdmin(path)
+          ? [{ what: 'sends a system directory to a repository', item: repository }]
+          : [],
     },
     begin: {
       title: 'host with the initial files',

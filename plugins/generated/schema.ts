@@ -4,6 +4,7 @@ import firewall from '../firewall/schema.ts';
 import clones from '../clones/schema.ts';
 import reboots from '../reboots/schema.ts';
 import accounts from '../accounts/schema.ts';
+import backups from '../backups/schema.ts';
 
 export const pluginSchemas = [
   sites,
@@ -11,4 +12,5 @@ export const pluginSchemas = [
   clones,
   reboots,
   accounts,
+  backups,
 ] as const;

@@ -1,4 +1,4 @@
-/** The secrets that Trellis itself uses: credentials for image registries and for the DNS hook. */
+/** The secrets that Trellis itself uses: credentials for image registries, the DNS hook and backup repositories. */
 import { isRegistrySecret, parseRegistryLogin } from '../../crdt/containers/registries.ts';
 import { registrySecretNames } from '../../crdt/containers/registries.ts';
 import type { Secret } from '../../crdt/files/secrets.ts';
@@ -8,6 +8,11 @@ import type { EnvView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { rolesOfHost } from '../../daemon/plan/files/host-secrets.ts';
 import { previousVersionsOf } from '../../daemon/plan/rollout/rollout-records.ts';
+import {
+  repositoriesUsing,
+  repositorySecretError,
+  repositorySecretsOf,
+} from '../backups/service.ts';
 import { orderingBalancers, parseHookVariables } from '../sites/service.ts';
 import { usersBySecret } from './users.ts';
 import { isText } from './vault/entry.ts';
@@ -49,10 +54,11 @@ export function credentialsOfHost(
   );
   const dns = view.secrets.get(view.siteSettings?.acmeDnsSecret ?? '');
   const ofHook = dns !== undefined && orderingBalancers(inputs).has(host) ? [dns] : [];
-  return [...new Set(ofRegistries), ...ofHook];
+  const ofBackups = repositorySecretsOf(inputs, host).flatMap((one) => view.secrets.get(one) ?? []);
+  return [...new Set([...ofRegistries, ...ofHook, ...ofBackups])];
 }
 
-/** Returns the users of each credential: 'image NAME' for each image that hosts pull, or 'setting acme.dnsSecret'. */
+/** Returns the users of each credential: 'image NAME', 'repository NAME' or 'setting acme.dnsSecret'. */
 export function credentialUsers(
   view: EnvView,
   inputs: PlanInputs,
@@ -64,6 +70,8 @@ export function credentialUsers(
   for (const image of new Set(pulledImages(inputs).map((one) => one.image)))
     add(registrySecretOf(view, image)?.name, `image ${image}`);
   add(view.siteSettings?.acmeDnsSecret, 'setting acme.dnsSecret');
+  for (const { name, passwordSecret, credentialsSecret } of view.repositories.values())
+    for (const secret of [passwordSecret, credentialsSecret]) add(secret, `repository ${name}`);
   return users;
 }
 
@@ -74,6 +82,14 @@ export function refuseCredentialsInUse(
   isForced: boolean,
 ): void {
   const view = node.envView();
+  for (const secret of names) {
+    const [repository] = repositoriesUsing(view.repositories.values(), secret);
+    if (repository !== undefined)
+      throw new ClusterError('CONFLICT', {
+        reason: `secret ${secret} is used by repository ${repository.name}`,
+        todo: `run \`trellis repository rm ${repository.name}\` first`,
+      });
+  }
   const ofHook = view.siteSettings?.acmeDnsSecret;
   const users = credentialUsers(view, node.planInputs());
   const name = names.find((one) => users.has(one) && (!isForced || one === ofHook));
@@ -97,6 +113,10 @@ export function credentialError(
   if (name === view.siteSettings?.acmeDnsSecret) {
     const parsed = parseHookVariables(text);
     if ('fault' in parsed) return `secret ${name} is used by acme.dnsSecret, but ${parsed.fault}`;
+  }
+  for (const repository of repositoriesUsing(view.repositories.values(), name)) {
+    const reason = repositorySecretError(repository, name, text);
+    if (reason !== null) return reason;
   }
   if (!isRegistrySecret(name) || parseRegistryLogin(text) !== null) return null;
   // A Compose project that is named `registry` has such names too.

@@ -32,6 +32,8 @@ export function packageManager(dirs: readonly string[] = systemDirs): string | n
 
 export function packageOf(program: string, manager: string | null): string {
   if (program === 'nft') return 'nftables';
+  if (program === 'ssh' && manager === 'apt-get') return 'openssh-client';
+  if (program === 'ssh') return manager === 'pacman' ? 'openssh' : 'openssh-clients';
   if (program === 'btrfs') return 'btrfs-progs';
   if (program === 'dockerd') return engines[manager ?? ''] ?? 'docker';
   if (program === 'ip' || program === 'bridge')

@@ -100,6 +100,7 @@ const laterLists = Object.keys({
   secrets: true,
   accounts: true,
   lacking: true,
+  repositories: true,
 } satisfies Record<LaterList, true>) as readonly LaterList[];
 
 /** Hashes the part of a plan's inputs that operators control, such as services, roles and images. */

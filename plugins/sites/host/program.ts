@@ -1,10 +1,9 @@
 /** Detects the haproxy binary and its version, and installs it from the distribution's packages. */
-import { existsSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { delimiter, join } from 'node:path';
 import { PluginError, type PluginContext } from '../../api.ts';
-import { launch } from '../../shared/launcher.ts';
-import { installCommand, packageManager } from '../../shared/packages.ts';
+import { canInstall, installPackage, programPath } from '../../shared/install-package.ts';
+import { installCommand } from '../../shared/packages.ts';
 import { mustRunTool, runTool } from '../../shared/tools.ts';
 import type { HostProperties } from './config.ts';
 import { hasSystemd } from './process.ts';
@@ -15,24 +14,13 @@ export interface Program extends Pick<HostProperties, 'release' | 'user'> {
 }
 
 const releaseMin = 204;
-const installMsMax = 600_000;
 const nobody = { uid: 65_534, gid: 65_534 };
-
-const apt = ['env', 'DEBIAN_FRONTEND=noninteractive', 'apt-get', '-o', 'DPkg::Lock::Timeout=120'];
-const installs: Readonly<Record<string, readonly string[]>> = {
-  'apt-get': [...apt, 'install', '-y', '-qq', '--no-install-recommends', 'haproxy'],
-  dnf: ['dnf', 'install', '-y', '-q', 'haproxy'],
-  yum: ['yum', 'install', '-y', '-q', 'haproxy'],
-  zypper: ['zypper', '--non-interactive', 'install', 'haproxy'],
-  pacman: ['pacman', '-S', '--noconfirm', '--needed', 'haproxy'],
-};
 
 let known: Program | null = null;
 
 /** Returns a fingerprint of the haproxy binary, or null if it is not installed. */
 export function programStamp(): string | null {
-  const dirs = (process.env['PATH'] ?? '').split(delimiter).filter((dir) => dir !== '');
-  const file = dirs.map((dir) => join(dir, 'haproxy')).find((one) => existsSync(one));
+  const file = programPath('haproxy');
   return file === undefined ? null : `${file} ${statSync(file).ino} ${statSync(file).mtimeMs}`;
 }
 
@@ -60,31 +48,17 @@ async function userOf(): Promise<Program['user']> {
   return uid === undefined ? nobody : { uid: Number(uid), gid: Number(gid) };
 }
 
-/**
- * Installs haproxy and disables the distribution's own unit, which is not wanted. It cannot be aborted, because that
- * would leave the package manager in an inconsistent state.
- */
+/** Installs haproxy and disables the distribution's own unit, which is not wanted. */
 async function installProgram(): Promise<void> {
-  const manager = packageManager() ?? '';
-  const command = process.getuid?.() === 0 ? installs[manager] : undefined;
   const how = `install it with: ${installCommand(['haproxy'])}`;
-  if (command === undefined)
+  if (!canInstall())
     throw balancerError('haproxy is needed to serve sites but is not installed', how);
-  const run = ([program = '', ...args]: readonly string[]) =>
-    launch(program, args, { timeoutMs: installMsMax, charsMax: 1 << 20 });
-  let ended = await run(command);
-  // The package lists may be missing or outdated on a new or long-idle host, so update them and retry.
-  if (ended.code !== 0 && manager === 'apt-get') {
-    await run([...apt, 'update', '-qq']);
-    ended = await run(command);
-  }
-  if (ended.code !== 0 || programStamp() === null) {
-    const lastLine = ended.stderr.trim().split('\n').at(-1)?.slice(0, 200) ?? '';
+  const lastLine = await installPackage('haproxy');
+  if (lastLine !== null)
     throw balancerError(
       `failed to install haproxy, which is needed to serve sites: ${lastLine}`,
       how,
     );
-  }
   if (hasSystemd()) await runTool('systemctl', ['disable', '--quiet', '--now', 'haproxy.service']);
 }
 

@@ -1,0 +1,74 @@
+/** The responses of the `repository` and `backup` commands. Times are in ISO 8601 format. */
+import type { Retention } from '../../crdt/objects.ts';
+
+export interface BackupRow {
+  /** The first 8 digits of the restic snapshot's ID. */
+  readonly id: string;
+  readonly repository: string;
+  /** Null for a backup of the cluster itself. */
+  readonly storage: string | null;
+  readonly at: string;
+  /** The ID of the cluster that made the backup. */
+  readonly cluster: string;
+  readonly env: string;
+  /** Whether this environment of this cluster made the backup. */
+  readonly isOwn: boolean;
+  /** The owner and mode of the storage's directory, as UID:GID:MODE, or null if they were not recorded. */
+  readonly root: string | null;
+}
+
+export interface BackupList {
+  /** Newest first. */
+  readonly backups: readonly BackupRow[];
+  /** The repositories that could not be read. */
+  readonly unreadable: readonly { readonly repository: string; readonly reason: string }[];
+}
+
+export interface BackupResult {
+  readonly storage: string;
+  readonly repository: string;
+  readonly id: string;
+  readonly host: string;
+  /** What restic read. Only `live` can change during the backup. */
+  readonly source: 'snapshot' | 'replica' | 'copy' | 'live';
+  readonly files: number;
+  readonly bytes: number;
+  readonly addedBytes: number;
+  /** The number of older backups that the retention removed. */
+  readonly expired: number;
+  readonly warnings: readonly string[];
+}
+
+export interface CheckResult {
+  readonly repository: string;
+  readonly host: string;
+  /** The share of the data that was read back. */
+  readonly readPercent: number;
+}
+
+/** The state of something that runs on a schedule. */
+export interface TaskStatus {
+  readonly state: 'ok' | 'new' | 'running' | 'failed' | 'overdue';
+  readonly lastGoodAt: string | null;
+  /** Why the last attempt failed. */
+  readonly error: string | null;
+}
+
+export interface StorageStatus extends TaskStatus {
+  readonly storage: string;
+  readonly repository: string;
+  readonly schedule: string;
+  readonly keep: Retention;
+  readonly nextAt: string | null;
+}
+
+export interface RepositoryRow {
+  readonly name: string;
+  readonly url: string;
+  readonly secrets: readonly string[];
+  readonly hasCluster: boolean;
+  /** The storage that is backed up to it. */
+  readonly storage: readonly string[];
+  readonly check: TaskStatus;
+  readonly source: string;
+}

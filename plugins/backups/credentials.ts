@@ -1,0 +1,33 @@
+/** Turns the values of a repository's secrets into restic's environment. No error quotes a value. */
+import type { Location } from './schema/location.ts';
+
+type Parsed = { readonly env: Readonly<Record<string, string>> } | { readonly fault: string };
+
+/** Without both of these, restic would look for credentials in files and at the cloud's metadata address. */
+const required = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'];
+/** restic runs as root, and any operator can change a secret, so no other variable is passed on. */
+const allowed = [...required, 'AWS_SESSION_TOKEN', 'AWS_DEFAULT_REGION'];
+
+export function parsePassword(text: string): Parsed {
+  return /^[^\0\n\uFFFD]+$/.test(text)
+    ? { env: { RESTIC_PASSWORD: text } }
+    : { fault: 'it must be one line of text' };
+}
+
+export function parseCredentials(kind: Location['kind'], text: string): Parsed {
+  if (kind === 'directory') return { env: {} };
+  if (kind === 'sftp')
+    return /^-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(text.trim())
+      ? { env: {} }
+      : { fault: 'it must be an SSH private key without a passphrase' };
+  const env: Record<string, string> = {};
+  for (const [index, line] of text.split('\n').entries()) {
+    if (/^\s*(#|$)/.test(line)) continue;
+    const [, name = '', value = ''] = /^(?:export +)?(\w+)=([^\0]*)$/.exec(line.trim()) ?? [];
+    if (!allowed.includes(name))
+      return { fault: `line ${index + 1} must be KEY=value for one of ${allowed.join(', ')}` };
+    env[name] = value.replace(/^(["'])(.*)\1$/, '$2');
+  }
+  const missing = required.find((name) => (env[name] ?? '') === '');
+  return missing === undefined ? { env } : { fault: `it must set ${missing}` };
+}

@@ -1,0 +1,125 @@
+/** Prepares what restic needs on this host: the programs, a clean environment, and the files for SSH. */
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { SecretSource } from '../secrets-api.ts';
+import { canInstall, installPackage, programPath } from '../shared/install-package.ts';
+import { Masker } from '../shared/masker.ts';
+import { installCommand } from '../shared/packages.ts';
+import { parseCredentials, parsePassword } from './credentials.ts';
+import { failure } from './restic-errors.ts';
+import type { RepositorySpec } from './schema/kind.ts';
+import { parseLocation, type Location } from './schema/location.ts';
+
+export interface ResticHost {
+  readonly secrets: Pick<SecretSource, 'credential'>;
+  /** A private directory in memory. */
+  readonly runDir: string;
+  /** A private directory on disk, for restic's cache and the known SSH host keys. */
+  readonly stateDir: string;
+}
+
+export interface Setup {
+  readonly args: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+  readonly masker: Masker;
+}
+
+/** Installations run one after another. */
+let installing: Promise<unknown> = Promise.resolve();
+
+async function requireProgram(program: string, progress: (text: string) => void): Promise<void> {
+  if (programPath(program) !== undefined) return;
+  const todo = `install it with: ${installCommand([program])}`;
+  if (!canInstall())
+    throw failure('other', `${program} is needed for backups but is not installed`, todo);
+  progress(`installing ${program}`);
+  const done = installing.then(() => installPackage(program));
+  installing = done;
+  const line = await done;
+  if (line !== null)
+    throw failure('other', `failed to install ${program}, which backups need: ${line}`, todo);
+}
+
+function valueOf({ secrets }: ResticHost, repository: string, secret: string): string {
+  const found = secrets.credential(secret);
+  const what = `secret ${secret} of repository ${repository}`;
+  if (found === null)
+    throw failure('other', `${what} has no value`, `run \`trellis secret put ${secret}\``);
+  if (found.text !== null) return found.text;
+  throw failure(
+    'secret',
+    `this host does not have ${what}`,
+    found.isNeeded
+      ? 'run `trellis secret vault`'
+      : `check \`trellis secret vault\`, or set \`backup.repository\` to ${repository} for a storage on this host`,
+  );
+}
+
+/** `dir` is an empty private directory, which the caller removes afterward. */
+export async function prepare(
+  host: ResticHost,
+  repository: RepositorySpec,
+  dir: string,
+  progress: (text: string) => void,
+): Promise<Setup> {
+  const { name, url, passwordSecret, credentialsSecret } = repository;
+  const location = parseLocation(url) as Location;
+  const password = valueOf(host, name, passwordSecret);
+  const credentials = credentialsSecret === undefined ? '' : valueOf(host, name, credentialsSecret);
+  const envOf = (parsed: ReturnType<typeof parsePassword>, secret = 'NAME') => {
+    if ('env' in parsed) return parsed.env;
+    const reason = `repository ${name} cannot use secret ${secret}: ${parsed.fault}`;
+    throw failure('other', reason, `run \`trellis secret put ${secret}\``);
+  };
+  const secrets = {
+    ...envOf(parsePassword(password), passwordSecret),
+    ...envOf(parseCredentials(location.kind, credentials), credentialsSecret),
+  };
+  await requireProgram('restic', progress);
+  if (location.kind === 'sftp') await requireProgram('ssh', progress);
+  await mkdir(host.stateDir, { recursive: true, mode: 0o700 });
+  const { AWS_DEFAULT_REGION: _region, ...hidden } = secrets;
+  return {
+    args:
+      location.kind === 'sftp' ? await sshArgs(host, repository, location, dir, credentials) : [],
+    env: {
+      ...secrets,
+      PATH: process.env['PATH'] ?? '',
+      HOME: dir,
+      RESTIC_REPOSITORY: url,
+      RESTIC_CACHE_DIR: join(host.stateDir, 'cache'),
+      RESTIC_PROGRESS_FPS: '0.5',
+    },
+    masker: new Masker([...Object.values(hidden), credentials]),
+  };
+}
+
+/** Writes a complete SSH configuration, so that root's own keys, agent and settings play no part. */
+async function sshArgs(
+  { stateDir }: ResticHost,
+  { hostKey }: RepositorySpec,
+  { user, host, port }: Extract<Location, { kind: 'sftp' }>,
+  dir: string,
+  key: string,
+): Promise<readonly string[]> {
+  const knownHosts = join(hostKey === undefined ? stateDir : dir, 'known_hosts');
+  const quoted = (path: string): string => JSON.stringify(path.replaceAll('%', '%%'));
+  const config = [
+    `HostName ${host}`,
+    `Port ${port}`,
+    `User ${user}`,
+    `IdentityFile ${quoted(join(dir, 'key'))}`,
+    `UserKnownHostsFile ${quoted(knownHosts)}`,
+    `StrictHostKeyChecking ${hostKey === undefined ? 'accept-new' : 'yes'}`,
+    'GlobalKnownHostsFile /dev/null',
+    'IdentitiesOnly yes',
+    'BatchMode yes',
+    'LogLevel ERROR',
+    'ConnectTimeout 20',
+    'ServerAliveInterval 30',
+  ];
+  if (hostKey !== undefined) await writeFile(knownHosts, `* ${hostKey}\n`);
+  await writeFile(join(dir, 'key'), `${key.trim().replaceAll('\r', '')}\n`, { mode: 0o600 });
+  await writeFile(join(dir, 'config'), `${config.join('\n')}\n`);
+  return ['-o', `sftp.command=ssh -F '${join(dir, 'config')}' repository -s sftp`];
+}

@@ -1,0 +1,138 @@
+/** Runs restic for one repository. Failures are ClusterErrors that say what to do next; see `restic-errors.ts`. */
+import { spawn } from 'node:child_process';
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as pause } from 'node:timers/promises';
+import { problemIn, resticError } from './restic-errors.ts';
+import { prepare, type ResticHost, type Setup } from './restic-setup.ts';
+import type { RepositorySpec } from './schema/kind.ts';
+
+export interface ResticOptions {
+  /** Stops restic, and makes the call reject with the signal's reason. There is no other timeout. */
+  readonly signal: AbortSignal;
+  readonly progress?: (text: string) => void;
+  /** The working directory. restic sees it as `as`, a name that stays the same even if the directory changes. */
+  readonly cwd?: { readonly path: string; readonly as: string };
+  readonly input?: Uint8Array;
+  /** Receives each line of stdout, which is then not collected. */
+  readonly onLine?: (line: string) => void;
+  /** How long to wait for another process to unlock the repository. Defaults to 30 minutes. */
+  readonly lockWaitMs?: number;
+}
+
+interface Result {
+  readonly code: number | null;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+const lockWaitMsDefault = 31 * 60_000;
+const killAfterMs = 3_000;
+const stderrCharsMax = 64 << 10;
+/** `restic backup` made a snapshot, but could not read every file. */
+export const incompleteCode = 3;
+
+export class Restic {
+  readonly repository: RepositorySpec;
+  readonly #host: ResticHost;
+
+  constructor(host: ResticHost, repository: RepositorySpec) {
+    this.#host = host;
+    this.repository = repository;
+  }
+
+  /** Runs a restic command, such as `['restore', ID, '--target', DIR]`, and returns its stdout. */
+  async run(args: readonly string[], options: ResticOptions): Promise<string> {
+    return (await this.runAllowing([], args, options)).stdout;
+  }
+
+  /** Like `run`, but also accepts the given exit codes. */
+  async runAllowing(
+    codes: readonly number[],
+    args: readonly string[],
+    options: ResticOptions,
+  ): Promise<Result> {
+    const { runDir } = this.#host;
+    await mkdir(runDir, { recursive: true, mode: 0o700 });
+    const dir = await mkdtemp(join(runDir, 'restic-'));
+    try {
+      const setup = await prepare(this.#host, this.repository, dir, options.progress ?? (() => {}));
+      const result = await runUnlocked(await withAlias(setup, runDir, options), args, options);
+      if (result.code === 0 || codes.includes(result.code ?? 0)) return result;
+      throw resticError(this.repository, args[0] ?? '', result.stderr);
+    } finally {
+      await rm(dir, { recursive: true, force: true });
+    }
+  }
+}
+
+/**
+ * restic compares files with the last snapshot of the same path, and takes the path from PWD. With a link of a fixed
+ * name, it reads only the changed files of each new btrfs snapshot.
+ */
+async function withAlias(setup: Setup, runDir: string, { cwd }: ResticOptions): Promise<Setup> {
+  if (cwd === undefined) return setup;
+  const link = join(runDir, cwd.as);
+  await mkdir(dirname(link), { recursive: true });
+  await rm(link, { force: true });
+  await symlink(cwd.path, link);
+  return { ...setup, env: { ...setup.env, PWD: link } };
+}
+
+/** Retries while the repository is locked. `restic unlock` removes only the locks of processes that are gone. */
+async function runUnlocked(
+  setup: Setup,
+  args: readonly string[],
+  options: ResticOptions,
+): Promise<Result> {
+  const { signal, progress, lockWaitMs = lockWaitMsDefault } = options;
+  const endMs = performance.now() + lockWaitMs;
+  for (let attempt = 0; ; attempt++) {
+    const result = await runOnce(setup, args, options);
+    const isLocked = result.code !== 0 && problemIn(result.stderr) === 'locked';
+    if (!isLocked || (attempt > 0 && performance.now() >= endMs)) return result;
+    if (attempt === 1) progress?.('waiting for another restic process to unlock the repository');
+    // Random delays keep hosts that started together from blocking each other again.
+    await pause(Math.min(attempt, 15) * 2_000 * Math.random(), undefined, { signal });
+    await runOnce(setup, ['unlock'], { signal });
+  }
+}
+
+async function runOnce(
+  setup: Setup,
+  args: readonly string[],
+  { signal, cwd, input, onLine }: ResticOptions,
+): Promise<Result> {
+  signal.throwIfAborted();
+  const child = spawn('restic', [...setup.args, ...args], {
+    env: setup.env,
+    cwd: cwd?.path ?? '/',
+  });
+  let [stdout, stderr] = ['', ''];
+  let timer: NodeJS.Timeout | undefined;
+  // SIGINT lets restic remove its lock.
+  const stop = (): void => {
+    child.kill('SIGINT');
+    timer ??= setTimeout(() => child.kill('SIGKILL'), killAfterMs);
+  };
+  signal.addEventListener('abort', stop);
+  const note = (error: Error): void => void (stderr = `${error.message}\n${stderr}`);
+  // Otherwise restic would inherit the daemon's protection from the out-of-memory killer.
+  if (child.pid !== undefined) writeFile(`/proc/${child.pid}/oom_score_adj`, '500').catch(note);
+  child.stdin.on('error', note).end(input);
+  createInterface(child.stdout).on('line', onLine ?? ((line) => (stdout += `${line}\n`)));
+  createInterface(child.stderr).on('line', (line) => {
+    stderr = `${stderr}${line}\n`.slice(-stderrCharsMax);
+    // restic would go on retrying for minutes.
+    if (timer === undefined && problemIn(line) === 'full') stop();
+  });
+  const [code, killedBy] = await new Promise<[number | null, string | null]>((resolve) =>
+    child.on('error', note).on('close', (...ended) => resolve(ended)),
+  );
+  clearTimeout(timer);
+  signal.removeEventListener('abort', stop);
+  signal.throwIfAborted();
+  if (killedBy !== null) stderr += `Fatal: restic was killed by ${killedBy}\n`;
+  return { code, stdout, stderr: setup.masker.mask(stderr) };
+}

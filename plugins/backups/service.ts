@@ -1,0 +1,53 @@
+/** What the backups plugin offers to other plugins and to `restore/`. */
+import type { HostId } from '../../crdt/ids.ts';
+import type { PlanInputs } from '../../crdt/plan.ts';
+import type { PluginKey } from '../api.ts';
+import { parseCredentials, parsePassword } from './credentials.ts';
+import type { Restic } from './restic.ts';
+import { secretsOf, type RepositorySpec } from './schema/kind.ts';
+import { parseLocation, type Location } from './schema/location.ts';
+
+export const backupsKey: PluginKey<Backups> = 'backup-repositories';
+
+export interface Backups {
+  /** Returns restic for a repository of the committed plan. Rejects with NOT_FOUND. */
+  open(repository: string): Promise<Restic>;
+  /**
+   * Stores the cluster's backup in each repository that has `cluster: true`, and removes old ones of this cluster. Call
+   * it on a vault host, which has every secret. It never rejects: `error` says why a repository did not get the backup.
+   */
+  storeClusterBackup(
+    file: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<readonly { readonly repository: string; readonly error: string | null }[]>;
+}
+
+/** Names the secrets of the repositories that the storage of a host's roles is backed up to. */
+export function repositorySecretsOf(inputs: PlanInputs, host: HostId): readonly string[] {
+  const { repositories = [], storage = [], hosts } = inputs;
+  if (repositories.length === 0) return [];
+  const roles = hosts.find(({ id }) => id === host)?.roles ?? [];
+  const used = new Set(
+    storage.map(({ role, backup }) => roles.includes(role) && backup?.repository),
+  );
+  return repositories.filter(({ name }) => used.has(name)).flatMap(secretsOf);
+}
+
+/** Returns the repositories that use a secret. */
+export function repositoriesUsing(
+  repositories: Iterable<RepositorySpec>,
+  secret: string,
+): readonly RepositorySpec[] {
+  return [...repositories].filter((one) => secretsOf(one).includes(secret));
+}
+
+/** Returns why a value does not suit a repository that uses the secret, or null. */
+export function repositorySecretError(
+  { name, url, passwordSecret }: RepositorySpec,
+  secret: string,
+  text: string,
+): string | null {
+  const { kind } = parseLocation(url) as Location;
+  const parsed = secret === passwordSecret ? parsePassword(text) : parseCredentials(kind, text);
+  return 'env' in parsed ? null : `repository ${name} uses secret ${secret}, so ${parsed.fault}`;
+}
