@@ -10,6 +10,7 @@ import { storageKey, type RunningStorage } from './host/running-storage.ts';
 
 export type { StorageView } from './host/backup-view.ts';
 export type { KeptData } from './host/replicator.ts';
+export { bytesIn } from './host/files.ts';
 export { assertMayInitialize } from './operations/storage.ts';
 export { stopStartCommands, usersOf } from './operations/storage-quarantine.ts';
 

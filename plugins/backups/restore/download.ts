@@ -1,0 +1,89 @@
+/** Downloads a backup on the host that receives it, and has the storage plugin swap it in. */
+import { chmod, chown } from 'node:fs/promises';
+import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
+import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { findStorage } from '../../../daemon/operations/data/replicas.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { formatBytes } from '../../shared/sizes.ts';
+import { bytesIn, storageDataKey, type KeptData } from '../../storage/service.ts';
+import { backupsKey } from '../service.ts';
+import type { restoreCommands } from './commands.ts';
+import { assertReplaceable } from './target.ts';
+
+const progressIntervalMs = 2_000;
+
+export async function download(
+  context: OperationContext,
+  tools: HostTools,
+  given: ParamsOf<(typeof restoreCommands)['backup download']>,
+): Promise<KeptData> {
+  const node = nodeOf(context, given);
+  const storage = findStorage(node, given.name);
+  const { signal, progress } = context;
+  if (needsAdmin(storage.path) && context.isAdmin !== true)
+    throw new ClusterError('CONFLICT', {
+      reason: `only an admin may restore to the system directory ${storage.path}`,
+      todo: 'ask an admin, or restore to a new storage with --as',
+    });
+  assertReplaceable(node, storage);
+  const restic = await tools.plugin(backupsKey).open(given.repository);
+  const stats = await restic.run(['stats', '--no-lock', '--json', given.id], { signal, progress });
+  const { total_size: bytes } = JSON.parse(stats) as { total_size: number };
+  const fill = async (directory: string, stop: AbortSignal): Promise<void> => {
+    progress(`downloading backup ${given.id} (${formatBytes(bytes)})`);
+    using _reports = reportProgress(context, directory, bytes);
+    // Without a lock, a full or read-only repository works too. If a prune removes needed data, restic fails.
+    const args = ['restore', '--no-lock', given.id, '--target', directory];
+    await restic.run(args, { signal: stop, progress });
+    if (given.root === undefined) return;
+    // restic does not store the owner and mode of the top directory.
+    const [uid, gid, mode = ''] = given.root.split(':');
+    await chown(directory, Number(uid), Number(gid));
+    await chmod(directory, Number.parseInt(mode, 8));
+  };
+  let isSwapping = false;
+  const beforeSwap = (): void => {
+    assertReplaceable(node, findStorage(node, given.name));
+    progress(`replacing the data of ${storage.name}`);
+    isSwapping = true;
+  };
+  try {
+    const replacement = { bytes, signal, fill, beforeSwap };
+    return await tools.plugin(storageDataKey).replaceData(storage.id, replacement);
+  } catch (error) {
+    if (error instanceof ClusterError) throw error;
+    const reason = `cannot restore ${storage.name}: ${reasonOf(error)}`;
+    const todo = isSwapping
+      ? 'check the storage with `trellis storage ls`'
+      : 'its data is unchanged; fix the problem and run the command again';
+    throw new ClusterError('CONFLICT', { reason, todo }, error);
+  }
+}
+
+/** Measures the directory, because `restic restore` reports no progress before version 0.16. */
+function reportProgress(context: OperationContext, directory: string, total: number): Disposable {
+  const { clock, log } = context;
+  let isDone = false;
+  const report = async (): Promise<void> => {
+    const startedMs = clock.monotonicMs();
+    try {
+      const bytes = Math.min(total, await bytesIn(directory));
+      if (!isDone) context.progress(`downloaded ${formatBytes(bytes)} of ${formatBytes(total)}`);
+    } catch (error) {
+      log.debug('backup.restore-not-measured', { reason: reasonOf(error) });
+    }
+    // Measuring many files is slow, so spend at most 5% of the time on it.
+    const waitMs = Math.max(progressIntervalMs, 20 * (clock.monotonicMs() - startedMs));
+    if (!isDone) timer = clock.setTimer(waitMs, () => void report());
+  };
+  let timer = clock.setTimer(progressIntervalMs, () => void report());
+  return {
+    [Symbol.dispose]: () => {
+      isDone = true;
+      timer.cancel();
+    },
+  };
+}

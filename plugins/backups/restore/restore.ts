@@ -1,0 +1,114 @@
+/** `trellis backup restore`: finds the backup and the host, and creates and initializes the storage if necessary. */
+import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { objectToLeaves } from '../../../crdt/kinds/object.ts';
+import { listed } from '../../../crdt/listed.ts';
+import type { Storage } from '../../../crdt/objects.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { servicesOn } from '../../../daemon/operations/data/replicas.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
+import { stopStartCommands, usersOf, type KeptData } from '../../storage/service.ts';
+import type { BackupList, BackupRow } from '../answers.ts';
+import { chooseBackup, formatTime } from './choose.ts';
+import type { RestoreAnswer, restoreCommands } from './commands.ts';
+import { findTarget, newStorage, type Target } from './target.ts';
+
+export async function restore(
+  context: OperationContext,
+  given: ParamsOf<(typeof restoreCommands)['backup restore']>,
+): Promise<RestoreAnswer> {
+  const node = nodeOf(context, given);
+  const name = given.as ?? given.name;
+  const here = (group: string, command: string, params: object): Promise<unknown> =>
+    context.remote(node.self.host, { group, command, params });
+  const known = node.envView().storage.get(name);
+  const isNew = known === undefined;
+  if (isNew && given.as === undefined)
+    throw new ClusterError('CONFLICT', {
+      reason: `storage ${name} does not exist`,
+      todo: `check the name with \`trellis backup ls\`, and add \`--as ${name}\` to create it`,
+    });
+  const spec = isNew ? newStorage(node, name, given) : null;
+  const storage = known ?? ({ ...spec, id: objectIds(context, node)('storage', name) } as Storage);
+  const target = findTarget(node, storage, given.on);
+  const list = await here('backup', 'ls', { storage: given.name, repository: given.repository });
+  const backup = chooseBackup(list as BackupList, given.name, given.from);
+  const { host } = target;
+  const answer = { name, host: host.name, path: storage.path, backup, isNew };
+  if (given.dryRun) {
+    const plan = planOf(node, storage, { ...target, isNew }, backup);
+    return { ...answer, undo: [], discard: null, plan };
+  }
+  if (spec !== null) {
+    const object = storage.id;
+    const puts = [
+      ...[...objectToLeaves('storage', spec)].map(([pointer, value]) => ({
+        object,
+        pointer,
+        value,
+      })),
+      { object: 'names', pointer: pointerOf('storage', name), value: object },
+    ];
+    const message = `create storage ${name} for backup ${backup.id}`;
+    await editAndPlan(context, { wait: true, timeoutMs: 120_000 }, { message, puts });
+  }
+  const params = {
+    name,
+    repository: backup.repository,
+    id: backup.id,
+    root: backup.root ?? undefined,
+  };
+  const kept = await runOn(context, host, { group: 'backup', command: 'download', params });
+  if (target.isInitial) await here('storage', 'begin', { name, on: host.id });
+  return { ...answer, ...undoOf(node, storage, host.name, kept as KeptData) };
+}
+
+function planOf(
+  node: NodeApi,
+  storage: Storage,
+  { host, isInitial, isNew }: Target & { readonly isNew: boolean },
+  backup: BackupRow,
+): readonly string[] {
+  const { name, path } = storage;
+  const origin = backup.isOwn
+    ? ''
+    : `, made by cluster ${backup.cluster.slice(0, 8)}/${backup.env}`;
+  const what = `backup ${backup.id} of ${backup.storage} (${formatTime(backup)}${origin})`;
+  const services = listed(servicesOn(node, storage));
+  if (isInitial)
+    return [
+      `${isNew ? 'create' : 'initialize'} storage ${name} in ${path} on ${host.name} with ${what}`,
+      ...(services === '' ? [] : [`start ${services}`]),
+    ];
+  return [
+    `replace the data of ${name} on ${host.name} with ${what}`,
+    'keep the current data, so that the restore can be undone',
+    ...(services === '' || !storage.isExclusive ? [] : [`restart ${services} after the download`]),
+  ];
+}
+
+function undoOf(
+  node: NodeApi,
+  storage: Storage,
+  host: string,
+  { snapshot, quarantined }: KeptData,
+): Pick<RestoreAnswer, 'undo' | 'discard'> {
+  const { name } = storage;
+  if (snapshot !== undefined)
+    return {
+      undo: [`trellis storage rollback ${name} --to ${snapshot}`],
+      discard: `trellis storage snapshot ${name} --rm ${snapshot}`,
+    };
+  if (quarantined === undefined) return { undo: [], discard: null };
+  const [stops, starts] = stopStartCommands(node, name, usersOf(node, storage));
+  const which = `${name} ${quarantined} --host ${host}`;
+  return {
+    undo: [...stops, `trellis storage restore ${which}`, ...starts],
+    discard: `trellis storage discard ${which}`,
+  };
+}

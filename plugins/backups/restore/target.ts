@@ -1,0 +1,104 @@
+/** Decides which storage and host receive a backup. */
+import { projectsDir } from '../../../crdt/compose/project-name.ts';
+import { commandSource } from '../../../crdt/kinds/object.ts';
+import type { StorageSpec } from '../../../crdt/kinds/storage.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import type { Storage } from '../../../crdt/objects.ts';
+import { awaitingRestore, isAwaitingRestore } from '../../../crdt/restored-storage.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { findHost } from '../../../daemon/operations/find-host.ts';
+import {
+  assertMayInitialize,
+  primariesOf,
+  stopStartCommands,
+  usersOf,
+} from '../../storage/service.ts';
+
+export interface Target {
+  readonly host: HostView;
+  /** True if the storage has no primary, and is initialized on the host after the download. */
+  readonly isInitial: boolean;
+}
+
+function refuse(reason: string, todo: string): never {
+  throw new ClusterError('CONFLICT', { reason, todo });
+}
+
+/** Defines a storage that waits for its data, so that no service starts on it after a failed restore. */
+export function newStorage(
+  node: NodeApi,
+  name: string,
+  given: { readonly name: string; readonly role?: string | undefined },
+): StorageSpec {
+  const { storage, roles } = node.envView();
+  const source = storage.get(given.name);
+  const role = given.role ?? source?.role ?? (roles.size === 1 ? [...roles.keys()][0] : undefined);
+  if (role === undefined) refuse(`the new storage ${name} needs a role`, 'name one with --role');
+  if (!roles.has(role))
+    throw new ClusterError('NOT_FOUND', { kind: 'role', name: role, list: 'trellis role ls' });
+  const { driver = 'sync', isExclusive = true, replication } = source ?? {};
+  const path = `${projectsDir}/${name}`;
+  const other = [...storage.values()].find((one) => one.path === path);
+  if (other !== undefined) refuse(`storage ${other.name} uses ${path}`, 'choose another name');
+  const begin = awaitingRestore;
+  return {
+    name,
+    source: commandSource,
+    role,
+    path,
+    driver,
+    isExclusive,
+    begin,
+    ...(replication && { replication }),
+  };
+}
+
+export function findTarget(node: NodeApi, storage: Storage, on: string | undefined): Target {
+  const named = on === undefined ? undefined : findHost(node, on);
+  const { name } = storage;
+  assertReplaceable(node, storage);
+  const primaries = primariesOf(node, storage);
+  const names = primaries.map((one) => one.name).join(' and ');
+  if (primaries.length > 0) {
+    const [host, other] = primaries.filter(({ id }) => named === undefined || id === named.id);
+    if (host === undefined || other !== undefined)
+      refuse(`the data of ${name} is on ${names}`, 'name the host that has it with --on');
+    return { host, isInitial: false };
+  }
+  if (named === undefined && !isAwaitingRestore(storage))
+    refuse(
+      `storage ${name} is not active on any online host`,
+      'see `trellis storage ls`; if its host is gone, choose another one with --on',
+    );
+  const host = named ?? initialHost(node, storage.role);
+  assertMayInitialize(node, storage, host);
+  return { host, isInitial: true };
+}
+
+/** Returns an online host of the role, preferably this one. */
+function initialHost(node: NodeApi, role: string): HostView {
+  const hosts = envMembers(node).filter(
+    (one) => one.roles.includes(role) && one.liveness === 'alive',
+  );
+  const host = hosts.find(({ id }) => id === node.self.host) ?? hosts[0];
+  return (
+    host ??
+    refuse(`no online host has role ${role}`, `run \`trellis role add ${role} --host HOST\``)
+  );
+}
+
+/** Trellis can stop and start the services of a storage only through its lease. */
+export function assertReplaceable(node: NodeApi, storage: Storage): void {
+  const { name } = storage;
+  if (storage.isShared === true)
+    refuse(`shared storage ${name} cannot be restored in place`, 'use --as, and copy the files');
+  if (storage.isExclusive || isAwaitingRestore(storage)) return;
+  const [stops, starts] = stopStartCommands(node, name, usersOf(node, storage));
+  if (stops.length > 0)
+    refuse(
+      `${name} is in use and not exclusive, so its services cannot be stopped automatically`,
+      `run \`${stops.join(' && ')}\`, restore it, and run \`${starts.join(' && ')}\``,
+    );
+}
