@@ -18,12 +18,14 @@ import { existsSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
 import { build, type Metafile, type Plugin } from 'esbuild';
 import { version as sourceVersion } from '../daemon/version.ts';
 import { buildVersion } from './build-version.ts';
+import { buildDebianPackage, hasDpkgDeb } from './debian.ts';
 import { installParts } from './join-script.ts';
 import { buildPage } from './page-build.ts';
-import { writeArchive, type Bundle } from './archive.ts';
+import { writeArchive, type Archive, type Bundle } from './archive.ts';
 import { addRuntime } from './runtime.ts';
 import { updateApiFiles } from './api-files.ts';
 
@@ -47,7 +49,7 @@ export const runtimeFiles = [
 
 /** Files copied to share/: documentation, and the scripts that `install.sh` needs to install from a bundle. */
 const shareFiles = [
-  ...['install.sh', ...installParts].map((file) => `bootstrap/${file}`),
+  ...['install.sh', 'install-upgrade.sh', ...installParts].map((file) => `bootstrap/${file}`),
   'README.md',
   'LICENSE',
 ];
@@ -277,11 +279,23 @@ export async function licenses(places: readonly string[]): Promise<string> {
   return parts.join('\n');
 }
 
+/** Writes the checksum file of a release file, and prints its path. */
+async function publish({ file, sha256, sizeBytes }: Archive): Promise<void> {
+  await writeFile(`${file}.sha256`, `${sha256}  ${path.basename(file)}\n`);
+  const mebibytes = (sizeBytes / 2 ** 20).toFixed(1);
+  console.log(`${path.relative(process.cwd(), file)} (${mebibytes} MiB, sha256 ${sha256})`);
+}
+
 if (import.meta.main) {
-  const bundle = await buildBundle(path.join(root, 'dist'));
-  await writeFile(`${bundle.file}.sha256`, `${bundle.sha256}  ${path.basename(bundle.file)}\n`);
-  const mebibytes = (bundle.sizeBytes / 2 ** 20).toFixed(1);
-  console.log(
-    `${path.relative(process.cwd(), bundle.file)} (${mebibytes} MiB, sha256 ${bundle.sha256})`,
-  );
+  const { values } = parseArgs({ options: { 'bundle-only': { type: 'boolean', default: false } } });
+  const dist = path.join(root, 'dist');
+  const bundle = await buildBundle(dist);
+  await publish(bundle);
+  if (!values['bundle-only']) {
+    if (hasDpkgDeb()) await publish(await buildDebianPackage(bundle, dist));
+    else
+      console.error(
+        'The Debian package was not built, because dpkg-deb is missing. Install dpkg and build again.',
+      );
+  }
 }

@@ -197,7 +197,8 @@ function pathExists(path: string): boolean {
 }
 
 function isSystemdService(): boolean {
-  return ['/run/systemd/system', '/etc/systemd/system/trellis.service'].every(pathExists);
+  const units = ['/etc', '/usr/lib'].map((top) => `${top}/systemd/system/trellis.service`);
+  return pathExists('/run/systemd/system') && units.some(pathExists);
 }
 
 function unreachableError(socket: string, error: unknown): ClusterError {
