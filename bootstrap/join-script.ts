@@ -9,7 +9,9 @@
 import type { InvitationForm } from '../daemon/trust/invites.ts';
 import { readFileSync } from 'node:fs';
 import { hostMinimums, type Minimums } from '../crdt/facts/minimums.ts';
+import { knownLevel } from '../crdt/levels.ts';
 import { ClusterError } from '../daemon/errors.ts';
+import { version } from '../daemon/version.ts';
 
 export interface JoinTarget {
   /** The public CA certificate, in PEM format, that signs every member's API certificate. */
@@ -55,6 +57,9 @@ export function pinnedScript({
     MIN_DISK_MIB: String(Math.floor(minimums.diskFreeBytes / 2 ** 20)),
     MIN_KERNEL: minimums.kernel,
     MIN_ENGINE: minimums.engine,
+    // Without the commit, so that all builds of a release serve the same script.
+    RELEASE: version.replace(/\+.*/, ''),
+    LEVEL: String(knownLevel),
     PORTS: ports.join(' '),
     COMMON: installParts.map((part) => readSiblingFile(part).trim()).join('\n\n'),
   };

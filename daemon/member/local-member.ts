@@ -26,6 +26,7 @@ import {
 } from '../trust/revocations.ts';
 import { introduce } from '../trust/introduce.ts';
 import { readIssuingKey } from '../trust/issuing-key.ts';
+import { requiredRelease } from '../trust/join-level.ts';
 import { JoinProgress, progressTopic } from '../trust/join-progress.ts';
 import { Admission, type JoinAttempt } from '../trust/join-server.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
@@ -370,6 +371,7 @@ export class LocalMember {
       hostKeys: store.identity.keyPair,
       issuingKeyPem: issuing.keyPem,
       peers: () => this.#peerHints(),
+      requiredRelease: (env) => requiredRelease(this.node, env),
       admit: (record) => this.keepMember(record),
       settled: () => settle(clock, admitPushMs),
       onAttempt: (attempt, fault) => {

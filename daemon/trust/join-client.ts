@@ -11,10 +11,12 @@ import { request as httpsRequest } from 'node:https';
 import { z } from 'zod';
 import { equalBytes } from '../../crdt/codec.ts';
 import { hex, type ClusterId, type HostId } from '../../crdt/ids.ts';
+import { knownLevel } from '../../crdt/levels.ts';
 import { consentBytes, openAs, signedBytes } from '../../crdt/records.ts';
 import type { MemberRecord, SignedBytes } from '../../crdt/records.ts';
 import { systemCrypto } from '../crypto.ts';
 import { ClusterError, errorTable, reasonOf, type ErrorCode } from '../errors.ts';
+import { version } from '../version.ts';
 import { openAuthority } from './authority.ts';
 import { clusterDomain } from './certificates.ts';
 import { provenKeyOf } from './codes.ts';
@@ -33,6 +35,7 @@ import { timeoutOr } from '../net/timeout-signal.ts';
 
 const requestTimeoutMs = 20_000;
 const peersMax = 32;
+const release = { version, level: knownLevel };
 
 export interface JoinOptions {
   /** The HTTPS APIs of existing members, as 'address:port', '[v6]:port' or 'name:port'. */
@@ -89,6 +92,7 @@ export async function join(options: JoinOptions): Promise<Joined> {
       roles: options.roles,
       meta: options.meta,
       addresses: options.listenAddresses,
+      ...release,
     });
     return accept(joinAnswerSchema.parse(answer), { ...host, caPem: options.caPem, peer });
   });
@@ -149,7 +153,7 @@ function describeFailure(error: unknown): string {
  * certificate from the invitation.
  */
 async function checkAt(options: JoinOptions, peer: string, hostKey: string): Promise<CheckAnswer> {
-  const body = { ...presentCode(options.code), hostKey, name: options.name };
+  const body = { ...presentCode(options.code), hostKey, name: options.name, ...release };
   const check = checkAnswerSchema.parse(await postToPeer(options, peer, joinCheckPath, body));
   const authority = openAuthority(fromBase64(check.authority), options.caPem);
   if (authority?.record.clusterId === check.clusterId) return check;

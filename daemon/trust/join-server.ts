@@ -21,6 +21,7 @@ import { acceptIntroduction, type IntroduceAnswer } from './introduce.ts';
 import { randomHostId } from './identity.ts';
 import { decideAlone, type AdmissionContext, type InviteUses } from './invite-uses.ts';
 import { checkCode, findInvite, rejectionMessages, type PresentedCode } from './invites.ts';
+import { assertRelease, type RequiredRelease } from './join-level.ts';
 import { checkRequestSchema, joinRequestSchema, type CheckRequest } from './join-wire.ts';
 import type { CheckAnswer, JoinAnswer, JoinRequest, PeerHint } from './join-wire.ts';
 import { JoinRateLimits, TokenBuckets } from './limits.ts';
@@ -39,6 +40,8 @@ export interface AdmissionOptions {
   readonly issuingKeyPem: string;
   /** Returns the members' addresses, starting with this member's. */
   readonly peers: () => readonly PeerHint[];
+  /** Returns what an environment requires of the release of a new host. */
+  readonly requiredRelease?: (env: string) => RequiredRelease;
   /** Stores a new member's record and sends it to the online members. */
   readonly admit: (record: SignedBytes, addresses: readonly string[]) => Promise<void>;
   /**
@@ -106,12 +109,13 @@ export class Admission {
     this.#options.onAttempt({ address, outcome: 'asked', reason: '', invite });
   }
 
-  /** Validates an invitation code for the installer. Throws INVITE_REFUSED, INVALID or RATE_LIMITED. */
+  /** Validates an invitation code for the installer. Throws INVITE_REFUSED, JOIN_REFUSED, INVALID or RATE_LIMITED. */
   async check(body: unknown, address: string): Promise<CheckAnswer> {
     return this.#attempt(address, async (attempt) => {
       const request = parse(checkRequestSchema, body);
       attempt(this.#named(request));
       const { invite, usesLeft } = this.#invite(presentedCode(request), request.hostKey);
+      if (request.level !== undefined) this.#assertRelease(request, invite);
       const { trouble: problem } = request;
       attempt(
         problem === undefined ? { outcome: 'checked' } : { outcome: 'stopped', reason: problem },
@@ -153,6 +157,7 @@ export class Admission {
       this.#joining.add(request.hostKey);
       try {
         const { invite } = this.#invite(presentedCode(request));
+        this.#assertRelease(request, invite);
         const record = await this.#uses.decide(invite, (turn) => this.#admit(request, turn));
         attempt({ outcome: 'admitted' });
         await this.#options.settled?.();
@@ -236,6 +241,11 @@ export class Admission {
       ...(hostKey === undefined ? {} : { node: hostKey }),
       ...(name === undefined ? {} : { name }),
     };
+  }
+
+  #assertRelease(request: CheckRequest | JoinRequest, { env }: InviteRecord): void {
+    const required = this.#options.requiredRelease?.(env);
+    if (required !== undefined) assertRelease(request, env, required);
   }
 
   #authority(): AuthorityRecord {

@@ -12,6 +12,15 @@ const base64 = z
 const hexKey = z.string().regex(/^[0-9a-f]{64}$/);
 const hexId = z.string().regex(/^[0-9a-f]{32}$/);
 const text = z.string().max(253);
+/** The joining host's release. Version 0.1.0 omits both fields. */
+const release = {
+  version: z
+    .string()
+    .regex(/^[\w.+-]{1,64}$/)
+    .optional(),
+  /** The highest feature level that the release supports. */
+  level: z.number().int().min(1).optional(),
+};
 
 export const joinPath = '/api/v1/join';
 export const joinCheckPath = '/api/v1/join/check';
@@ -36,6 +45,7 @@ export const checkRequestSchema = z.looseObject({
   name: text.optional(),
   /** The reason why the installer is giving up, shown to the user who is waiting for the host. */
   trouble: z.string().max(2_000).optional(),
+  ...release,
 });
 
 export const checkAnswerSchema = z.looseObject({
@@ -77,6 +87,7 @@ export const joinRequestSchema = z.looseObject({
   meta: z.record(z.string().max(63), z.string().max(1_000)),
   /** The multiaddrs on which the host listens for peers. */
   addresses: z.array(text).max(32),
+  ...release,
 });
 
 export const joinAnswerSchema = z.looseObject({

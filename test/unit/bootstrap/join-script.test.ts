@@ -18,6 +18,7 @@ import {
 } from '../../../bootstrap/join-script.ts';
 import { hostMinimums } from '../../../crdt/facts/minimums.ts';
 import type { ClusterId } from '../../../crdt/ids.ts';
+import { knownLevel } from '../../../crdt/levels.ts';
 import { leasePortDefault } from '../../../daemon/lease/guard-start.ts';
 import {
   issueCertificate,
@@ -25,6 +26,7 @@ import {
   pemOf,
 } from '../../../daemon/trust/certificates.ts';
 import { writeCode } from '../../../daemon/trust/codes.ts';
+import { version } from '../../../daemon/version.ts';
 import { parse } from 'yaml';
 
 const served = '#!/bin/sh\necho "ran with $code and $# options"\n';
@@ -107,6 +109,7 @@ function sh(
 
 const dead = '127.0.0.1:1';
 const name = os.hostname();
+const release = { version, level: knownLevel };
 
 describe.each([
   ['curl', renderJoinCommand],
@@ -192,7 +195,13 @@ describe('the join script', () => {
   afterAll(() => rmSync(place, { recursive: true }));
 
   function placed(script: string): string {
-    const places = { state: 'state', link: 'trellis', run: 'run', prefix: 'lib' };
+    const places = {
+      state: 'state',
+      link: 'trellis',
+      run: 'run',
+      prefix: 'lib',
+      package_home: 'package',
+    };
     return Object.entries(places).reduce((text, [name, at]) => {
       const line = new RegExp(`^${name}=/.*$`, 'm');
       expect(text).toMatch(line);
@@ -258,7 +267,7 @@ describe('the join script', () => {
     expect(err).toContain('can join demo; nothing was installed');
     expect(exit).toBe(0);
     expect(good.seen).toEqual([
-      { path: '/api/v1/join/check', body: JSON.stringify({ code, name }) },
+      { path: '/api/v1/join/check', body: JSON.stringify({ code, name, ...release }) },
     ]);
   });
 
@@ -272,7 +281,7 @@ describe('the join script', () => {
     rmSync(bin, { recursive: true });
     expect({ exit, err }).toMatchObject({ exit: 0 });
     expect(good.seen).toEqual([
-      { path: '/api/v1/join/check', body: JSON.stringify({ code, name }) },
+      { path: '/api/v1/join/check', body: JSON.stringify({ code, name, ...release }) },
     ]);
   });
 
@@ -366,7 +375,10 @@ describe('the join script', () => {
     const { exit } = await sh(`${known.join('\n')}\n${script}`);
     expect(exit).toBe(0);
     expect(good.seen).toEqual([
-      { path: '/api/v1/join/check', body: JSON.stringify({ codeKey: 'ab'.repeat(32), name }) },
+      {
+        path: '/api/v1/join/check',
+        body: JSON.stringify({ codeKey: 'ab'.repeat(32), name, ...release }),
+      },
     ]);
     const functions = script.slice(0, script.lastIndexOf('code=${code-}'));
     const look = `work=$(mktemp -d) arch=x64 bundle=x64:${'12'.repeat(32)}\nbundle_hash && cat "$work/sha256"; rm -r "$work"`;

@@ -34,6 +34,8 @@ export interface TestCluster {
   readonly keeper: SessionKeyring;
   readonly session: EditSession;
   readonly attempts: JoinAttempt[];
+  /** What the environment requires of a new host. Tests may change it. */
+  readonly required: { level: number; version: string };
   invite(changes?: Partial<Parameters<typeof createInvite>[0]>): CreatedInvite;
   admission(options?: {
     admit?: (record: SignedBytes) => Promise<void>;
@@ -84,6 +86,7 @@ export async function newCluster(name = 'shop'): Promise<TestCluster> {
   const opened = keeper.open(founding.login, { isKept: true });
   roster.add(opened.record);
   const attempts: JoinAttempt[] = [];
+  const required = { level: 1, version: '9.0.0' };
   return {
     founding,
     host,
@@ -91,6 +94,7 @@ export async function newCluster(name = 'shop'): Promise<TestCluster> {
     keeper,
     session: opened.session,
     attempts,
+    required,
     invite: (changes) => {
       const made = createInvite({
         clusterId,
@@ -112,6 +116,7 @@ export async function newCluster(name = 'shop'): Promise<TestCluster> {
         hostKeys: by.keys,
         issuingKeyPem: founding.certificates.keyPem,
         peers: () => [{ node: Buffer.from(by.keys.publicKey).toString('hex'), addresses: [] }],
+        requiredRelease: () => required,
         admit:
           admit ??
           (async (record) => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join as joinPath } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { hex } from '../../../crdt/ids.ts';
-
+import { knownLevel } from '../../../crdt/levels.ts';
 import { consentBytes, open, openAs, seal } from '../../../crdt/records.ts';
 import type { ClusterError } from '../../../daemon/errors.ts';
 import { silentLog } from '../../../daemon/logger.ts';
@@ -17,6 +17,7 @@ import { readIssuingKey, writeIssuingKey } from '../../../daemon/trust/issuing-k
 import { join, postToPeer } from '../../../daemon/trust/join-client.ts';
 import type { Joined, JoinOptions } from '../../../daemon/trust/join-client.ts';
 import { proofOf } from '../../../daemon/trust/proof.ts';
+import { version } from '../../../daemon/version.ts';
 import { startWorld } from '../api/world.ts';
 import type { World } from '../api/world.ts';
 import { newCluster, newHost, rosterOf } from './cluster.ts';
@@ -80,6 +81,36 @@ function removal(subject: 'member' | 'invite', id: string): Uint8Array {
     (bytes) => keeper.sign(session.id, bytes),
   );
 }
+
+describe("a host below the environment's feature level", () => {
+  afterEach(() => void (cluster.required.level = 1));
+
+  test('is refused with both versions and the fix, and does not use up the invitation', async () => {
+    const { code } = cluster.invite();
+    const members = cluster.roster.membersEver().length;
+    cluster.required.level = knownLevel + 1;
+    expect(await failure(joining(code))).toEqual({
+      code: 'JOIN_REFUSED',
+      message:
+        `could not join the cluster: Trellis ${version} supports feature levels up to ${knownLevel}, but environment prod is at level ${knownLevel + 1}; ` +
+        'install Trellis 9.0.0 on the new host and join again, or run `trellis invite` on a host that has it',
+    });
+    expect(cluster.roster.membersEver()).toHaveLength(members);
+    cluster.required.level = knownLevel;
+    await joining(code, { name: 'recent' });
+    expect(cluster.roster.membersEver()).toHaveLength(members + 1);
+  });
+
+  test("is refused by the installer's check, but a check without a release only validates the code", async () => {
+    const { code } = cluster.invite();
+    cluster.required.level = 7;
+    const check = (body: object) => postToPeer(cluster.founding, peer, joinCheckPath, body);
+    expect((await failure(check({ code, version: '0.1.5', level: 6 }))).message).toContain(
+      'Trellis 0.1.5 supports feature levels up to 6',
+    );
+    expect(await check({ code })).toMatchObject({ usesLeft: 1 });
+  });
+});
 
 describe('joining', () => {
   test('makes a host with a valid code a member, and gives it the records needed to verify the others', async () => {
