@@ -1,5 +1,5 @@
 /** The hooks of a plugin's `daemon.ts`: its operations, and the part that changes the host. */
-import type { DesiredView, Plugin, PluginKey, RunningPlugin } from '../plugins/api.ts';
+import type { Blobs, DesiredView, Plugin, PluginKey, RunningPlugin } from '../plugins/api.ts';
 import type { Leases } from './exclusive/leases.ts';
 import type { Symptom } from './health/problem.ts';
 import type { LocalMember } from './member/local-member.ts';
@@ -34,6 +34,7 @@ export interface HostContext {
   readonly member: LocalMember;
   readonly leases: Leases;
   readonly store: Store;
+  readonly blobs: Blobs;
   readonly machine: MachineControl;
   readonly runDir: string;
   /** Path of the hosts file to maintain, or null to leave it unmodified. */
