@@ -3,7 +3,7 @@
  * and `leave` (`Lifecycle`). Everything that exists only while the host is a member is in `member/lifecycle.ts`.
  */
 import { isHeld } from '../crdt/held-hosts.ts';
-import { existsSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join as joinPath } from 'node:path';
@@ -162,16 +162,17 @@ export class Daemon implements Lifecycle, MachineControl {
       hostName,
       nowWallMs: this.#settings.clock.wallMs(),
     });
-    const life = await this.#undoOnFailure(async () => {
+    const created = await this.#undoOnFailure(async () => {
       writeIssuingKey(stateDir, founding.certificates.keyPem);
       if (request.recoveryFile !== null)
         writeSecretFile(request.recoveryFile, recoveryFileText(request, founding));
       await this.#state.keepRecords(founding.records);
       const membership = { v: 1, clusterId: founding.clusterId, hints: [] } as const;
-      return await this.#becomeMember(membership, founding.login);
+      const life = await this.#becomeMember(membership, founding.login);
+      return { ...(await endFormerLife(life)), ...(await this.#restore(life, request, control)) };
     });
     return {
-      ...(await endFormerLife(life)),
+      ...created,
       clusterId: founding.clusterId,
       name: request.name,
       env: request.env,
@@ -183,6 +184,23 @@ export class Daemon implements Lifecycle, MachineControl {
         ? { recovery: founding.recovery }
         : { recoveryFile: request.recoveryFile }),
     };
+  }
+
+  async #restore(
+    { member, workload }: MemberLifecycle,
+    { restore, operator, recoveryFile }: InitRequest,
+    control: Control,
+  ): Promise<Pick<InitOutcome, 'restored'>> {
+    if (restore === undefined) return {};
+    const caller = { via: 'socket', session: member.sessions.current(operator) } as const;
+    const context = this.#bus.context(caller, control, control.signal);
+    try {
+      return { restored: await restore.fill(context, (key) => workload.find(key)) };
+    } catch (error) {
+      // The cluster is discarded, and its key would prevent another attempt with the same arguments.
+      if (recoveryFile !== null) rmSync(recoveryFile, { force: true });
+      throw error;
+    }
   }
 
   async join(request: JoinRequest, control: Control): Promise<JoinOutcome> {

@@ -60,3 +60,12 @@ export function readTextFile(file: string): string {
 export function firstLine(text: string): string {
   return text.split('\n', 1)[0]?.replace(/\r$/, '') ?? '';
 }
+
+/** Extracts the recovery key from a text, since users often store it in a file with other lines. */
+export function recoveryIn(text: string): string {
+  const line = text.split('\n').find((one) => one.includes('trellis-recovery-'));
+  if (line !== undefined) return line.trim();
+  const reason =
+    'no recovery key found in the input: expected a line that starts with trellis-recovery-';
+  throw new ClusterError('INVALID', { reason });
+}

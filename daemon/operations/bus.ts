@@ -158,7 +158,7 @@ export class Bus {
       // Listen for the abort signal before the operation does, so that the caller receives the reason for the abort and
       // not a follow-up error from the operation.
       const aborted = rejectOnAbort(signal);
-      const run = (async () => operation.run(this.#context(caller, control, signal), params))();
+      const run = (async () => operation.run(this.context(caller, control, signal), params))();
       return await Promise.race([aborted, run]);
     } finally {
       this.#running--;
@@ -206,7 +206,8 @@ export class Bus {
     });
   }
 
-  #context(caller: Caller, control: CallControl, signal: AbortSignal): OperationContext {
+  /** Public because `init --restore` needs a context in the cluster that it has just created. */
+  context(caller: Caller, control: CallControl, signal: AbortSignal): OperationContext {
     const { host, clock, log } = this.#options;
     const progress: OperationContext['progress'] = (...line) => control.progress?.(...line);
     const io = control.io ?? null;

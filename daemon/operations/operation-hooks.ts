@@ -12,6 +12,7 @@ import type { OperationContext } from './operation.ts';
 import type { EditOptions } from './planning/planning.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { NamedCheck } from '../health/doctor/check-result.ts';
+import type { Control, InitRequest } from './cluster/lifecycle.ts';
 import type { HostNote } from './hosts/host-answers.ts';
 
 export interface OperationHooks {
@@ -23,6 +24,10 @@ export interface OperationHooks {
   readonly checks?: readonly Check[];
   /** Returns checks of this host that only `doctor` runs. Unlike `checks`, they may do I/O. */
   doctorChecks?(node: NodeApi): readonly NamedCheck[];
+  /** Opens a backup for `init --restore`, and returns the request that creates its cluster. It changes nothing. */
+  openBackup?(request: RestoreRequest, control: Control): Promise<InitRequest>;
+  /** Returns what an invitation for this host name gives unless the operator says otherwise, and notes to show. */
+  inviteDefaults?(node: NodeApi, hostName: string | undefined): InviteDefaults;
   /** Returns more fields for `host remove` to write, and warnings for it to show. The host is still a member. */
   beforeHostRemoval?(
     context: OperationContext,
@@ -74,6 +79,21 @@ export interface OperationHooks {
   ): readonly { readonly text: string; readonly command?: readonly string[] }[];
   /** Names the plugin's objects that depend on an object, such as 'site example.com', which prevents its removal. */
   dependents?(view: EnvView, kind: ObjectKind, name: string): readonly string[];
+}
+
+/** `name`, `env` and `hostName` are null unless the user gave them. */
+export interface RestoreRequest extends Omit<InitRequest, 'name' | 'env'> {
+  readonly name: string | null;
+  readonly env: string | null;
+  readonly file: string;
+  /** The backup's recovery key. If null, `passphrase` opens the backup. */
+  readonly recovery: string | null;
+}
+
+export interface InviteDefaults {
+  readonly roles?: readonly string[];
+  readonly meta?: Readonly<Record<string, string>>;
+  readonly notes?: readonly string[];
 }
 
 /** The values that are sent together with a file. */

@@ -6,7 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { equalBytes } from '../../crdt/codec.ts';
 import type { ClusterId, HostId } from '../../crdt/ids.ts';
 import { consentBytes, openAs, seal, signedBytes } from '../../crdt/records.ts';
-import type { Opened, SignedBytes } from '../../crdt/records.ts';
+import type { Opened, OperatorRecord, SignedBytes } from '../../crdt/records.ts';
 import { systemCrypto } from '../crypto.ts';
 import { systemRandom } from '../random.ts';
 import { createCertificateAuthority, pemOf, type CertificateAuthority } from './certificates.ts';
@@ -29,6 +29,14 @@ export interface ClusterOptions {
   readonly roles: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
   readonly nowWallMs: number;
+  readonly restore?: RestoredOperators;
+}
+
+/** The operators of a backup, who keep their keys and passphrases in the new cluster. */
+export interface RestoredOperators {
+  readonly operators: readonly Pick<OperatorRecord, 'name' | 'publicKey' | 'rights' | 'sealed'>[];
+  /** The private key of the one who becomes the first operator, or null to create a new first operator. */
+  readonly seed: Uint8Array | null;
 }
 
 export interface NewCluster {
@@ -68,12 +76,14 @@ export async function bootstrapCluster(options: ClusterOptions): Promise<NewClus
     { kind: 'authority', v: 1, clusterId, publicKey: authority.publicKey, name, caCertificate },
     sign,
   );
-  const operator = await createOperator({
-    clusterId,
-    name: options.operator,
-    passphrase,
-    isFirst: true,
-    sign,
+  const knownSeed = options.restore?.seed ?? null;
+  const operator =
+    knownSeed === null
+      ? await createOperator({ clusterId, name: options.operator, passphrase, isFirst: true, sign })
+      : { seed: knownSeed, keys: systemCrypto.keyPair(knownSeed), record: null };
+  const restored = (options.restore?.operators ?? []).map((one) => {
+    const isFirst = equalBytes(one.publicKey, operator.keys.publicKey);
+    return seal({ ...one, kind: 'operator', v: 1, clusterId, seq: 0, isFirst }, sign);
   });
   const login = createLogin({
     clusterId,
@@ -87,11 +97,11 @@ export async function bootstrapCluster(options: ClusterOptions): Promise<NewClus
   seed.fill(0);
   return {
     clusterId,
-    records: [authorityRecord, operator.record, member],
+    records: [authorityRecord, operator.record ?? [], restored, member].flat(),
     certificates,
     caPem: pemOf(caCertificate),
     login,
-    passphrase: options.passphrase === null ? passphrase : null,
+    passphrase: options.passphrase === null && knownSeed === null ? passphrase : null,
     recovery,
   };
 }

@@ -38,16 +38,16 @@ export default section('cluster', {
     view: statusText,
     isFailure: hasFailed,
   }),
-  'backup status': command({
+  'backup copies': command({
     summary: 'Show the last good daily backups of the cluster',
     about: 'Exits with code 1 if a backup has failed or is overdue.',
     ...reads,
-    examples: ['trellis backup status'],
+    examples: ['trellis backup copies'],
     answer: typed<BackupStatus>(),
     view: statusText,
     isFailure: hasFailed,
   }),
-  'backup copy': command({
+  'backup write': command({
     summary: "Write this vault host's copy of the daily backup; other hosts call this",
     ...mutation('operator'),
     timeLimitMs: waitTimeLimitMs,

@@ -8,6 +8,8 @@ import clones from '../clones/commands.ts';
 import reboots from '../reboots/commands.ts';
 import secrets from '../secrets/commands.ts';
 import accounts from '../accounts/commands.ts';
+import backups from '../backups/commands.ts';
+import clusterBackup from '../cluster-backup/commands.ts';
 
 export const pluginCommands = [
   names,
@@ -19,4 +21,6 @@ export const pluginCommands = [
   reboots,
   secrets,
   accounts,
+  backups,
+  clusterBackup,
 ] as const;

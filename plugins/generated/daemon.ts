@@ -8,6 +8,8 @@ import clones from '../clones/daemon.ts';
 import reboots from '../reboots/daemon.ts';
 import secrets from '../secrets/daemon.ts';
 import accounts from '../accounts/daemon.ts';
+import backups from '../backups/daemon.ts';
+import clusterBackup from '../cluster-backup/daemon.ts';
 
 export const daemonPlugins = [
   names,
@@ -19,4 +21,6 @@ export const daemonPlugins = [
   reboots,
   secrets,
   accounts,
+  backups,
+  clusterBackup,
 ] as const;

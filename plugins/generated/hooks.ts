@@ -7,6 +7,8 @@ import clones from '../clones/hooks.ts';
 import reboots from '../reboots/hooks.ts';
 import secrets from '../secrets/hooks.ts';
 import accounts from '../accounts/hooks.ts';
+import backups from '../backups/hooks.ts';
+import clusterBackup from '../cluster-backup/hooks.ts';
 
 export const operationHooks = [
   sites,
@@ -17,4 +19,6 @@ export const operationHooks = [
   reboots,
   secrets,
   accounts,
+  backups,
+  clusterBackup,
 ] as const;

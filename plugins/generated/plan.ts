@@ -4,6 +4,7 @@ import files from '../files/plan.ts';
 import firewall from '../firewall/plan.ts';
 import secrets from '../secrets/plan.ts';
 import accounts from '../accounts/plan.ts';
+import backups from '../backups/plan.ts';
 
 export const planHooks = [
   sites,
@@ -11,4 +12,5 @@ export const planHooks = [
   firewall,
   secrets,
   accounts,
+  backups,
 ] as const;

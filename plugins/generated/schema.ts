@@ -5,6 +5,7 @@ import clones from '../clones/schema.ts';
 import reboots from '../reboots/schema.ts';
 import accounts from '../accounts/schema.ts';
 import backups from '../backups/schema.ts';
+import clusterBackup from '../cluster-backup/schema.ts';
 
 export const pluginSchemas = [
   sites,
@@ -13,4 +14,5 @@ export const pluginSchemas = [
   reboots,
   accounts,
   backups,
+  clusterBackup,
 ] as const;

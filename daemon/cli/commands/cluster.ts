@@ -27,6 +27,7 @@ import type {
 } from '../../operations/operators/operator-answers.ts';
 
 const joinTimeLimitMs = 300_000;
+const restoreTimeLimitMs = 3_600_000;
 const watchMsMax = 3_600_000;
 
 const inviteArg = { name: 'ID', param: 'id', complete: 'invite', min: 4, max: 32 } as const;
@@ -117,18 +118,18 @@ export const clusterCommands = section('cluster', {
     summary: 'Create a new cluster with this host as its first member',
     about:
       "The first operator's passphrase is entered at a prompt, read from a file, or generated and shown once. " +
-      'The recovery key is also shown only once. Store it somewhere outside the cluster.',
+      'The recovery key is also shown only once. Store it somewhere outside the cluster. ' +
+      "With --restore, the new cluster gets the configuration, operators and secrets of a backup, which an operator's passphrase or the old recovery key opens.",
     ...mutation('public'),
     isSocketOnly: true,
-    timeLimitMs: joinTimeLimitMs,
+    timeLimitMs: restoreTimeLimitMs,
     flags: [
       {
         name: 'name',
         kind: 'string',
         value: 'N',
-        summary: 'Name of the cluster',
+        summary: 'Name of the cluster (required without --restore)',
         isName: true,
-        isRequired: true,
       },
       {
         name: 'operator',
@@ -155,8 +156,24 @@ export const clusterCommands = section('cluster', {
         summary: 'Write the recovery key to FILE instead of printing it',
         complete: 'file',
       },
+      {
+        name: 'restore',
+        kind: 'string',
+        value: 'FILE',
+        summary: 'Create the cluster from a file that `trellis backup` wrote',
+        complete: 'file',
+      },
+      localFileFlag(
+        'key-file',
+        'FILE',
+        'Open the backup with the old recovery key in FILE, and add an admin (default: recovery)',
+      ),
     ],
-    examples: ['trellis init --name shop', 'trellis init --name shop --env prod --operator ada'],
+    examples: [
+      'trellis init --name shop',
+      'trellis init --name shop --env prod --operator ada',
+      'trellis init --restore shop.backup --host-name h1',
+    ],
     answer: typed<InitOutcome>(),
     handler: () => import('../handlers/init.ts'),
   }),

@@ -1,6 +1,5 @@
 /** Implements `trellis operator recover`, which creates a new admin using the recovery key. */
-import { ClusterError } from '../../errors.ts';
-import { newPassphrase, readTextFile } from '../passphrase.ts';
+import { newPassphrase, readTextFile, recoveryIn } from '../passphrase.ts';
 import type { Run } from '../spec.ts';
 import { adminRecovered } from '../views/operators.ts';
 import { callOperation, show } from '../show.ts';
@@ -18,13 +17,4 @@ async function readRecoveryInput(run: Run, file: unknown): Promise<string> {
   if (typeof file === 'string') return readTextFile(file);
   if (run.terminal.isInTty) return run.terminal.askSecret('Recovery key: ');
   return (await run.terminal.readInput()).toString('utf8');
-}
-
-/** Extracts the recovery key from a text, since users often store it in a file with other lines. */
-function recoveryIn(text: string): string {
-  const line = text.split('\n').find((one) => one.includes('trellis-recovery-'));
-  if (line !== undefined) return line.trim();
-  const reason =
-    'no recovery key found in the input: expected a line that starts with trellis-recovery-';
-  throw new ClusterError('INVALID', { reason });
 }

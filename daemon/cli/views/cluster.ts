@@ -6,7 +6,11 @@ import type {
   InviteAnswer,
 } from '../../operations/cluster/invite-answers.ts';
 import { formatInviteProgress } from '../../operations/cluster/format-invite-progress.ts';
-import type { JoinOutcome, InitOutcome } from '../../operations/cluster/lifecycle.ts';
+import type {
+  JoinOutcome,
+  InitOutcome,
+  RestoreOutcome,
+} from '../../operations/cluster/lifecycle.ts';
 import { pairs, when, listView } from '../layout.ts';
 import type { ViewContext } from '../view.ts';
 import { count } from '../../../crdt/listed.ts';
@@ -32,11 +36,28 @@ export function clusterCreated(data: InitOutcome, { style }: ViewContext): strin
     lines.push(data.recovery.trimEnd());
   }
   lines.push(...removedContainerLines(data.ended));
-  lines.push(
-    '',
-    'Next, run `trellis invite` to add another host, or `trellis ui` to open the web UI.',
-  );
+  const next =
+    'Next, run `trellis invite` to add another host, or `trellis ui` to open the web UI.';
+  lines.push('', ...(data.restored === undefined ? [next] : restoredLines(data.restored)));
   return lines.join('\n');
+}
+
+function restoredLines({ createdAt, notes, hosts, storage }: RestoreOutcome): readonly string[] {
+  const steps = [
+    ...hosts.map((name) => `trellis invite --host-name ${name}`),
+    ...storage.map(
+      (name) =>
+        `trellis backup restore ${name}  # or copy its files and run: trellis storage init ${name} --on HOST`,
+    ),
+    'trellis status',
+  ];
+  return [
+    `Restored the backup of ${when(createdAt)}:`,
+    ...notes.map((note) => `  - ${note}`),
+    '',
+    'Next:',
+    ...steps.map((step) => `  ${step}`),
+  ];
 }
 
 export function invitation(data: InviteAnswer, { style }: ViewContext): string {

@@ -81,28 +81,38 @@ export function clusterOperations(deps: InviteDeps): readonly Operation[] {
 }
 
 function init(lifecycle: Lifecycle): Operation {
+  const path = z.string().max(4_000).refine(isAbsolute, 'must be an absolute path').optional();
   return handle(clusterCommands.init, {
     params: {
-      env: nameSchema.default('default'),
+      env: nameSchema.optional(),
       passphrase: z.string().max(1_024).optional(),
       meta: metaParam,
-      recoveryFile: z.string().max(4_000).refine(isAbsolute, 'must be an absolute path').optional(),
+      recoveryFile: path,
+      restore: path,
+      recovery: z.string().max(1_000).optional(),
     },
     run: async (context, given) => {
       assertNotMember(lifecycle);
-      return lifecycle.init(
-        {
-          name: given.name,
-          env: given.env,
-          operator: given.operator,
-          passphrase: given.passphrase ?? null,
-          hostName: given.hostName ?? dnsLabelOf(hostname()),
-          roles: given.roles,
-          meta: given.meta,
-          recoveryFile: given.recoveryFile ?? null,
-        },
-        context,
-      );
+      const { name = null, env = null, restore: file, recovery = null } = given;
+      const request = {
+        operator: given.operator,
+        passphrase: given.passphrase ?? null,
+        hostName: given.hostName ?? null,
+        roles: given.roles,
+        meta: given.meta,
+        recoveryFile: given.recoveryFile ?? null,
+      };
+      if (file !== undefined) {
+        const hooks = operationHooks.find((one) => one.openBackup !== undefined)!;
+        const opened = await hooks.openBackup!({ ...request, name, env, file, recovery }, context);
+        return lifecycle.init(opened, context);
+      }
+      if (name === null)
+        throw new ClusterError('INVALID', { reason: 'name is required', fields: ['name'] });
+      if (recovery !== null)
+        throw new ClusterError('INVALID', { reason: 'recovery can only be used with restore' });
+      const hostName = request.hostName ?? dnsLabelOf(hostname());
+      return lifecycle.init({ ...request, name, env: env ?? 'default', hostName }, context);
     },
   });
 }

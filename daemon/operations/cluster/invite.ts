@@ -30,6 +30,8 @@ import type { Operation } from '../operation.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { reportedAttempts, progressTopic, type HostAttempt } from '../../trust/join-progress.ts';
+import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import type { InviteDefaults } from '../operation-hooks.ts';
 import { onlyMatch } from '../only-match.ts';
 import { heldKey, heldLevel } from '../../../crdt/held-hosts.ts';
 
@@ -120,8 +122,13 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
           reason: 'hostName can only be set for a single-use invitation',
         });
       }
-      const roles = rolesToGive(node, given.roles);
-      const meta = given.hold ? withHold(node, given.meta) : given.meta;
+      const defaults: InviteDefaults = Object.assign(
+        {},
+        ...operationHooks.map((hooks) => hooks.inviteDefaults?.(node, given.hostName)),
+      );
+      const roles = (given.roles.length === 0 && defaults.roles) || rolesToGive(node, given.roles);
+      const ownMeta = { ...defaults.meta, ...given.meta };
+      const meta = given.hold ? withHold(node, ownMeta) : ownMeta;
       const { session, sign } = signerOf(cluster, context, 'inviting a host');
       if (context.isAdmin !== true) refusePrivilegedRoles(node, roles, session.operator);
       const made = createInvite({
@@ -139,7 +146,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       });
       publish(cluster, made.record);
       const peers = peersOf(cluster, given.addrs);
-      const notes = unknownRoles(node, given.roles);
+      const notes = [...unknownRoles(node, given.roles), ...(defaults.notes ?? [])];
       const caPem = cluster.caPem;
       return {
         id: made.id,

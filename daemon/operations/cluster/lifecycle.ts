@@ -7,6 +7,8 @@ import { ClusterError } from '../../errors.ts';
 import type { DocName, NodeApi, EditSession } from '../../node-api.ts';
 import type { SignedBytes } from '../../../crdt/records.ts';
 import type { SessionKeyring, Logins } from '../../trust/login.ts';
+import type { RestoredOperators } from '../../trust/authority.ts';
+import type { PluginKey } from '../../../plugins/api.ts';
 import type { RosterAccess } from '../../trust/roster-access.ts';
 import { sessionOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
@@ -94,6 +96,31 @@ export interface InitRequest {
   readonly recoveryFile: string | null;
   /** Set when no user will read the response. A generated passphrase is then also written to `recoveryFile`. */
   readonly isUnattended?: boolean;
+  readonly restore?: Restore;
+}
+
+/** A backup that has been opened and verified. */
+export interface Restore extends RestoredOperators {
+  /** Writes its contents to the new cluster as the first operator. If this rejects, the cluster is discarded. */
+  fill(
+    context: OperationContext,
+    find: <Service>(key: PluginKey<Service>) => Service | null,
+  ): Promise<RestoreOutcome>;
+}
+
+export interface RestoreOutcome {
+  /** When the backup was made. */
+  readonly createdAt: string;
+  /** What the backup contained, such as `{ service: 3, secret: 2 }`. */
+  readonly counts: Readonly<Record<string, number>>;
+  readonly operators: readonly string[];
+  /** The roles of this host. */
+  readonly roles: readonly string[];
+  /** The other hosts of the backup, which must be invited again. */
+  readonly hosts: readonly string[];
+  /** The storage that waits for its data. */
+  readonly storage: readonly string[];
+  readonly notes: readonly string[];
 }
 
 export interface InitOutcome {
@@ -108,6 +135,8 @@ export interface InitOutcome {
   /** The recovery key, which Trellis does not store. Omitted if it was written to `recoveryFile`. */
   readonly recovery?: string;
   readonly recoveryFile?: string;
+  /** Set if the cluster was created from a backup. */
+  readonly restored?: RestoreOutcome;
   /**
    * Containers left from an earlier membership of this host, which were stopped and removed. Their data is kept.
    * Omitted if there were none.

@@ -10,6 +10,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
+import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import type { StorageFiles } from '../../../crdt/facts/storage-files.ts';
 
 export interface FileOwners {
@@ -60,6 +61,10 @@ export function fileOwnersOf(input: FileOwnersInput): FileOwners {
   const last = reported.filter(({ use }) => use === newest).map(({ host }) => host);
   // An operator's choice of host applies only until the service first runs there. After that, the host itself reports
   // that it used the files last.
+  if (begin?.use === newest && isAwaitingRestore(storage)) {
+    const todo = `run \`trellis backup restore ${storage.name}\`, or \`trellis storage init ${storage.name} --on HOST\``;
+    return { hosts: new Set(), why: `is waiting for the data of ${storage.name}: ${todo}` };
+  }
   if (begin?.use === newest && last.length === 0)
     return { ...chosen([begin.host], input, ''), isNamed: true };
   return chosen(last, input, 'have each used their own files');

@@ -6,11 +6,42 @@ import { ed25519 } from '@noble/curves/ed25519.js';
 import { bech32 } from '@scure/base';
 import { Decrypter, Encrypter } from 'age-encryption';
 
-export function encrypt(data: Uint8Array, publicKeys: readonly Uint8Array[]): Promise<Uint8Array> {
+function encrypterFor(publicKeys: readonly Uint8Array[]): Encrypter {
   const encrypter = new Encrypter();
   for (const key of publicKeys)
     encrypter.addRecipient(bech32.encodeFromBytes('age', ed25519.utils.toMontgomery(key)));
-  return encrypter.encrypt(data);
+  return encrypter;
+}
+
+export function encrypt(data: Uint8Array, publicKeys: readonly Uint8Array[]): Promise<Uint8Array> {
+  return encrypterFor(publicKeys).encrypt(data);
+}
+
+/** Also returns the file's key, with which a host that is not a recipient can verify what it wrote. */
+export async function encryptStream(
+  data: ReadableStream<Uint8Array>,
+  publicKeys: readonly Uint8Array[],
+): Promise<{ readonly stream: ReadableStream<Uint8Array>; readonly fileKey: Uint8Array }> {
+  const encrypter = encrypterFor(publicKeys);
+  let fileKey: Uint8Array = new Uint8Array();
+  encrypter.addRecipient({
+    wrapFileKey: (key) => {
+      fileKey = key;
+      return [];
+    },
+  });
+  return { stream: await encrypter.encrypt(data), fileKey };
+}
+
+export function decryptStream(
+  file: ReadableStream<Uint8Array>,
+  key: { readonly seed: Uint8Array } | { readonly fileKey: Uint8Array },
+): Promise<ReadableStream<Uint8Array>> {
+  const decrypter = new Decrypter();
+  decrypter.addIdentity(
+    'seed' in key ? identityOf(key.seed) : { unwrapFileKey: () => key.fileKey },
+  );
+  return decrypter.decrypt(file);
 }
 
 function identityOf(seed: Uint8Array): string {

@@ -6,20 +6,21 @@ import { hash } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { equalBytes } from '../../../crdt/codec.ts';
-import { hex } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { reasonOf, ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { Timer } from '../../../daemon/ports.ts';
-import type { RosterAccess } from '../../../daemon/trust/roster-access.ts';
 import type { PluginKey } from '../../api.ts';
 import { bootsKey } from '../../reboots/service.ts';
+import { vaultKey, type Vault } from '../service.ts';
 import { BootCopies } from './boot-copies.ts';
 import { entryForHost, isAuthentic, versionOf, type Entry } from './entry.ts';
 import { Exchange, idsMax } from './exchange.ts';
+import { exportValues } from './export-values.ts';
 import { Memory } from './memory.ts';
 import { entriesFor, vaultHosts, versionsInUse } from './needs.ts';
+import { readersOf, type Readers } from './readers.ts';
 import { HostSecretSource } from './source.ts';
 import {
   hostStatuses,
@@ -32,14 +33,14 @@ import {
 } from './status.ts';
 import { VaultFiles } from './vault-files.ts';
 
-export const secretStoreKey: PluginKey<SecretStore> = 'secret-store';
+export const secretStoreKey: PluginKey<SecretStore> = vaultKey as string;
 
 const retryMsMin = 50;
 const recheckMs = 5_000;
 /** How long an unused value is kept. The vault keeps it longer, so that a change can be undone. */
 const unusedMs = { vault: 86_400_000, host: 60_000 };
 
-export class SecretStore {
+export class SecretStore implements Vault {
   readonly source: HostSecretSource;
   readonly #context: HostContext;
   readonly #node: NodeApi;
@@ -69,9 +70,7 @@ export class SecretStore {
     this.#node = member.node;
     this.#memory = new Memory(runDir, store.identity.nodeId);
     this.#copies = new BootCopies(dir, store.identity.seed, this.#memory);
-    this.#files = new VaultFiles(join(dir, 'vault'), () =>
-      readersOf(member.roster, member.node.env),
-    );
+    this.#files = new VaultFiles(join(dir, 'vault'), () => this.readers().keys);
     this.source = new HostSecretSource(this.#memory, this.#copies, member.node);
     this.#exchange = new Exchange({
       ...context,
@@ -80,7 +79,7 @@ export class SecretStore {
       memory: this.#memory,
       files: this.#files,
       boots: () => context.find(bootsKey)!,
-      vaultHosts: () => this.#vaultHosts(),
+      vaultHosts: () => this.hosts(),
       onOpened: (entries) => this.#receive(entries),
     });
   }
@@ -129,7 +128,15 @@ export class SecretStore {
     return entry === null ? null : equalBytes(entry.value, value);
   }
 
-  #vaultHosts(): readonly HostView[] | null {
+  exportValues(): ReturnType<Vault['exportValues']> {
+    return exportValues(this.#node, this.#memory, this.hosts() ?? []);
+  }
+
+  readers(): Readers {
+    return readersOf(this.#context.member.roster, this.#node.env);
+  }
+
+  hosts(): readonly HostView[] | null {
     const { leases } = this.#context;
     const isKnown = leases.link.status()?.chosen != null || this.#context.isSynced();
     return isKnown ? vaultHosts(this.#node, leases.link) : null;
@@ -138,7 +145,7 @@ export class SecretStore {
   /** Opens the vault on this host and on every vault host that needs it. Never rejects, so that the login succeeds. */
   async #open(seed: Uint8Array): Promise<void> {
     const locked = hostStatuses(this.#node).filter(({ locked }) => locked > 0);
-    const others = (this.#vaultHosts() ?? []).filter(
+    const others = (this.hosts() ?? []).filter(
       (host) => isOnline(host) && locked.some((one) => one.host.id === host.id),
     );
     const hosts = new Set([this.#node.self.node, ...others.map(({ node }) => node)]);
@@ -219,7 +226,7 @@ export class SecretStore {
     const [node, memory] = [this.#node, this.#memory];
     const inUse = versionsInUse(node);
     const own = entriesFor(node, node.self.host);
-    const vault = this.#vaultHosts();
+    const vault = this.hosts();
     const isVault = vault?.some(({ id }) => id === node.self.host) === true;
     const isVolatile = (id: string): boolean => inUse.get(versionOf(id))?.isVolatile === true;
     this.#deriveOwn();
@@ -318,7 +325,7 @@ export class SecretStore {
     const [node, memory] = [this.#node, this.#memory];
     const onDisk = this.#files.versions();
     const stored = [...versionsInUse(node).keys()].filter((one) => onDisk.has(one));
-    const isVault = this.#vaultHosts()?.some(({ id }) => id === node.self.host) === true;
+    const isVault = this.hosts()?.some(({ id }) => id === node.self.host) === true;
     const lacking = (isVault ? [...node.envView().secrets.values()] : []).flatMap(
       ({ name, version }) => (version === undefined || onDisk.has(version) ? [] : name),
     );
@@ -352,13 +359,4 @@ export class SecretStore {
 
 function digestOf(versions: readonly string[]): string {
   return hash('sha256', versions.toSorted().join()).slice(0, 16);
-}
-
-/** Returns the recovery key and the keys of the operators who may change the environment. */
-function readersOf(roster: RosterAccess, env: string): readonly Uint8Array[] {
-  const mayChange = ({ publicKey }: { readonly publicKey: Uint8Array }): boolean =>
-    roster
-      .rightsOf(hex(publicKey))
-      .some((one) => ['operator', 'admin'].includes(one.right) && (one.env ?? env) === env);
-  return [roster.authority()!, ...roster.operators().filter(mayChange)].map((one) => one.publicKey);
 }

@@ -1,0 +1,163 @@
+/** Collects the state of the cluster, and writes it to a backup file. */
+import { createReadStream, statSync } from 'node:fs';
+import { carriedBlobs } from '../../crdt/containers/carried-blobs.ts';
+import type { LeafSource } from '../../crdt/document/leaf-source.ts';
+import type { LeafPut } from '../../crdt/document/leaves.ts';
+import { pointerOf } from '../../crdt/document/pointer.ts';
+import { blobsOf } from '../../crdt/files/model.ts';
+import { isAtOrBelow } from '../../crdt/files/names.ts';
+import { isHeld } from '../../crdt/held-hosts.ts';
+import { hex, type Hash } from '../../crdt/ids.ts';
+import { firstLevel } from '../../crdt/levels.ts';
+import { firstOf } from '../../crdt/listed.ts';
+import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import { ensureBlob } from '../../daemon/member/blob-replicas.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { isoOf } from '../../daemon/operations/format-time.ts';
+import { envDoc } from '../../daemon/operations/member-access.ts';
+import type { RosterAccess } from '../../daemon/trust/roster-access.ts';
+import type { Blobs } from '../api.ts';
+import { referencedBlobs } from '../docker/images/manifest.ts';
+import type { Vault } from '../secrets/service.ts';
+import type { BackupAnswer } from './answers.ts';
+import { writeArchive } from './archive.ts';
+import { countsOf, type Contents } from './contents.ts';
+import { awaitedHosts } from './restored-hosts.ts';
+
+export interface Source {
+  readonly node: NodeApi;
+  readonly roster: Pick<RosterAccess, 'operators' | 'rightsOf'>;
+  readonly vault: Pick<Vault, 'exportValues' | 'readers'>;
+  readonly blobs: Blobs;
+  readonly nowMs: number;
+}
+
+/** Settings that describe the hosts or the operation of this cluster, and would be wrong in another. */
+const localSettings = [
+  '/acks',
+  '/approvals',
+  '/frozen',
+  '/hosts',
+  '/lb/adopted',
+  '/machines',
+  '/needs',
+  '/picks',
+  '/reboots/acks',
+  '/restored',
+  '/upgrade',
+  '/voters',
+];
+const imageSettings = ['/images', '/exposed'];
+
+export async function createBackup(
+  { node, roster, vault, blobs, nowMs }: Source,
+  { file, images }: { readonly file: string; readonly images: boolean },
+  signal: AbortSignal,
+): Promise<BackupAnswer> {
+  // Everything is read before the first `await`, so that the backup shows one moment.
+  const view = node.envView();
+  const { values, lost } = vault.exportValues();
+  const readers = vault.readers();
+  const state: Omit<Contents, 'blobs'> = {
+    cluster: node.clusterName,
+    env: node.env,
+    level: view.needs ?? firstLevel,
+    createdMs: nowMs,
+    fields: fieldsOf(node.reader(envDoc(node)), images),
+    operators: roster.operators().map(({ name, publicKey, sealed }) => {
+      const rights = roster
+        .rightsOf(hex(publicKey))
+        .map(({ right, env }) => (env === null ? { right } : { right, env }));
+      return { name, publicKey, sealed, rights };
+    }),
+    hosts: [...envMembers(node), ...awaitedHosts(node)]
+      .filter(({ meta }) => !isHeld(meta))
+      .map(({ name, roles, meta }) => ({ name, roles: [...roles], meta })),
+    secrets: [...values],
+    omitted: omissions(node, images, lost),
+  };
+  const roots = [
+    ...[...view.services.values()].flatMap(carriedBlobs),
+    ...blobsOf(view.configFiles.values()),
+    ...(images ? [...view.images.values()].map(({ manifest }) => manifest) : []),
+  ];
+  for (const hash of new Set(roots))
+    await ensureBlob(blobs, hash, signal).catch((error: unknown) => {
+      const reason = `cannot back up an uploaded file or image: ${reasonOf(error)}`;
+      throw new ClusterError('CONFLICT', { reason, todo: 'or apply its project again' }, error);
+    });
+  const pathOf = (hash: string): string => blobs.path(hash as Hash) ?? '';
+  const sizes = [...referencedBlobs(blobs, roots)].map((hash) => ({
+    hash,
+    sizeBytes: statSync(pathOf(hash)).size,
+  }));
+  const operators = readers.operators.flatMap(({ name, publicKey, sealed }) =>
+    sealed === undefined ? [] : { name, publicKey, sealed },
+  );
+  const backup = {
+    header: { cluster: node.clusterName, clusterId: node.clusterId, operators },
+    recipients: readers.keys,
+    contents: { ...state, blobs: sizes },
+    readBlob: (hash: string) => createReadStream(pathOf(hash)),
+  };
+  const read = await writeArchive(file, backup, signal);
+  return {
+    file,
+    sizeBytes: statSync(file).size,
+    createdAt: isoOf(read.createdMs),
+    counts: countsOf(read),
+    operators: operators.map(({ name }) => name).toSorted(),
+    omitted: read.omitted,
+  };
+}
+
+/** Returns the fields of each object that has not been deleted, and then the settings. */
+export function fieldsOf(reader: LeafSource, hasImages: boolean): string[] {
+  const putsOf = (object: LeafPut['object']): LeafPut[] =>
+    [...reader.leaves(object)].map(([pointer, value]) => ({ object, pointer, value }));
+  const objects = [...reader.objectIds()].flatMap((id) => {
+    if (reader.leaf(id, '/deleted') === true) return [];
+    const pointer = pointerOf(String(reader.leaf(id, '/kind')), String(reader.leaf(id, '/name')));
+    const index = { object: 'names', pointer, value: reader.leaf('names', pointer) } as const;
+    return [[...putsOf(id), index]];
+  });
+  const skipped = hasImages ? localSettings : [...localSettings, ...imageSettings];
+  const settings = putsOf('settings').filter(
+    ({ pointer }) => !skipped.some((start) => isAtOrBelow(pointer, start)),
+  );
+  return [...objects, settings].map((puts) => JSON.stringify(puts));
+}
+
+function omissions(node: NodeApi, hasImages: boolean, lost: readonly string[]): string[] {
+  const view = node.envView();
+  const used = new Set([...view.services.values()].map(({ image }) => image));
+  const line = (what: string, names: Iterable<string>, more: string): string[] => {
+    const all = [...new Set(names)].toSorted();
+    return all.length === 0 ? [] : [`${what} (${firstOf(all)}): ${more}`];
+  };
+  return [
+    'the data of storage and volumes, the history, and certificates from ACME',
+    ...line(
+      'stored images',
+      [...view.images.keys()].filter((image) => !hasImages && used.has(image)),
+      'hosts will pull them from their registries, unless the backup is made with --images',
+    ),
+    ...line(
+      'uploaded certificates',
+      Object.keys(view.siteSettings?.certificates ?? {}),
+      'upload them again with `trellis cert put`',
+    ),
+    ...line(
+      'the values of per-host secrets',
+      [...view.secrets.values()].flatMap(({ name, isPerHost }) => (isPerHost ? name : [])),
+      'new hosts get new values',
+    ),
+    ...line('values that no vault host has', lost, 'set them with `trellis secret put`'),
+    ...line(
+      'other environments',
+      node.hosts().flatMap(({ env }) => (env === node.env ? [] : env)),
+      'back up each on one of its hosts',
+    ),
+  ];
+}

@@ -1,0 +1,74 @@
+/** Implements the commands that back up the cluster, and runs the daily backup. */
+import { isAbsolute } from 'node:path';
+import { ClusterError } from '../../daemon/errors.ts';
+import { runOn } from '../../daemon/operations/find-host.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { memberOf } from '../../daemon/operations/member-access.ts';
+import { isPlanStale } from '../../daemon/operations/planning/planning.ts';
+import { warningMark } from '../../daemon/operations/wire.ts';
+import { definePlugin } from '../../daemon/plugin.ts';
+import { vaultKey } from '../secrets/service.ts';
+import commands from './commands.ts';
+import { ClusterBackups, clusterBackupsKey } from './daily.ts';
+import { externalTargets, factSchema, factsOf, isOnline } from './status.ts';
+import { latestAttempt, ownCopies, statusOf, topic } from './status.ts';
+
+export default definePlugin({
+  operations: (tools) => [
+    handle(commands['backup create'], {
+      privilege: ({ file }) => `write ${file}`,
+      run: (context, given) => {
+        const node = memberOf(context, given);
+        if (!isAbsolute(given.file))
+          throw new ClusterError('INVALID', { reason: 'file must be an absolute path' });
+        if (isPlanStale(node))
+          context.progress(
+            `${warningMark}the backup includes saved changes that are not deployed; \`trellis plan\` shows them`,
+          );
+        context.progress('writing and verifying the backup');
+        return tools.plugin(clusterBackupsKey).create(given.file, given.images, context.signal);
+      },
+    }),
+    handle(commands['backup copies'], (context, given) =>
+      statusOf(memberOf(context, given), context.clock.wallMs()),
+    ),
+    handle(commands['backup cluster'], async (context, given) => {
+      const node = memberOf(context, given);
+      const hosts = (tools.plugin(vaultKey).hosts() ?? []).filter(isOnline);
+      if (hosts.length === 0) {
+        const reason = 'no vault host is known to be online';
+        const todo = 'run `trellis secret vault`';
+        throw new ClusterError('VAULT_UNAVAILABLE', { what: 'cannot back up', reason, todo });
+      }
+      // The responses replace the published facts, which may arrive later.
+      const facts = new Map(factsOf(node));
+      let deliver = true;
+      for (const host of hosts) {
+        context.progress(`backing up the cluster on ${host.name}`);
+        const call = { group: 'backup', command: 'write', params: { deliver } };
+        const fact = factSchema.parse(await runOn(context, host, call));
+        facts.set(host.id, fact);
+        if (latestAttempt([fact], ownCopies)?.failure === undefined) deliver = false;
+      }
+      return statusOf(node, context.clock.wallMs(), facts);
+    }),
+    handle(commands['backup write'], (context, given) =>
+      tools
+        .plugin(clusterBackupsKey)
+        .run(given.deliver ? externalTargets(memberOf(context, given)) : []),
+    ),
+  ],
+  host: (context) => {
+    const backups = new ClusterBackups(context);
+    const running = {
+      reconcile: () => Promise.resolve({ changes: [], failures: [] }),
+      stop: () => Promise.resolve(),
+      purge: () => Promise.resolve(),
+    };
+    return {
+      services: { [clusterBackupsKey]: backups },
+      background: backups,
+      plugin: { name: topic, start: () => Promise.resolve(running) },
+    };
+  },
+});

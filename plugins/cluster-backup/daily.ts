@@ -1,0 +1,194 @@
+/**
+ * Makes the daily backups. Each vault host writes its own copies, so they need neither a quorum nor a transfer. The
+ * first vault host that can do so also delivers one to the command and the repositories. In a network partition, both
+ * sides may deliver, which is harmless.
+ */
+import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { reasonOf } from '../../daemon/errors.ts';
+import { every } from '../../daemon/every.ts';
+import { isoOf } from '../../daemon/operations/format-time.ts';
+import type { HostContext } from '../../daemon/plugin.ts';
+import type { PluginKey } from '../api.ts';
+import { backupsKey } from '../backups/service.ts';
+import { vaultKey } from '../secrets/service.ts';
+import { readJson, writeFileAtomic } from '../shared/atomic-file.ts';
+import { launch } from '../shared/launcher.ts';
+import type { BackupAnswer } from './answers.ts';
+import { dayMs, externalTargets, factSchema, factsOf, isDaily, isOnline } from './status.ts';
+import { latestAttempt, ownCopies, repositoryPrefix, topic } from './status.ts';
+import type { Attempt, BackupFact } from './status.ts';
+
+export const clusterBackupsKey: PluginKey<ClusterBackups> = 'cluster-backups';
+
+const copiesMax = 7;
+const checkMs = 5_000;
+const retryMs = { min: 15_000, max: 3_600_000 };
+const stepMsMax = 600_000;
+
+/** A failed backup is retried after as long as it has been failing, which doubles the delay. */
+export function isDue(attempt: Attempt | undefined, nowMs: number): boolean {
+  if (attempt === undefined) return true;
+  const { triedMs, failure } = attempt;
+  const failingMs = triedMs - (failure?.sinceMs ?? 0);
+  const delayMs = failure ? Math.min(retryMs.max, Math.max(retryMs.min, failingMs)) : dayMs;
+  // The clock may have been set back.
+  return Math.abs(nowMs - triedMs) >= delayMs;
+}
+
+export class ClusterBackups {
+  readonly #context: HostContext;
+  /** It is outside the plugin's directory, so that `trellis leave` keeps the backups. */
+  readonly #dir: string;
+  readonly #stateFile: string;
+  readonly #stopping = new AbortController();
+  #fact: BackupFact = { v: 1, attempts: [], files: [] };
+  #stopListening: (() => void) | null = null;
+  #stopTimer: (() => void) | null = null;
+  #running: Promise<unknown> | null = null;
+
+  constructor(context: HostContext) {
+    this.#context = context;
+    this.#dir = join(context.store.stateDir, 'cluster-backups');
+    this.#stateFile = join(context.store.stateDir, 'plugins', topic, 'status.json');
+  }
+
+  start(): void {
+    const { member, clock } = this.#context;
+    const saved = existsSync(this.#stateFile) && factSchema.safeParse(readJson(this.#stateFile));
+    if (saved && saved.success) member.node.publishFact(topic, (this.#fact = saved.data));
+    const updateTimer = (): void => {
+      if (isDaily(member.node)) this.#stopTimer ??= every(clock, checkMs, () => this.#check());
+      else this.#stopTimer = this.#stopTimer?.() ?? null;
+    };
+    this.#stopListening = member.node.onChange(updateTimer);
+    updateTimer();
+  }
+
+  stop(): void {
+    this.#stopListening?.();
+    this.#stopTimer?.();
+    this.#stopping.abort(new Error('the daemon is stopping'));
+  }
+
+  async create(file: string, images: boolean, signal: AbortSignal): Promise<BackupAnswer> {
+    const { member, blobs, clock } = this.#context;
+    const { createBackup } = await import('./create.ts');
+    const vault = this.#context.find(vaultKey)!;
+    const source = { node: member.node, roster: member.roster, vault, blobs };
+    return await createBackup({ ...source, nowMs: clock.wallMs() }, { file, images }, signal);
+  }
+
+  /** Writes today's copy and delivers it to `targets`. Never rejects: the result has the failures. */
+  async run(targets: readonly string[]): Promise<BackupFact> {
+    while (this.#running !== null) await this.#running;
+    await (this.#running = this.#run(targets).finally(() => (this.#running = null)));
+    return this.#fact;
+  }
+
+  #check(): void {
+    const { node } = this.#context.member;
+    const hosts = this.#context.isSynced() ? this.#context.find(vaultKey)!.hosts() : null;
+    if (hosts === null || this.#running !== null || node.exclusion() !== null) return;
+    const own = latestAttempt([this.#fact], ownCopies);
+    if (!hosts.some(({ id }) => id === node.self.host)) {
+      const attempts = this.#fact.attempts.filter(({ target }) => target !== ownCopies);
+      if (own !== undefined) void this.#save({ v: 1, attempts, files: [] });
+      return;
+    }
+    const nowMs = this.#context.clock.wallMs();
+    const facts = new Map(factsOf(node)).set(node.self.host, this.#fact);
+    const deliverer = hosts.find(
+      (host) => isOnline(host) && !latestAttempt([facts.get(host.id)], ownCopies)?.failure,
+    );
+    // A cluster that was restored as a test must not replace the latest backup of its source.
+    const isNew = nowMs - (node.envView().restoredAtMs ?? 0) < dayMs;
+    const targets = (
+      deliverer?.id === node.self.host && !isNew ? externalTargets(node) : []
+    ).filter((target) => isDue(latestAttempt(facts.values(), target), nowMs));
+    if (targets.length > 0 || isDue(own, nowMs)) void this.run(targets);
+  }
+
+  async #run(targets: readonly string[]): Promise<void> {
+    const { member, clock } = this.#context;
+    const prefix = `${member.node.clusterName}-${member.node.clusterId.slice(0, 8)}-`;
+    // With one name per day, retries and manual runs do not displace the copies of earlier days.
+    const file = join(this.#dir, `${prefix}${isoOf(clock.wallMs()).slice(0, 10)}.backup`);
+    const isWritten = await this.#attempt(ownCopies, async (signal) => {
+      mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
+      const filesOf = (suffix: string): string[] =>
+        readdirSync(this.#dir)
+          .filter((name) => name.startsWith(prefix) && name.endsWith(suffix))
+          .map((name) => join(this.#dir, name));
+      for (const leftover of filesOf('.partial')) rmSync(leftover);
+      await this.create(file, false, signal);
+      const others = filesOf('.backup').filter((one) => one !== file);
+      const files = [file, ...others.toSorted().toReversed()];
+      for (const old of files.splice(copiesMax)) rmSync(old);
+      this.#fact = { ...this.#fact, files };
+    });
+    for (const target of isWritten ? targets : [])
+      await this.#attempt(target, (signal) => this.#deliver(target, file, signal));
+  }
+
+  async #deliver(target: string, file: string, signal: AbortSignal): Promise<void> {
+    const { node } = this.#context.member;
+    const self = node.hosts().find(({ id }) => id === node.self.host)?.name;
+    if (target.startsWith(repositoryPrefix)) {
+      const names = [target.slice(repositoryPrefix.length)];
+      const backups = this.#context.find(backupsKey)!;
+      const [result] = await backups.storeClusterBackup(await readFile(file), signal, names);
+      if (result?.error === null) return;
+      throw new Error(`on ${self}: ${result?.error ?? 'the repository was removed'}`);
+    }
+    const program = node.envView().backupCommand ?? '';
+    const limits = { signal, timeoutMs: stepMsMax, charsMax: 16 << 20 };
+    const { code, stderr } = await launch(program, [file], limits);
+    if (code === 0) return;
+    // Every viewer can read the status, and the output of such a program often has credentials.
+    this.#context.log.warn('cluster-backup.command-failed', { output: stderr.slice(-2_000) });
+    const how =
+      code === null
+        ? `failed (${stderr})`
+        : code === 127
+          ? 'was not found'
+          : `exited with code ${code}`;
+    throw new Error(`${program} ${how} on ${self}; its output is in the daemon's log`);
+  }
+
+  async #attempt(target: string, act: (signal: AbortSignal) => Promise<void>): Promise<boolean> {
+    const stopping = this.#stopping.signal;
+    const reason = await act(AbortSignal.any([stopping, AbortSignal.timeout(stepMsMax)])).then(
+      () => null,
+      (error: unknown) => reasonOf(error).slice(0, 500),
+    );
+    if (stopping.aborted) return false;
+    const triedMs = this.#context.clock.wallMs();
+    const last = latestAttempt([this.#fact], target);
+    const attempt =
+      reason === null
+        ? { target, triedMs, goodMs: triedMs }
+        : {
+            ...last,
+            target,
+            triedMs,
+            failure: { sinceMs: last?.failure?.sinceMs ?? triedMs, reason },
+          };
+    const current = [ownCopies, ...externalTargets(this.#context.member.node)];
+    const others = this.#fact.attempts.filter(
+      (one) => one.target !== target && current.includes(one.target),
+    );
+    await this.#save({ ...this.#fact, attempts: [...others, attempt] });
+    return reason === null;
+  }
+
+  async #save(fact: BackupFact): Promise<void> {
+    this.#fact = fact;
+    this.#context.member.node.publishFact(topic, fact);
+    // Without the file, the next start of the daemon only repeats the backup.
+    await writeFileAtomic(this.#stateFile, JSON.stringify(fact)).catch((error: unknown) =>
+      this.#context.log.warn('cluster-backup.not-saved', { reason: reasonOf(error) }),
+    );
+  }
+}

@@ -1,0 +1,20 @@
+/** Decides for whom the vault's files and the cluster's backups are encrypted. */
+import { hex } from '../../../crdt/ids.ts';
+import type { OperatorRecord } from '../../../crdt/records.ts';
+import type { RosterAccess } from '../../../daemon/trust/roster-access.ts';
+
+export interface Readers {
+  /** The operators who may change the environment. */
+  readonly operators: readonly OperatorRecord[];
+  /** The public keys of the recovery key and of those operators. */
+  readonly keys: readonly Uint8Array[];
+}
+
+export function readersOf(roster: RosterAccess, env: string): Readers {
+  const mayChange = ({ publicKey }: OperatorRecord): boolean =>
+    roster
+      .rightsOf(hex(publicKey))
+      .some((one) => ['operator', 'admin'].includes(one.right) && (one.env ?? env) === env);
+  const operators = roster.operators().filter(mayChange);
+  return { operators, keys: [roster.authority()!, ...operators].map((one) => one.publicKey) };
+}
