@@ -194,6 +194,18 @@ export default section('leases', {
     view: edited,
     confirm: confirmDryRun,
   }),
+  'storage rm': command({
+    summary: 'Remove a storage that was created by `backup restore --as`',
+    about:
+      'Its files stay at its path, where `trellis storage ls` lists them until you delete them.',
+    ...changesData,
+    positionals: [storageArg],
+    flags: editFlags,
+    examples: ['trellis storage rm shop-monday'],
+    answer: typed<EditAnswer>(),
+    view: edited,
+    confirm: confirmDryRun,
+  }),
   'storage restore': command({
     summary: 'Replace the data of a storage with quarantined data',
     about:

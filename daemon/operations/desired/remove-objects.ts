@@ -1,7 +1,7 @@
-/** Removes services and files that were created by a command and therefore cannot be removed by editing a file. */
+/** Removes services, files and storage that were created by a command and therefore cannot be removed by editing a file. */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
-import { objectsOf } from '../../../crdt/kinds/kinds.ts';
+import { objectsOf, type ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
@@ -17,7 +17,7 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { handle } from '../handle.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 
-type Removed = 'service' | 'file';
+type Removed = 'service' | 'file' | 'storage';
 
 export const removeOperations: readonly Operation[] = [
   handle(serviceCommands['service rm'], (context, given) =>
@@ -49,11 +49,7 @@ export async function removeObject(
 }
 
 /** Returns the writes that remove an object. Throws NOT_FOUND, or CONFLICT if a file defines it. */
-export function removalPuts(
-  view: EnvView,
-  kind: Removed | 'secret',
-  name: string,
-): readonly LeafPut[] {
+export function removalPuts(view: EnvView, kind: ObjectKind, name: string): readonly LeafPut[] {
   const object = objectsOf(view, kind).get(name);
   if (object === undefined)
     throw new ClusterError('NOT_FOUND', { kind, name, list: `trellis ${kind} ls` });
@@ -69,6 +65,10 @@ export function removalPuts(
 }
 
 function usersOf(view: EnvView, kind: Removed, name: string): readonly string[] {
+  if (kind === 'storage')
+    return [...view.services.values()].flatMap((one) =>
+      one.follows === name ? `service ${one.name}` : [],
+    );
   const uses = (one: Service): boolean =>
     kind === 'file'
       ? (one.files ?? []).some(({ file }) => file === name)

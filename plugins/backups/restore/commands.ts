@@ -33,7 +33,11 @@ const nameFlag = <const Name extends string>(name: Name, value: string, summary:
 
 function restoreSummary({ name, host, path, backup, isNew, undo, discard }: RestoreAnswer): string {
   const lines = [`restored backup ${backup.id} of ${backup.storage} to ${path} on ${host}`];
-  if (isNew) lines.push(`to run a Compose project on the new storage: trellis apply -p ${name}`);
+  if (isNew)
+    lines.push(
+      `to run a Compose project on the new storage: trellis apply --project ${name}`,
+      `to remove the new storage: trellis storage rm ${name}`,
+    );
   if (undo.length > 0) lines.push(`to undo: ${undo.join(' && ')}`);
   if (discard !== null) lines.push(`to delete the previous data: ${discard}`);
   return lines.join('\n');

@@ -22,7 +22,8 @@ export async function download(
 ): Promise<KeptData> {
   const node = nodeOf(context, given);
   const storage = findStorage(node, given.name);
-  const { signal, progress } = context;
+  const { signal } = context;
+  const progress = (text: string): void => context.progress(text);
   if (needsAdmin(storage.path) && context.isAdmin !== true)
     throw new ClusterError('CONFLICT', {
       reason: `only an admin may restore to the system directory ${storage.path}`,

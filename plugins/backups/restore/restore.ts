@@ -1,4 +1,5 @@
 /** `trellis backup restore`: finds the backup and the host, and creates and initializes the storage if necessary. */
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
@@ -46,7 +47,7 @@ export async function restore(
   }
   if (spec !== null) {
     const object = storage.id;
-    const puts = [
+    const puts: LeafPut[] = [
       ...[...objectToLeaves('storage', spec)].map(([pointer, value]) => ({
         object,
         pointer,

@@ -11,6 +11,7 @@ import { ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { storageFactOf, storageFilesOf } from '../../../daemon/exclusive/storage-facts.ts';
 import { missingRoleReason } from '../../../daemon/plan/placement/eligibility.ts';
+import { removeObject } from '../../../daemon/operations/desired/remove-objects.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
@@ -44,6 +45,9 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
       },
     }),
     handle(commands['storage init'], (context, given) => initialize(context, tools, given)),
+    handle(commands['storage rm'], (context, given) =>
+      removeObject(context, given, { kind: 'storage', name: given.name }),
+    ),
     ...quarantineOperations(tools),
     ...snapshotOperations(tools),
     convertOperation(tools),
