@@ -28,9 +28,12 @@ export function debianVersion(version: string, seconds: number): string {
   return `${version.replace('+', `+${time}.`)}-1`;
 }
 
-/** Builds `<outDir>/trellis_<version>_<architecture>.deb`. */
-export async function buildDebianPackage(bundle: Bundle, outDir: string): Promise<Archive> {
-  const seconds = sourceCommit()?.seconds ?? fallbackSeconds;
+/** Builds `<outDir>/trellis_<version>_<architecture>.deb`. `seconds` is the time of the bundle's commit. */
+export async function buildDebianPackage(
+  bundle: Bundle,
+  outDir: string,
+  seconds = sourceCommit()?.seconds ?? fallbackSeconds,
+): Promise<Archive> {
   const version = debianVersion(bundle.version, seconds);
   const arch = architectures[bundle.arch] ?? bundle.arch;
   const file = path.join(outDir, `trellis_${version}_${arch}.deb`);
@@ -98,7 +101,7 @@ function addControlFiles(tree: string, values: Values): void {
     const info = statSync(path.join(tree, name));
     if (info.isFile()) sizes.set(name, Math.ceil(info.size / 1024));
   }
-  const kibibytes = sizes.values().reduce((sum, size) => sum + size);
+  const kibibytes = [...sizes.values()].reduce((sum, size) => sum + size);
   write(tree, 'DEBIAN/md5sums', execFileSync('md5sum', [...sizes.keys()], { cwd: tree }));
   write(tree, 'DEBIAN/control', template('control', { ...values, SIZE: String(kibibytes) }));
   for (const name of ['preinst', 'postinst', 'prerm', 'postrm'])

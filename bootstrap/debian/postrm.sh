@@ -12,7 +12,7 @@ remove_services() {
   else
     say "could not list the containers; remove those with the label trellis.host=$host yourself"
   fi
-  remove_chains "TRELLIS-[A-Z]*-$(printf %.8s "$host")"
+  remove_chains "TRELLIS-[A-Z0-9]*-$(printf %.8s "$host")"
   say 'if the cluster has other hosts, run this on one of them: trellis host remove NAME'
 }
 

@@ -8,6 +8,7 @@ import { writeArchive, type Archive, type Bundle } from '../../bootstrap/archive
 import { buildBundle, layOut } from '../../bootstrap/build.ts';
 import { buildDebianPackage } from '../../bootstrap/debian.ts';
 import { runCommand } from '../../bootstrap/local-cluster/run-command.ts';
+import { eventually } from '../await.ts';
 import { layOutCommit } from '../testbed/bundled-cluster.ts';
 import { CounterProject } from '../testbed/counter-project.ts';
 import { SystemdCluster } from '../testbed/systemd-cluster.ts';
@@ -16,6 +17,7 @@ const all = [0, 1, 2];
 const long = { timeout: 400_000 };
 const slow = { timeoutMs: 200_000 };
 const olderVersion = '0.1.9';
+const commitSeconds = Date.UTC(2026, 5) / 1000;
 const apt = 'DEBIAN_FRONTEND=noninteractive apt-get -qy';
 
 let dir: string;
@@ -36,7 +38,7 @@ async function pack(version: string, fill: (into: string) => Promise<void>): Pro
 beforeAll(async () => {
   dir = mkdtempSync('/var/tmp/trellis-debian-');
   bundle = await buildBundle(dir);
-  current = await buildDebianPackage(bundle, dir);
+  current = await buildDebianPackage(bundle, dir, commitSeconds);
   const olderBundle = await pack(olderVersion, (into) => layOut(into, olderVersion));
   const older = await buildDebianPackage(olderBundle, dir);
   cluster = await SystemdCluster.boot(3);
@@ -78,7 +80,8 @@ describe('the package', () => {
 
   test('is reproducible', long, async () => {
     mkdirSync(`${dir}/again`);
-    expect((await buildDebianPackage(bundle, `${dir}/again`)).sha256).toBe(current.sha256);
+    const again = await buildDebianPackage(bundle, `${dir}/again`, commitSeconds);
+    expect(again.sha256).toBe(current.sha256);
   });
 });
 
@@ -191,12 +194,18 @@ describe('purging the package', () => {
     const count = await counter.increment(0);
     await run(0, 'docker run -d --name mine --network none demo/counter:1 sleep 1000');
     await run(0, `${apt} purge trellis`);
+    // The mounts of the storage stay in /etc/fstab, from which systemd generates units.
     const leftovers = `
-      find / /run -xdev \\( -path /root -o -path /srv -o -name '*trellis-pool*' \\) -prune -o -name '*trellis*' -print
+      find / /run -xdev \\( -path /root -o -path /srv -o -path /run/systemd/generator \\) -prune -o -name '*trellis*' -print
       systemctl list-units --all --no-legend 'trellis*'
       { nft list ruleset; iptables-save; docker ps -a; docker network ls; } 2>/dev/null | grep -i trellis
       pgrep -af '[t]rellis/'`;
-    expect((await attempt(0, leftovers)).stdout).toBe('');
+    const isClean = async (): Promise<boolean> => {
+      expect((await attempt(0, leftovers)).stdout).toBe('');
+      return true;
+    };
+    // The guard's watchdog exits by itself when its file is gone.
+    await eventually(isClean, { withinMs: 10_000, everyMs: 500 });
     expect(await run(0, 'docker ps --format {{.Names}}')).toBe('mine\n');
     expect(await run(0, 'find /srv/trellis/counter/ -name count -exec cat {} +')).toBe(
       `${count}\n`,
