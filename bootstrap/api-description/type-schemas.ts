@@ -26,7 +26,10 @@ const from = '#/definitions/';
 export function typeSchemas(): TypeSchemas {
   const config = {
     ...DEFAULT_CONFIG,
-    path: path.join(root, '{daemon/cli/commands/*,plugins/*/commands,daemon/api/route-answers}.ts'),
+    path: path.join(
+      root,
+      '{daemon/cli/commands/*,plugins/*/commands,plugins/*/*/commands,daemon/api/route-answers}.ts',
+    ),
     tsconfig: path.join(root, 'tsconfig.json'),
     skipTypeCheck: true,
     topRef: false,
