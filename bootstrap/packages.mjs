@@ -51,6 +51,11 @@ export const fullPackages = [
   { name: 'spin', has: () => onPath('spin') },
   { name: 'gcc', has: () => onPath('gcc') },
   { name: 'libc6-dev', has: () => existsSync('/usr/include/stdio.h') },
+  // The backup tests use real repositories, also over SFTP.
+  { name: 'restic', has: () => onPath('restic') },
+  { name: 'openssh-client', has: () => onPath('ssh') },
+  // Lintian checks the Debian package.
+  { name: 'lintian', has: () => onPath('lintian') },
 ];
 
 /** Additional packages for building and running the QEMU virtual machine that some end-to-end tests use. */

@@ -1,5 +1,4 @@
 /** The responses of the `repository` and `backup` commands. Times are in ISO 8601 format. */
-import type { Retention } from '../../crdt/objects.ts';
 
 export interface BackupRow {
   /** The first 8 digits of the restic snapshot's ID. */
@@ -39,6 +38,13 @@ export interface BackupResult {
   readonly warnings: readonly string[];
 }
 
+export interface InitResult {
+  readonly host: string;
+  /** False if the repository already existed. */
+  readonly isNew: boolean;
+  readonly warnings: readonly string[];
+}
+
 export interface CheckResult {
   readonly repository: string;
   readonly host: string;
@@ -55,20 +61,17 @@ export interface TaskStatus {
 }
 
 export interface StorageStatus extends TaskStatus {
-  readonly storage: string;
-  readonly repository: string;
+  readonly name: string;
   readonly schedule: string;
-  readonly keep: Retention;
   readonly nextAt: string | null;
 }
 
 export interface RepositoryRow {
   readonly name: string;
   readonly url: string;
-  readonly secrets: readonly string[];
   readonly hasCluster: boolean;
   /** The storage that is backed up to it. */
-  readonly storage: readonly string[];
+  readonly storage: readonly StorageStatus[];
   readonly check: TaskStatus;
   readonly source: string;
 }

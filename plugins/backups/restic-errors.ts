@@ -36,16 +36,25 @@ const causes = {
     reason: 'is unreachable',
     todo: ({ url }) => `check the network and the server at ${url}`,
   },
+  unmounted: {
+    pattern: /open config file: stat \/.*no such file/,
+    reason: 'does not exist on this host',
+    todo: ({ name, url }) => `mount ${url}, or create it with \`trellis repository init ${name}\``,
+  },
   missing: {
-    pattern: /(open config file: .*(no such file|not exist))|repository does not exist/,
+    pattern: /open config file: .*not exist|repository does not exist/,
     reason: 'does not exist',
-    todo: ({ name, url }) =>
-      `${url.startsWith('/') ? `mount ${url} on this host` : `check ${url}`}, or create it with \`trellis repository init ${name}\``,
+    todo: ({ name, url }) => `check ${url}, or create it with \`trellis repository init ${name}\``,
   },
   locked: {
     pattern: /repository is already locked/,
     reason: 'is locked by another restic process',
     todo: () => 'try again later; the lock of a process that was killed expires after 30 minutes',
+  },
+  empty: {
+    pattern: /snapshot is empty/,
+    reason: 'got no backup, because the storage is empty',
+    todo: () => 'check that its services write to it',
   },
   damaged: {
     pattern: /repository contains errors|ciphertext verification failed/,

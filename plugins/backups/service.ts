@@ -13,12 +13,13 @@ export interface Backups {
   /** Returns restic for a repository of the committed plan. Rejects with NOT_FOUND. */
   open(repository: string): Promise<Restic>;
   /**
-   * Stores the cluster's backup in each repository that has `cluster: true`, and removes old ones of this cluster. Call
+   * Stores the cluster's backup in the named repositories, and removes old ones of this cluster. Call
    * it on a vault host, which has every secret. It never rejects: `error` says why a repository did not get the backup.
    */
   storeClusterBackup(
     file: Uint8Array,
     signal: AbortSignal,
+    names: readonly string[],
   ): Promise<readonly { readonly repository: string; readonly error: string | null }[]>;
 }
 

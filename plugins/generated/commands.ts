@@ -10,6 +10,7 @@ import secrets from '../secrets/commands.ts';
 import accounts from '../accounts/commands.ts';
 import backups from '../backups/commands.ts';
 import clusterBackup from '../cluster-backup/commands.ts';
+import upgrade from '../upgrade/commands.ts';
 
 export const pluginCommands = [
   names,
@@ -23,4 +24,5 @@ export const pluginCommands = [
   accounts,
   backups,
   clusterBackup,
+  upgrade,
 ] as const;

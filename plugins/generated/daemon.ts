@@ -10,6 +10,7 @@ import secrets from '../secrets/daemon.ts';
 import accounts from '../accounts/daemon.ts';
 import backups from '../backups/daemon.ts';
 import clusterBackup from '../cluster-backup/daemon.ts';
+import upgrade from '../upgrade/daemon.ts';
 
 export const daemonPlugins = [
   names,
@@ -23,4 +24,5 @@ export const daemonPlugins = [
   accounts,
   backups,
   clusterBackup,
+  upgrade,
 ] as const;

@@ -9,6 +9,7 @@ import secrets from '../secrets/hooks.ts';
 import accounts from '../accounts/hooks.ts';
 import backups from '../backups/hooks.ts';
 import clusterBackup from '../cluster-backup/hooks.ts';
+import upgrade from '../upgrade/hooks.ts';
 
 export const operationHooks = [
   sites,
@@ -21,4 +22,5 @@ export const operationHooks = [
   accounts,
   backups,
   clusterBackup,
+  upgrade,
 ] as const;

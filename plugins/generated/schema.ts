@@ -6,6 +6,7 @@ import reboots from '../reboots/schema.ts';
 import accounts from '../accounts/schema.ts';
 import backups from '../backups/schema.ts';
 import clusterBackup from '../cluster-backup/schema.ts';
+import upgrade from '../upgrade/schema.ts';
 
 export const pluginSchemas = [
   sites,
@@ -15,4 +16,5 @@ export const pluginSchemas = [
   accounts,
   backups,
   clusterBackup,
+  upgrade,
 ] as const;

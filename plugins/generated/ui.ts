@@ -5,6 +5,8 @@ import files from '../files/ui.ts';
 import firewall from '../firewall/ui.ts';
 import secrets from '../secrets/ui.ts';
 import accounts from '../accounts/ui.ts';
+import backups from '../backups/ui.ts';
+import upgrade from '../upgrade/ui.ts';
 
 export const pluginPages = [
   sites,
@@ -13,4 +15,6 @@ export const pluginPages = [
   firewall,
   secrets,
   accounts,
+  backups,
+  upgrade,
 ] as const;

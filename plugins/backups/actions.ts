@@ -1,0 +1,151 @@
+/** The restic commands behind backups, retention, checks and lists. */
+import { stat } from 'node:fs/promises';
+import { fieldsOf, numberOr, textOr } from '../../crdt/facts/fact-fields.ts';
+import { defaultRetention } from '../../crdt/kinds/backup.ts';
+import type { Retention } from '../../crdt/objects.ts';
+import { reasonOf } from '../../daemon/errors.ts';
+import { formatBytes } from '../shared/sizes.ts';
+import type { BackupResult, BackupRow, InitResult } from './answers.ts';
+import { failure, problemOf } from './restic-errors.ts';
+import { incompleteCode, type Restic, type ResticOptions } from './restic.ts';
+
+export { Restic } from './restic.ts';
+
+/** The cluster and environment that make a backup. */
+export interface Origin {
+  readonly clusterId: string;
+  readonly env: string;
+}
+
+/** Returns the tags that all backups of a storage share, or those of the cluster's own backup if `storage` is null. */
+function tagsOf({ clusterId, env }: Origin, storage: string | null): string {
+  const subject = storage === null ? 'cluster-backup' : `storage=${storage}`;
+  return `trellis,${subject},cluster=${clusterId},env=${env}`;
+}
+
+/** All hosts use one name, so that restic finds the previous backup whichever host made it. */
+function backupArgs(origin: Origin, storage: string | null): readonly string[] {
+  const host = `trellis-${origin.clusterId.slice(0, 8)}`;
+  return ['backup', '--json', '--cleanup-cache', '--host', host, '--tag', tagsOf(origin, storage)];
+}
+
+function messageIn(line: string): Readonly<Record<string, unknown>> {
+  return line.startsWith('{') && line.endsWith('}') ? fieldsOf(JSON.parse(line)) : {};
+}
+
+export async function backUp(
+  restic: Restic,
+  origin: Origin,
+  { storage, directory }: { readonly storage: string; readonly directory: string },
+  options: ResticOptions,
+): Promise<Pick<BackupResult, 'id' | 'files' | 'bytes' | 'addedBytes'>> {
+  let summary: Readonly<Record<string, unknown>> = {};
+  const onLine = (line: string): void => {
+    const message = messageIn(line);
+    if (message['message_type'] === 'summary') summary = message;
+    const [done, all] = [numberOr(message['bytes_done']), numberOr(message['total_bytes'])];
+    if (done > 0) options.progress?.(`read ${formatBytes(done)} of ${formatBytes(all)}`);
+  };
+  // restic does not record the owner and mode of the directory itself.
+  const { uid, gid, mode } = await stat(directory);
+  const root = `root=${uid}:${gid}:${(mode & 0o7777).toString(8)}`;
+  const { code, stderr } = await restic.runAllowing(
+    [incompleteCode],
+    [...backupArgs(origin, storage), '--tag', root, '.'],
+    { ...options, onLine, cwd: { path: directory, as: `${origin.env}/${storage}` } },
+  );
+  const id = textOr(summary['snapshot_id']).slice(0, 8);
+  if (id === '') throw failure('other', 'restic reported no snapshot', 'try again');
+  // A service may delete files from a live directory. Error number 2 is ENOENT.
+  const unread = stderr
+    .split('\n')
+    .filter(
+      (line) => line.includes('"message_type":"error"') && !/"Err":2\b|no such file/.test(line),
+    );
+  if (code === incompleteCode && unread.length > 0) {
+    // Without its tags, the snapshot is never taken for the latest backup and displaces no complete one.
+    await restic.run(['tag', '--set', 'trellis-incomplete', id], options);
+    const file = JSON.stringify(textOr(messageIn(unread[0]!)['item']).slice(-150));
+    throw failure('other', `restic could not read ${file}`, "check the host's disk");
+  }
+  return {
+    id,
+    files: numberOr(summary['total_files_processed']),
+    bytes: numberOr(summary['total_bytes_processed']),
+    addedBytes: numberOr(summary['data_added']),
+  };
+}
+
+export async function storeClusterBackup(restic: Restic, origin: Origin, options: ResticOptions) {
+  const args = [...backupArgs(origin, null), '--stdin', '--stdin-filename', 'cluster.backup'];
+  await restic.run(args, options);
+}
+
+/** Removes the backups that `keep` does not cover, and returns their number. It does not wait for locks. */
+export async function expire(
+  restic: Restic,
+  origin: Origin,
+  {
+    storage,
+    keep = {},
+  }: { readonly storage: string | null; readonly keep?: Retention | undefined },
+  options: ResticOptions,
+): Promise<number> {
+  const rules = Object.entries(Object.keys(keep).length === 0 ? defaultRetention : keep);
+  const args = ['forget', '--json', '--prune', '--group-by=', '--tag', tagsOf(origin, storage)];
+  const output = await restic.run([...args, ...rules.map(([rule, n]) => `--keep-${rule}=${n}`)], {
+    ...options,
+    lockWaitMs: 0,
+  });
+  const line = output.split('\n').find((one) => one.startsWith('[{')) ?? '[]';
+  return (JSON.parse(line) as { remove: unknown[] | null }[])[0]?.remove?.length ?? 0;
+}
+
+export async function check(restic: Restic, readPercent: number, options: ResticOptions) {
+  const read = readPercent === 100 ? '--read-data' : `--read-data-subset=${readPercent}%`;
+  const onLine = (line: string): void => {
+    const [, percent, unit] = /^\[.*\] +(\d+)\.\d+% .* (packs|snapshots)/.exec(line) ?? [];
+    if (percent !== undefined) options.progress?.(`checked ${percent}% of the ${unit}`);
+  };
+  await restic.run(['check', read], { ...options, onLine });
+}
+
+export async function list(
+  restic: Restic,
+  origin: Origin,
+  options: ResticOptions,
+): Promise<readonly BackupRow[]> {
+  const output = await restic.run(['snapshots', '--json', '--no-lock', '--tag=trellis'], options);
+  const snapshots = JSON.parse(output) as { id: string; time: string; tags: string[] }[] | null;
+  return (snapshots ?? []).flatMap(({ id, time, tags }) => {
+    // Anyone who has the password can write tags.
+    const tag = (name: string): string | null =>
+      tags.find((one) => new RegExp(`^${name}=[\\w:-]{1,64}$`).test(one))?.split('=')[1] ?? null;
+    const [storage, cluster, env] = [tag('storage'), tag('cluster') ?? '', tag('env') ?? ''];
+    if (storage === null && !tags.includes('cluster-backup')) return [];
+    const isOwn = cluster === origin.clusterId && env === origin.env;
+    const [repository, at] = [restic.repository.name, new Date(time).toISOString()];
+    return { id: id.slice(0, 8), repository, storage, at, cluster, env, isOwn, root: tag('root') };
+  });
+}
+
+/** Creates a repository, or opens it if it exists. One that is full or read-only can still be restored from. */
+export async function initialize(
+  restic: Restic,
+  options: ResticOptions,
+): Promise<Omit<InitResult, 'host'>> {
+  try {
+    await restic.run(['cat', 'config', '--no-lock'], options);
+  } catch (error) {
+    if (problemOf(error) !== 'missing' && problemOf(error) !== 'unmounted') throw error;
+    options.progress?.('creating the repository');
+    await restic.run(['init'], options);
+    return { isNew: true, warnings: [] };
+  }
+  // Taking a lock writes to the repository.
+  const warnings = await restic.run(['cat', 'config'], { ...options, lockWaitMs: 0 }).then(
+    () => [],
+    (error: unknown) => [`the repository can be read but not written: ${reasonOf(error)}`],
+  );
+  return { isNew: false, warnings };
+}

@@ -1,0 +1,240 @@
+/**
+ * Runs this host's backups, retention and checks, and publishes the results. A task is due once its schedule has
+ * matched since its last good run, so a missed run is made up. No lease is needed: a duplicate backup does no harm,
+ * and backups should continue without a quorum.
+ */
+import { existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { pathsOverlap } from '../../crdt/storage-path.ts';
+import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { every } from '../../daemon/every.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { HostContext } from '../../daemon/plugin.ts';
+import { secretSource, type PluginKey } from '../api.ts';
+import { backupHostOf, storageDataKey } from '../storage/service.ts';
+import type { BackupResult } from './answers.ts';
+import { TaskRecords } from './records.ts';
+import { failure } from './restic-errors.ts';
+import type { Restic, ResticOptions } from './restic.ts';
+import { secretsOf, type RepositorySpec } from './schema/kind.ts';
+import type { Backups } from './service.ts';
+import { backupsTopic, taskStates, tasksOf, type Task, type TaskState } from './status.ts';
+
+export const agentKey: PluginKey<BackupAgent> = 'backup-agent';
+/** The share of the data that a regular check reads back. */
+export const checkPercent = 5;
+
+const tickMs = 2_000;
+const secretWaitMs = 10_000;
+
+type StorageTask = Extract<Task, { kind: 'backup' | 'expire' }>;
+
+export const loadActions = () => import('./actions.ts');
+
+export class BackupAgent implements Backups {
+  readonly #context: HostContext;
+  readonly #node: NodeApi;
+  readonly #dirs: { readonly runDir: string; readonly stateDir: string };
+  readonly #stopping = new AbortController();
+  readonly #running = new Map<string, { task: Task; done: Promise<unknown> }>();
+  readonly #records: TaskRecords;
+  #stopTicks: (() => void) | null = null;
+  #unsubscribe = (): void => {};
+
+  constructor(context: HostContext) {
+    const { member, store, runDir } = context;
+    this.#context = context;
+    this.#node = member.node;
+    this.#dirs = {
+      runDir: join(runDir, `backups-${member.node.self.host.slice(0, 8)}`),
+      stateDir: store.pluginDir(backupsTopic),
+    };
+    this.#records = new TaskRecords(join(this.#dirs.stateDir, 'tasks.json'), context);
+  }
+
+  start(): void {
+    // A daemon that was killed may have left an SSH key there.
+    rmSync(this.#dirs.runDir, { recursive: true, force: true });
+    this.#records.load();
+    const wake = (): void => {
+      if (tasksOf(this.#node).length > 0)
+        this.#stopTicks ??= every(this.#context.clock, tickMs, () => this.#tick());
+    };
+    this.#unsubscribe = this.#node.onChange(wake);
+    wake();
+  }
+
+  async stop(): Promise<void> {
+    this.#unsubscribe();
+    this.#stopTicks?.();
+    this.#stopping.abort(new ClusterError('CONFLICT', TaskRecords.interrupted));
+    await Promise.allSettled([...this.#running.values()].map(({ done }) => done));
+    await this.#records.saved;
+  }
+
+  async purge(): Promise<void> {
+    await this.stop();
+    for (const dir of Object.values(this.#dirs)) rmSync(dir, { recursive: true, force: true });
+  }
+
+  open(name: string): Promise<Restic> {
+    const found = tasksOf(this.#node).find(({ repository }) => repository.name === name);
+    const details = { kind: 'repository', name, list: 'trellis repository ls' };
+    return found === undefined
+      ? Promise.reject(new ClusterError('NOT_FOUND', details))
+      : this.resticFor(found.repository);
+  }
+
+  async resticFor(repository: RepositorySpec): Promise<Restic> {
+    const secrets = this.#context.find(secretSource)!;
+    const isAwaited = (name: string): boolean => {
+      const secret = secrets.credential(name);
+      return secret?.isNeeded === true && secret.text === null;
+    };
+    // The values arrive a moment after the plan that gives them to this host.
+    for (let ms = 0; ms < secretWaitMs && secretsOf(repository).some(isAwaited); ms += 100)
+      await pause(100, undefined, { signal: this.#stopping.signal });
+    return new (await loadActions()).Restic({ ...this.#dirs, secrets }, repository);
+  }
+
+  storeClusterBackup: Backups['storeClusterBackup'] = (input, signal, names) => {
+    const store = async (name: string): Promise<null> => {
+      const [restic, actions] = await Promise.all([this.open(name), loadActions()]);
+      await actions.storeClusterBackup(restic, this.#node, { signal, input });
+      // The next day's backup tries again.
+      await actions.expire(restic, this.#node, { storage: null }, { signal }).catch((error) => {
+        this.#context.log.warn('backup.not-expired', { name, reason: reasonOf(error) });
+      });
+      return null;
+    };
+    return Promise.all(
+      names.map(async (name) => ({ repository: name, error: await store(name).catch(reasonOf) })),
+    );
+  };
+
+  async backUp(task: StorageTask, given: ResticOptions): Promise<Omit<BackupResult, 'host'>> {
+    const { storage, repository } = task;
+    const made = await this.#run(task, given, async (restic, options) => {
+      if (pathsOverlap(storage.path, repository.url))
+        throw failure('other', `${storage.path} overlaps ${repository.url}`, 'move the repository');
+      const data = this.#context.find(storageDataKey);
+      if (data === null) throw new ClusterError('DAEMON_STARTING');
+      const { backUp } = await loadActions();
+      return await data.withView(storage.id, async ({ directory, source, signal }) => {
+        const both = { ...options, signal: AbortSignal.any([signal, options.signal]) };
+        const subject = { storage: storage.name, directory };
+        return { ...(await backUp(restic, this.#node, subject, both)), source };
+      });
+    });
+    const result = { ...made, storage: storage.name, repository: repository.name };
+    const next = { ...task, kind: 'expire', key: task.key.replace('backup', 'expire') } as const;
+    return await this.#expire(next, given).then(
+      (expired) => ({ ...result, expired, warnings: [] }),
+      (error: unknown) => {
+        const warning = `old backups will be removed later, because ${reasonOf(error)}`;
+        return { ...result, expired: 0, warnings: [warning] };
+      },
+    );
+  }
+
+  async #expire(task: StorageTask, given: ResticOptions): Promise<number> {
+    const subject = { storage: task.storage.name, keep: task.storage.backup?.keep };
+    const expired = await this.#run(task, given, async (restic, options) => {
+      options.progress?.('removing old backups');
+      return await (await loadActions()).expire(restic, this.#node, subject, options);
+    });
+    this.#records.keep((key) => key !== task.key);
+    return expired;
+  }
+
+  check(task: Task, percent: number, given: ResticOptions): Promise<void> {
+    return this.#run(task, given, async (restic, options) =>
+      (await loadActions()).check(restic, percent, options),
+    );
+  }
+
+  /** Whether this host has the secrets of a repository and, if it is a directory, the repository itself. */
+  canReach(repository: RepositorySpec): boolean {
+    const secrets = this.#context.find(secretSource)!;
+    if (repository.url.startsWith('/') && !existsSync(join(repository.url, 'config'))) return false;
+    return secretsOf(repository).every((name) => (secrets.credential(name)?.text ?? null) !== null);
+  }
+
+  /** Runs a task and records its result. A run that its caller cancels has not failed. */
+  async #run<T>(
+    task: Task,
+    given: ResticOptions,
+    work: (restic: Restic, options: ResticOptions) => Promise<T>,
+  ): Promise<T> {
+    const { key, kind } = task;
+    if (this.#running.has(key))
+      throw failure('other', `a ${kind} is already running`, 'see `trellis status`');
+    const { clock, log } = this.#context;
+    const startedMs = clock.wallMs();
+    const signal = AbortSignal.any([given.signal, this.#stopping.signal]);
+    const progress = (text: string): void => {
+      this.#records.setProgress(key, text);
+      given.progress?.(text);
+    };
+    this.#records.update(key, { progress: 'starting' });
+    const done = this.resticFor(task.repository).then((one) => work(one, { signal, progress }));
+    this.#running.set(key, { task, done });
+    try {
+      const result = await done;
+      this.#records.update(key, { goodMs: startedMs, failures: 0, error: '', progress: '' });
+      log.info('backup.task-done', { key });
+      return result;
+    } catch (error) {
+      log.warn('backup.task-failed', { key, reason: reasonOf(error) });
+      const cause: unknown = this.#stopping.signal.reason ?? error;
+      if (given.signal.aborted && cause === error) this.#records.update(key, { progress: '' });
+      else this.#records.fail(key, reasonOf(cause));
+      throw error;
+    } finally {
+      this.#running.delete(key);
+    }
+  }
+
+  #tick(): void {
+    if (!this.#context.isSynced() || this.#node.committedPlan()?.isAccepted !== true) return;
+    const nowMs = this.#context.clock.wallMs();
+    const states = taskStates(this.#node, nowMs);
+    const keys = new Set(states.map(({ task }) => task.key));
+    this.#records.keep((key) => keys.has(key));
+    if (states.length === 0) {
+      this.#stopTicks?.();
+      this.#stopTicks = null;
+    }
+    const roles = this.#node.hosts().find(({ id }) => id === this.#node.self.host)?.roles ?? [];
+    // Every host that could run a task remembers its last good run, which then outlives the host that made it.
+    for (const { task, goodMs } of states) {
+      const canCheck = task.kind === 'check' && this.canReach(task.repository);
+      const isOwn = task.kind === 'backup' && roles.includes(task.storage.role);
+      if (canCheck || isOwn || this.#records.has(task.key))
+        this.#records.update(task.key, { goodMs, canCheck });
+    }
+    const due = states.filter(({ dueMs, running }) => (dueMs ?? Infinity) <= nowMs && !running);
+    for (const state of due.toSorted((a, b) => a.dueMs! - b.dueMs!)) this.#startIfOwn(state);
+  }
+
+  /** Scheduled tasks use each repository one at a time. */
+  #startIfOwn({ task, checkers, failure: last }: TaskState): void {
+    const { name } = task.repository;
+    if ([...this.#running.values()].some((one) => one.task.repository.name === name)) return;
+    const [checker] = checkers.map(({ id }) => id).toSorted();
+    const hosts = { check: checker, expire: last?.host.id };
+    const host =
+      task.kind === 'backup' ? backupHostOf(this.#node, task.storage)?.id : hosts[task.kind];
+    if (host !== this.#node.self.host) return;
+    const options = { signal: new AbortController().signal };
+    const run =
+      task.kind === 'check'
+        ? this.check(task, checkPercent, options)
+        : task.kind === 'backup'
+          ? this.backUp(task, options)
+          : this.#expire(task, options);
+    // `#run` has logged and recorded a failure.
+    void Promise.allSettled([run]);
+  }
+}

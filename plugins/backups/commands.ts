@@ -1,0 +1,134 @@
+/** Commands for backup repositories and for backups of storage. */
+import { command, section, typed } from '../../daemon/cli/command.ts';
+import { changes, confirmDryRun, editFlags, mutation, reads } from '../../daemon/cli/flags.ts';
+import { edited } from '../../daemon/cli/views/edits.ts';
+import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type * as Answers from './answers.ts';
+import { restoreCommands } from './restore/commands.ts';
+import * as views from './views.ts';
+
+const timeLimitMs = 7 * 86_400_000;
+
+const nameArg = { name: 'NAME', param: 'name', complete: 'repository', isName: true } as const;
+const storageArg = {
+  name: 'STORAGE',
+  param: 'storage',
+  complete: 'storage',
+  isName: true,
+} as const;
+const here = { name: 'here', kind: 'boolean', summary: 'Use only this host', only: 'api' } as const;
+const secretFlag = { kind: 'string', value: 'SECRET', complete: 'secret', max: 200 } as const;
+
+const own = section('desired state', {
+  'repository ls': command({
+    summary: 'List backup repositories and the state of their backups',
+    ...reads,
+    examples: ['trellis repository ls'],
+    answer: typed<readonly Answers.RepositoryRow[]>(),
+    view: views.repositoryTable,
+  }),
+  'repository add': command({
+    summary: 'Add a restic repository for backups, and create it if it does not exist',
+    about:
+      'URL is s3:https://HOST/BUCKET/PATH, sftp:USER@HOST:/PATH or an absolute directory. Store the password and the credentials with `trellis secret put` first. Run the command again to change the options of a repository.',
+    ...changes,
+    access: 'admin',
+    positionals: [nameArg, { name: 'URL', param: 'url', max: 2_000 }],
+    flags: [
+      {
+        ...secretFlag,
+        name: 'password-secret',
+        summary: 'The secret with the password that encrypts the repository',
+        isRequired: true,
+      },
+      {
+        ...secretFlag,
+        name: 'credentials-secret',
+        summary: 'The secret with AWS_… variables for S3, or with a private key for SFTP',
+      },
+      {
+        name: 'host-key',
+        kind: 'string',
+        value: 'KEY',
+        summary: "The SFTP server's public key (default: trust the first key seen)",
+        max: 4_000,
+      },
+      { name: 'cluster', kind: 'boolean', summary: "Also store the cluster's daily backup there" },
+      ...editFlags,
+    ],
+    examples: [
+      'trellis repository add offsite s3:https://s3.example.com/backups --password-secret backup-password --credentials-secret backup-s3 --cluster',
+      'trellis repository add nas /mnt/nas/restic --password-secret backup-password',
+    ],
+    answer: typed<EditAnswer & { readonly repository?: Answers.InitResult }>(),
+    view: views.addedText,
+  }),
+  'repository init': command({
+    summary: 'Create a repository that a file declares, or test the access to it',
+    ...changes,
+    access: 'admin',
+    positionals: [nameArg],
+    flags: [here],
+    examples: ['trellis repository init offsite'],
+    answer: typed<Answers.InitResult>(),
+    view: views.initText,
+  }),
+  'repository rm': command({
+    summary: 'Remove a repository from the configuration, and keep its backups',
+    ...changes,
+    access: 'admin',
+    positionals: [nameArg],
+    flags: editFlags,
+    examples: ['trellis repository rm nas'],
+    answer: typed<EditAnswer>(),
+    view: edited,
+    confirm: confirmDryRun,
+  }),
+  'backup run': command({
+    summary: 'Back up a storage or Compose project now',
+    about:
+      'Uses the repository and the retention in its `backup` field. Interrupting the command cancels the backup.',
+    ...mutation('operator'),
+    timeLimitMs,
+    positionals: [storageArg],
+    flags: [here],
+    examples: ['trellis backup run shop'],
+    answer: typed<Answers.BackupResult>(),
+    view: views.backupText,
+  }),
+  'backup ls': command({
+    summary: 'List the backups in the repositories, including those of other clusters',
+    ...reads,
+    timeLimitMs: 900_000,
+    positionals: [{ ...storageArg, isOptional: true }],
+    flags: [
+      {
+        ...nameArg,
+        name: 'repository',
+        param: 'repository',
+        kind: 'string',
+        value: 'NAME',
+        summary: 'Read only this repository',
+      },
+      here,
+    ],
+    examples: ['trellis backup ls', 'trellis backup ls shop --repository offsite'],
+    answer: typed<Answers.BackupList>(),
+    view: views.backupTable,
+    isFailure: ({ unreadable }) => unreadable.length > 0,
+  }),
+  'backup check': command({
+    summary: 'Check a repository for damage',
+    about: 'Checks the structure and reads back 5% of the data, as Trellis does once a week.',
+    ...mutation('operator'),
+    timeLimitMs,
+    positionals: [{ ...nameArg, name: 'REPOSITORY' }],
+    flags: [{ name: 'read-data', kind: 'boolean', summary: 'Read back all data' }, here],
+    examples: ['trellis backup check offsite --read-data'],
+    answer: typed<Answers.CheckResult>(),
+    view: ({ repository, readPercent }) =>
+      `repository ${repository} has no errors; ${readPercent}% of its data was read back`,
+  }),
+});
+
+export default { ...own, ...restoreCommands };

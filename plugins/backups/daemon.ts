@@ -1,0 +1,32 @@
+/** Backs storage up to restic repositories. */
+import { definePlugin } from '../../daemon/plugin.ts';
+import { agentKey, BackupAgent } from './agent.ts';
+import { backupOperations } from './operations.ts';
+import { repositoryOperations } from './repositories.ts';
+import { restoreOperations } from './restore/operations.ts';
+import { backupsKey } from './service.ts';
+import { backupsTopic } from './status.ts';
+
+export default definePlugin({
+  operations: (tools) => [
+    ...repositoryOperations(tools),
+    ...backupOperations(tools),
+    ...restoreOperations(tools),
+  ],
+  host: (context) => {
+    const agent = new BackupAgent(context);
+    const start = () => {
+      agent.start();
+      return Promise.resolve({
+        reconcile: () => Promise.resolve({ changes: [], failures: [] }),
+        stop: () => agent.stop(),
+        purge: () => agent.purge(),
+      });
+    };
+    return {
+      plugin: { name: backupsTopic, start },
+      services: { [backupsKey]: agent, [agentKey]: agent },
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
+    };
+  },
+});

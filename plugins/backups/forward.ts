@@ -1,0 +1,44 @@
+/** Finds a host that can use a repository, for operations that any such host can run. */
+import { ClusterError } from '../../daemon/errors.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import { runOn, selfHost } from '../../daemon/operations/find-host.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { problemOf } from './restic-errors.ts';
+import type { ResticOptions } from './restic.ts';
+
+export function optionsOf(context: OperationContext): ResticOptions {
+  return { signal: context.signal, progress: (text) => context.progress(text) };
+}
+
+/** Calls an operation with `here` on this host, and then on the others, until one has the secrets and the directory. */
+export async function callWithSecrets<Answer>(
+  context: OperationContext,
+  operation: string,
+  params: object,
+): Promise<Answer> {
+  const node = nodeOf(context);
+  const [group = '', command = ''] = operation.split('/');
+  const call = { group, command, params: { ...params, here: true } };
+  const self = selfHost(node);
+  const others = envMembers(node).filter((one) => one.liveness === 'alive' && one.id !== self.id);
+  let best: unknown;
+  for (const host of [self, ...others]) {
+    try {
+      return (await runOn(context, host, call)) as Answer;
+    } catch (error) {
+      const problem = problemOf(error);
+      const code = error instanceof ClusterError ? error.code : '';
+      const isLoginNeeded = code === 'LOGIN_REQUIRED';
+      if (
+        !['secret', 'unmounted'].includes(problem ?? '') &&
+        code !== 'HOST_UNREACHABLE' &&
+        !isLoginNeeded
+      )
+        throw error;
+      if (best === undefined || (problemOf(best) === 'secret' && problem !== 'secret'))
+        best = error;
+    }
+  }
+  throw best;
+}

@@ -1,0 +1,104 @@
+/** Reports backups and checks that run, fail or are overdue, and keeps `apply` from removing what they need. */
+import { count } from '../../crdt/listed.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
+import { secretsOf } from './schema/kind.ts';
+import { taskStates, type TaskState } from './status.ts';
+
+/** The retention needs the repository to itself, so it may have to wait a few hours for other backups. */
+const expireFailuresMax = 6;
+
+function describe({ task }: TaskState): string {
+  if (task.kind === 'check') return `the check of repository ${task.repository.name}`;
+  return `the ${task.kind === 'backup' ? 'backup' : 'removal of old backups'} of ${task.storage.name}`;
+}
+
+/** The age is rounded, so that the text of an alert seldom changes. */
+function lastGood({ task, goodMs }: TaskState, nowMs: number): string {
+  if (task.kind === 'expire') return '';
+  if (goodMs === 0) return ` (no good ${task.kind} yet)`;
+  const hours = Math.floor((nowMs - goodMs) / 3_600_000);
+  const age = hours < 48 ? count(hours, 'hour') : count(Math.floor(hours / 24), 'day');
+  return ` (last good ${task.kind}: ${hours < 1 ? 'less than an hour' : age} ago)`;
+}
+
+export function symptomOf(state: TaskState, nowMs: number): Symptom | null {
+  const { task, failure } = state;
+  const { name } = task.storage ?? task.repository;
+  const subject = task.kind === 'expire' ? `retention of ${name}` : name;
+  const common = { subject, objects: objectRefs(task.storage ? 'storage' : 'repository', [name]) };
+  const retry = `run \`trellis backup ${task.kind === 'check' ? 'check' : 'run'} ${name}\``;
+  const age = lastGood(state, nowMs);
+  if (state.state === 'overdue')
+    return { ...common, text: `${describe(state)} is overdue${age}`, todo: retry };
+  if (failure === undefined || (task.kind === 'expire' && failure.failures < expireFailuresMax))
+    return null;
+  const [reason, ...advice] = failure.error.split('; ');
+  const text = `${describe(state)} failed on ${failure.host.name}${age}: ${reason}`;
+  return { ...common, text, todo: [...advice, `to try again now, ${retry}`].join('; ') };
+}
+
+function check(of: 'backup' | 'repository-check', state: 'failed' | 'overdue') {
+  const find = (node: NodeApi, nowMs: number): readonly Symptom[] =>
+    taskStates(node, nowMs)
+      .filter((one) => one.state === state && (one.task.kind !== 'check') === (of === 'backup'))
+      .flatMap((one) => symptomOf(one, nowMs) ?? []);
+  // After an outage, a missed run starts within seconds.
+  const holdMs = state === 'overdue' ? 60_000 : 0;
+  return { code: `${of}-${state}`, severity: 'warn', holdMs, find } as const;
+}
+
+export default defineHooks({
+  checks: [
+    check('backup', 'failed'),
+    check('backup', 'overdue'),
+    check('repository-check', 'failed'),
+    check('repository-check', 'overdue'),
+    {
+      // Concurrent changes can remove a repository that another change starts to use.
+      code: 'repository-missing',
+      severity: 'warn',
+      find: (node) => {
+        const { storage = [], repositories = [] } = node.committedPlan()?.inputs ?? {};
+        return storage
+          .filter(({ backup }) => backup && !repositories.some((r) => r.name === backup.repository))
+          .map(({ name, backup }) => ({
+            subject: name,
+            objects: objectRefs('storage', [name]),
+            text: `${name} is not backed up, because there is no repository ${backup?.repository}`,
+            todo: 'create it with `trellis repository add`',
+          }));
+      },
+    },
+  ],
+  backgroundWork: (node) =>
+    taskStates(node, Date.now()).flatMap((state) => {
+      const { task, running } = state;
+      if (running === undefined) return [];
+      const summary = `${describe(state)} is running on ${running.host.name}`;
+      const { name } = task.storage ?? task.repository;
+      return {
+        kind: task.storage ? 'storage' : 'repository',
+        name,
+        summary,
+        details: running.progress,
+      };
+    }),
+  validate: (context, { repositories = [], storage = [], secrets = [] }) => {
+    const view = nodeOf(context).envView();
+    const refuse = (kind: 'repositories' | 'secrets', name: string, user: string): void => {
+      const after = kind === 'secrets' ? secrets : repositories;
+      if (!view[kind].has(name) || after.some((one) => one.name === name)) return;
+      const reason = `${name} cannot be removed, because ${user} uses it`;
+      throw new ClusterError('CONFLICT', { reason, todo: `change ${user} first` });
+    };
+    for (const { name, backup } of storage)
+      if (backup !== undefined) refuse('repositories', backup.repository, `storage ${name}`);
+    for (const one of repositories)
+      for (const secret of secretsOf(one)) refuse('secrets', secret, `repository ${one.name}`);
+    return Promise.resolve();
+  },
+});

@@ -1,0 +1,132 @@
+/** `trellis backup run`, `ls` and `check`. With `here`, an operation runs on the host that receives it. */
+import { listed } from '../../crdt/listed.ts';
+import { isAwaitingRestore } from '../../crdt/restored-storage.ts';
+import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { findStorage } from '../../daemon/operations/data/replicas.ts';
+import { runOn, selfHost } from '../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
+import { until } from '../../daemon/operations/until.ts';
+import { backupHostOf, primariesOf } from '../storage/service.ts';
+import { agentKey, checkPercent, loadActions } from './agent.ts';
+import type { BackupList, BackupResult, CheckResult } from './answers.ts';
+import commands from './commands.ts';
+import { callWithSecrets, optionsOf } from './forward.ts';
+import { failure } from './restic-errors.ts';
+import { tasksOf, type Task } from './status.ts';
+
+const planWaitMs = 3_000;
+
+export function backupOperations(tools: HostTools): readonly Operation[] {
+  return [
+    handle(commands['backup run'], (context, given) => run(context, tools, given)),
+    handle(commands['backup ls'], (context, given) => list(context, tools, given)),
+    handle(commands['backup check'], async (context, { name, readData, here, env }) => {
+      const task = await checkTask(context, env, name);
+      if (!here)
+        return await callWithSecrets<CheckResult>(context, 'backup/check', { name, readData });
+      const agent = tools.plugin(agentKey);
+      // A check that this host cannot even start must not be recorded as failed.
+      if (!agent.canReach(task.repository))
+        await (await agent.open(name)).run(['cat', 'config', '--no-lock'], optionsOf(context));
+      const readPercent = readData ? 100 : checkPercent;
+      context.progress(`checking repository ${name}`);
+      await agent.check(task, readPercent, optionsOf(context));
+      return { repository: name, host: selfHost(nodeOf(context)).name, readPercent };
+    }),
+  ];
+}
+
+/** Waits briefly, because the host that forwarded the call may have a newer plan. */
+function findTask(
+  context: OperationContext,
+  matches: (task: Task) => boolean,
+  error: ClusterError,
+) {
+  const check = (): Task | null => tasksOf(nodeOf(context)).find(matches) ?? null;
+  return until(context, { timeoutMs: planWaitMs, check, timedOut: () => error });
+}
+
+function checkTask(context: OperationContext, env: string | undefined, name: string) {
+  const error = nodeOf(context, { env }).envView().repositories.has(name)
+    ? failure('other', `repository ${name} is not deployed yet`, 'run `trellis plan`')
+    : new ClusterError('NOT_FOUND', { kind: 'repository', name, list: 'trellis repository ls' });
+  return findTask(context, (one) => one.kind === 'check' && one.repository.name === name, error);
+}
+
+async function run(
+  context: OperationContext,
+  tools: HostTools,
+  given: ParamsOf<(typeof commands)['backup run']>,
+): Promise<BackupResult> {
+  const node = nodeOf(context, given);
+  const name = given.storage;
+  const refusal = (reason: string, todo: string) =>
+    failure('other', `storage ${name} ${reason}`, todo);
+  if (!given.here) {
+    const storage = findStorage(node, name);
+    if (storage.backup === undefined)
+      throw refusal(
+        'has no backup settings',
+        'add `backup: { repository: NAME }` to it, or to `x-trellis` in its Compose file',
+      );
+    if (isAwaitingRestore(storage))
+      throw refusal('is waiting for its data', `run \`trellis backup restore ${name}\``);
+  }
+  const undeployed = refusal('has backup settings that are not deployed', 'run `trellis plan`');
+  const task = await findTask(
+    context,
+    (t) => t.kind === 'backup' && t.storage.name === name,
+    undeployed,
+  );
+  const host = given.here ? selfHost(node) : backupHostOf(node, task.storage!);
+  if (host === null) throw refusal('is not active on any online host', 'see `trellis storage ls`');
+  if (task.kind === 'check' || host.id !== node.self.host) {
+    const call = { group: 'backup', command: 'run', params: { storage: name, here: true } };
+    return (await runOn(context, host, call)) as BackupResult;
+  }
+  context.progress(`backing up ${name} on ${host.name}`);
+  const made = await tools.plugin(agentKey).backUp(task, optionsOf(context));
+  const { isExclusive, isShared } = task.storage;
+  const others = primariesOf(node, task.storage).flatMap((one) =>
+    one.id === host.id ? [] : one.name,
+  );
+  const partial =
+    isExclusive || isShared === true || others.length === 0
+      ? []
+      : [`the separate files of ${name} on ${listed(others)} are not backed up`];
+  return { ...made, host: host.name, warnings: [...made.warnings, ...partial] };
+}
+
+async function list(
+  context: OperationContext,
+  tools: HostTools,
+  given: ParamsOf<(typeof commands)['backup ls']>,
+): Promise<BackupList> {
+  const node = nodeOf(context, given);
+  const { storage, repository } = given;
+  const ask = (name: string): Promise<BackupList> =>
+    callWithSecrets(context, 'backup/ls', { storage, repository: name });
+  if (repository !== undefined) {
+    const task = await checkTask(context, given.env, repository);
+    if (!given.here) return await ask(repository);
+    const restic = await tools.plugin(agentKey).resticFor(task.repository);
+    const all = await (await loadActions()).list(restic, node, optionsOf(context));
+    const backups = all.filter((one) => storage === undefined || one.storage === storage);
+    return { backups: backups.toSorted((a, b) => b.at.localeCompare(a.at)), unreadable: [] };
+  }
+  const lists = await Promise.all(
+    [...new Set(tasksOf(node).map((task) => task.repository.name))].map((name) =>
+      ask(name).catch((error: unknown) => ({
+        backups: [],
+        unreadable: [{ repository: name, reason: reasonOf(error) }],
+      })),
+    ),
+  );
+  return {
+    backups: lists.flatMap((one) => one.backups).toSorted((a, b) => b.at.localeCompare(a.at)),
+    unreadable: lists.flatMap((one) => one.unreadable),
+  };
+}

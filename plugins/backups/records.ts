@@ -1,0 +1,86 @@
+/** Keeps this host's task records on disk, and publishes them to the other hosts. */
+import { reasonOf } from '../../daemon/errors.ts';
+import type { HostContext } from '../../daemon/plugin.ts';
+import { readJson, writeFileAtomic } from '../shared/atomic-file.ts';
+import { backupsTopic, readRecords, type TaskRecord } from './status.ts';
+
+const blank = { goodMs: 0, failedMs: 0, failures: 0, error: '', progress: '', canCheck: false };
+/** Further errors are published without their text, so that the fact stays within its size limit. */
+const errorsMax = 50;
+const progressEveryMs = 10_000;
+
+export class TaskRecords {
+  static readonly interrupted = {
+    reason: 'it was interrupted because the daemon or its host stopped',
+    todo: 'Trellis retries automatically',
+  };
+
+  /** Resolves when all changes are on disk. */
+  saved: Promise<void> = Promise.resolve();
+  readonly #path: string;
+  readonly #context: HostContext;
+  #records = new Map<string, TaskRecord>();
+  #isChanged = false;
+  #progressMs = -Infinity;
+
+  constructor(path: string, context: HostContext) {
+    this.#path = path;
+    this.#context = context;
+  }
+
+  load(): void {
+    this.#records = new Map(readRecords(readJson(this.#path)));
+    for (const [key, { progress }] of this.#records)
+      if (progress !== '') this.fail(key, Object.values(TaskRecords.interrupted).join('; '));
+    if (this.#records.size > 0) this.#changed();
+  }
+
+  has(key: string): boolean {
+    return this.#records.has(key);
+  }
+
+  update(key: string, changes: Partial<TaskRecord>): void {
+    const known = this.#records.get(key);
+    const next = { ...(known ?? { ...blank, sinceMs: this.#context.clock.wallMs() }), ...changes };
+    if (JSON.stringify(next) === JSON.stringify(known)) return;
+    this.#records.set(key, next);
+    this.#changed();
+  }
+
+  setProgress(key: string, progress: string): void {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (nowMs - this.#progressMs < progressEveryMs) return;
+    this.#progressMs = nowMs;
+    this.update(key, { progress });
+  }
+
+  fail(key: string, error: string): void {
+    const failures = (this.#records.get(key)?.failures ?? 0) + 1;
+    this.update(key, { failedMs: this.#context.clock.wallMs(), failures, error, progress: '' });
+  }
+
+  keep(isWanted: (key: string) => boolean): void {
+    for (const key of this.#records.keys())
+      if (!isWanted(key) && this.#records.delete(key)) this.#changed();
+  }
+
+  /** The changes of one tick are published and written together. */
+  #changed(): void {
+    if (this.#isChanged) return;
+    this.#isChanged = true;
+    queueMicrotask(() => {
+      this.#isChanged = false;
+      let errors = 0;
+      const tasks = [...this.#records].map(([key, record]) => {
+        const isCut = record.error !== '' && ++errors > errorsMax;
+        const error = isCut ? "see the daemon's log" : record.error.slice(0, 600);
+        return [key, Object.fromEntries(Object.entries({ ...record, error }).filter(([, v]) => v))];
+      });
+      const fact = { v: 1, tasks: Object.fromEntries(tasks) as object };
+      this.#context.member.node.publishFact(backupsTopic, fact);
+      this.saved = this.saved
+        .then(() => writeFileAtomic(this.#path, JSON.stringify(fact)))
+        .catch((error) => this.#context.log.warn('backup.not-saved', { reason: reasonOf(error) }));
+    });
+  }
+}

@@ -1,0 +1,168 @@
+/** `trellis repository …`. */
+import { z } from 'zod';
+import { pointerOf } from '../../crdt/document/pointer.ts';
+import { defaultSchedule } from '../../crdt/kinds/backup.ts';
+import { fitsParts } from '../../crdt/kinds/group.ts';
+import { tableOf } from '../../crdt/kinds/kinds.ts';
+import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
+import { listed } from '../../crdt/listed.ts';
+import type { EnvView } from '../../crdt/model.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { tryDocument } from '../../daemon/operations/edit-document.ts';
+import { selfHost } from '../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { objectIds } from '../../daemon/operations/object-ids.ts';
+import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
+import { agentKey, loadActions } from './agent.ts';
+import type { InitResult, RepositoryRow, TaskStatus } from './answers.ts';
+import commands from './commands.ts';
+import { callWithSecrets, optionsOf } from './forward.ts';
+import { failure } from './restic-errors.ts';
+import {
+  combinationError,
+  repositoriesMax,
+  type Repository,
+  type RepositorySpec,
+} from './schema/kind.ts';
+import { hostKeyError, locationError } from './schema/location.ts';
+import { taskStates } from './status.ts';
+
+const specSchema = z
+  .record(z.string(), z.unknown())
+  .refine((spec) => fitsParts(tableOf('repository').fields, spec), 'is not a repository')
+  .optional();
+
+export function repositoryOperations(tools: HostTools): readonly Operation[] {
+  return [
+    handle(commands['repository ls'], (context, given) =>
+      rowsOf(nodeOf(context, given), context.clock.wallMs()),
+    ),
+    handle(commands['repository add'], add),
+    handle(commands['repository init'], {
+      // `repository add` passes a repository that is not in the configuration yet.
+      params: { spec: specSchema },
+      run: async (context, { name, spec, here, env }) => {
+        const node = nodeOf(context, { env });
+        if (!here)
+          return await callWithSecrets<InitResult>(context, 'repository/init', { name, spec });
+        const agent = tools.plugin(agentKey);
+        const restic = await (spec === undefined
+          ? agent.open(name)
+          : agent.resticFor({ ...spec, name } as RepositorySpec));
+        context.progress(`opening repository ${name}`);
+        const result = await (await loadActions()).initialize(restic, optionsOf(context));
+        const host = selfHost(node).name;
+        const isLocal = restic.repository.url.startsWith('/') && envMembers(node).length > 1;
+        const mount = `every host that makes backups must have this same directory as ${host}, for example through NFS`;
+        return { ...result, host, warnings: [...result.warnings, ...(isLocal ? [mount] : [])] };
+      },
+    }),
+    handle(commands['repository rm'], (context, given) => {
+      const view = nodeOf(context, given).envView();
+      const known = editable(view, given.name);
+      const details = { kind: 'repository', name: given.name, list: 'trellis repository ls' };
+      if (known === undefined) throw new ClusterError('NOT_FOUND', details);
+      const puts = [
+        { object: known.id, pointer: '/deleted', value: true },
+        { object: 'names' as const, pointer: pointerOf('repository', given.name), value: null },
+      ];
+      const users = [...view.storage.values()].filter(
+        (one) => one.backup?.repository === given.name,
+      );
+      const reason = `repository ${given.name} is used by storage ${listed(users.map((one) => one.name))}`;
+      if (users.length > 0) throw failure('other', reason, 'change its `backup` field first');
+      const message = `remove repository ${given.name}`;
+      const actions = [`${message}; its backups are not deleted`];
+      return editAndPlan(context, { ...given, actions }, { message, puts });
+    }),
+  ];
+}
+
+/** Finds a repository. Throws CONFLICT if a file declares it. */
+function editable({ repositories }: EnvView, name: string): Repository | undefined {
+  const known = repositories.get(name);
+  if (known === undefined || known.source === commandSource) return known;
+  const todo = 'change or delete it in that file, and run `trellis apply --prune`';
+  throw failure('other', `repository ${name} belongs to ${known.source}`, todo);
+}
+
+type AddParams = ParamsOf<(typeof commands)['repository add']>;
+
+function specOf(node: NodeApi, given: AddParams): RepositorySpec {
+  const { name, url, passwordSecret, credentialsSecret } = given;
+  // A line from a .pub file ends with a comment.
+  const hostKey = given.hostKey?.trim().split(/\s+/).slice(0, 2).join(' ');
+  const spec = {
+    name,
+    url,
+    passwordSecret,
+    ...(credentialsSecret !== undefined && { credentialsSecret }),
+    ...(hostKey !== undefined && { hostKey }),
+    hasCluster: given.cluster,
+  };
+  // The name is not repeated, because it may be a password that was typed in the wrong place.
+  const secretError = (secret: string | undefined): string | null =>
+    secret === undefined || node.envView().secrets.has(secret)
+      ? null
+      : 'must name a secret that you have created with `trellis secret put`';
+  const errors = {
+    URL: locationError(url),
+    '--host-key': hostKey === undefined ? null : hostKeyError(hostKey),
+    '--password-secret': secretError(passwordSecret),
+    '--credentials-secret': secretError(credentialsSecret),
+  };
+  const reason =
+    Object.entries(errors)
+      .find(([, error]) => error !== null)
+      ?.join(' ') ?? combinationError(spec);
+  if (reason !== null) throw new ClusterError('INVALID', { reason });
+  return spec;
+}
+
+async function add(context: OperationContext, given: AddParams) {
+  const node = nodeOf(context, given);
+  const spec = specOf(node, given);
+  const { name } = spec;
+  const { repositories } = node.envView();
+  const known = editable(node.envView(), name);
+  if (known !== undefined && known.url !== spec.url)
+    throw failure('other', `repository ${name} already exists at ${known.url}`, 'use another name');
+  if (known === undefined && repositories.size >= repositoriesMax)
+    throw failure('other', `the limit is ${repositoriesMax} repositories`, 'remove one first');
+  const object = known?.id ?? objectIds(context, node)('repository', name);
+  const leaves = objectToLeaves('repository', { ...spec, source: commandSource });
+  const puts = [
+    ...[...leaves].map(([pointer, value]) => ({ object, pointer, value })),
+    { object: 'names' as const, pointer: pointerOf('repository', name), value: object },
+  ];
+  const edit = { message: `${known === undefined ? 'add' : 'change'} repository ${name}`, puts };
+  if (given.dryRun) return await editAndPlan(context, given, edit);
+  // Check the feature level and the permissions before anything is created.
+  tryDocument(context, edit);
+  const params = { name, spec: { ...known, ...spec } };
+  const repository = await callWithSecrets<InitResult>(context, 'repository/init', params);
+  return { ...(await editAndPlan(context, given, edit)), repository };
+}
+
+function rowsOf(node: NodeApi, nowMs: number): readonly RepositoryRow[] {
+  const states = taskStates(node, nowMs);
+  const statusOf = ({ state, lastGoodAt, error }: TaskStatus) => ({ state, lastGoodAt, error });
+  const rows = states.flatMap((check) => {
+    if (check.task.kind !== 'check') return [];
+    const { name, url, hasCluster, source } = check.task.repository;
+    const storage = states.flatMap(({ task, dueMs, ...status }) => {
+      if (task.kind !== 'backup' || task.repository.name !== name) return [];
+      const { schedule = defaultSchedule } = task.storage.backup!;
+      const nextAt = dueMs === null ? null : new Date(dueMs).toISOString();
+      return { name: task.storage.name, schedule, nextAt, ...statusOf(status) };
+    });
+    storage.sort((a, b) => a.name.localeCompare(b.name));
+    return { name, url, hasCluster, source, check: statusOf(check), storage };
+  });
+  return rows.toSorted((a, b) => a.name.localeCompare(b.name));
+}

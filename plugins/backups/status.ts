@@ -1,0 +1,154 @@
+/** What hosts report about their backups and checks, and what follows from it: when each is due, failed or overdue. */
+import { fieldsOf, numberOr, textOr } from '../../crdt/facts/fact-fields.ts';
+import { hash32 } from '../../crdt/hash32.ts';
+import { defaultSchedule } from '../../crdt/kinds/backup.ts';
+import { memoized } from '../../crdt/memoized.ts';
+import type { HostView } from '../../crdt/model.ts';
+import type { Storage } from '../../crdt/objects.ts';
+import type { PlanInputs } from '../../crdt/plan.ts';
+import { isAwaitingRestore } from '../../crdt/restored-storage.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import { nextRunMs } from '../../daemon/jobs/due-run.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { zoneOffset } from '../../daemon/time-zones.ts';
+import type { TaskStatus } from './answers.ts';
+import type { Repository } from './schema/kind.ts';
+
+export const backupsTopic = 'backups';
+
+const hourMs = 3_600_000;
+const checkEveryMs = 7 * 24 * hourMs;
+
+/** An `expire` task applies the retention. It has a record only from a good backup until it succeeds. */
+export type Task = { readonly key: string; readonly repository: Repository } & (
+  | { readonly kind: 'backup' | 'expire'; readonly storage: Storage }
+  | { readonly kind: 'check'; readonly storage?: undefined }
+);
+
+/** One host's record of a task. Times are from its wall clock, and 0 means never. */
+export interface TaskRecord {
+  readonly sinceMs: number;
+  /** When the last good run started. */
+  readonly goodMs: number;
+  readonly failedMs: number;
+  /** The number of failures since the last good run. */
+  readonly failures: number;
+  readonly error: string;
+  /** What the task is doing, or '' if it is not running. */
+  readonly progress: string;
+  /** Whether this host can check the repository. */
+  readonly canCheck: boolean;
+}
+
+export function readRecords(value: unknown): ReadonlyMap<string, TaskRecord> {
+  const read = (fields: Readonly<Record<string, unknown>>): TaskRecord => ({
+    sinceMs: numberOr(fields['sinceMs']),
+    goodMs: numberOr(fields['goodMs']),
+    failedMs: numberOr(fields['failedMs']),
+    failures: numberOr(fields['failures']),
+    error: textOr(fields['error']).slice(0, 600),
+    progress: textOr(fields['progress']).slice(0, 100),
+    canCheck: fields['canCheck'] === true,
+  });
+  const tasks = Object.entries(fieldsOf(fieldsOf(value)['tasks']));
+  return new Map(tasks.map(([key, record]) => [key, read(fieldsOf(record))]));
+}
+
+const recordsIn = memoized((fact: object) => readRecords(fact));
+
+/** A task starts afresh when the location of its repository changes. */
+const tasksIn = memoized(({ repositories = [], storage = [] }: PlanInputs): readonly Task[] =>
+  repositories.flatMap((repository): Task[] => {
+    const place = hash32(repository.url);
+    const own = storage.filter(
+      (one) => one.backup?.repository === repository.name && !isAwaitingRestore(one),
+    );
+    const ofStorage = (['backup', 'expire'] as const).flatMap((kind) =>
+      own.map((one) => ({ kind, key: `${kind}/${one.id}/${place}`, repository, storage: one })),
+    );
+    return [...ofStorage, { kind: 'check', key: `check/${repository.id}/${place}`, repository }];
+  }),
+);
+
+export function tasksOf(node: NodeApi): readonly Task[] {
+  const plan = node.committedPlan();
+  return plan?.isAccepted === true ? tasksIn(plan.inputs) : [];
+}
+
+export interface TaskState extends TaskStatus {
+  readonly task: Task;
+  readonly goodMs: number;
+  /** When the next run is due, or null if no host knows the task yet. */
+  readonly dueMs: number | null;
+  readonly failure: (TaskRecord & { readonly host: HostView }) | undefined;
+  readonly running: (TaskRecord & { readonly host: HostView }) | undefined;
+  /** The online hosts that can check the repository. */
+  readonly checkers: readonly HostView[];
+}
+
+/** Merges the records of all hosts. */
+export function taskStates(node: NodeApi, nowMs: number): readonly TaskState[] {
+  const tasks = tasksOf(node);
+  if (tasks.length === 0) return [];
+  const reports = envMembers(node).flatMap((host) => {
+    const fact = node.fact(backupsTopic, host.node);
+    return fact === null ? [] : { host, records: recordsIn(fieldsOf(fact.value)) };
+  });
+  return tasks.map((task) => {
+    const all = reports.flatMap(({ host, records }) => {
+      const record = records.get(task.key);
+      return record === undefined ? [] : { ...record, host };
+    });
+    return stateOf(task, all, nowMs);
+  });
+}
+
+export function stateOf(
+  task: Task,
+  records: readonly (TaskRecord & { readonly host: HostView })[],
+  nowMs: number,
+): TaskState {
+  // A host whose clock is wrong must not hold up the schedule or hide a failure.
+  const past = (ms: number): number => (ms <= nowMs + hourMs ? ms : 0);
+  const goodMs = Math.max(0, ...records.map((one) => past(one.goodMs)));
+  const [failure] = records
+    .filter(({ failedMs }) => past(failedMs) > goodMs)
+    .toSorted((a, b) => b.failedMs - a.failedMs);
+  const online = records.filter(({ host }) => host.liveness === 'alive');
+  const running = online.find(({ progress }) => progress !== '');
+  const sinceMs = Math.min(...records.map((one) => past(one.sinceMs)));
+  const scheduledMs = records.length === 0 ? Infinity : nextMs(task, goodMs || sinceMs);
+  const dueMs =
+    failure === undefined
+      ? scheduledMs
+      : Math.min(
+          nextMs(task, failure.failedMs),
+          failure.failedMs + Math.min(hourMs, 60_000 * 4 ** (failure.failures - 1)),
+        );
+  const isOverdue = nowMs > scheduledMs + (running === undefined ? hourMs : 24 * hourMs);
+  const fine = running === undefined ? (goodMs === 0 ? 'new' : 'ok') : 'running';
+  return {
+    task,
+    state: failure === undefined ? (isOverdue ? 'overdue' : fine) : 'failed',
+    lastGoodAt: goodMs === 0 ? null : new Date(goodMs).toISOString(),
+    error: failure?.error ?? null,
+    goodMs,
+    dueMs: Number.isFinite(dueMs) ? dueMs : null,
+    failure,
+    running,
+    checkers: online.flatMap(({ canCheck, host }) => (canCheck ? host : [])),
+  };
+}
+
+/** The checks ask every second, so the last answers are kept. */
+const nextTimes = memoized((_task: Task) => new Map<number, number>());
+
+function nextMs(task: Task, afterMs: number): number {
+  if (task.kind !== 'backup') return task.kind === 'check' ? afterMs + checkEveryMs : Infinity;
+  const { schedule: run = defaultSchedule, timeZone = 'UTC' } = task.storage.backup!;
+  const known = nextTimes(task);
+  if (known.size > 4) known.clear();
+  if (!known.has(afterMs))
+    known.set(afterMs, nextRunMs({ run, timeZone }, afterMs, zoneOffset) ?? Infinity);
+  return known.get(afterMs)!;
+}

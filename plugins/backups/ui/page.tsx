@@ -1,0 +1,172 @@
+/** The Backups view: the state of each repository and of the cluster's own backup, and the backups to restore. */
+import { useSignal } from '@preact/signals';
+import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { notice } from '../../../daemon/ui/actions/action.ts';
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { Age, Clock } from '../../../daemon/ui/parts/age.tsx';
+import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { Reason } from '../../../daemon/ui/parts/reason.tsx';
+import type { BackupStatus } from '../../cluster-backup/answers.ts';
+import type { BackupList, BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
+
+const pollIntervalMs = 5_000;
+const shownMax = 200;
+const columns = ['Name', 'Status', 'Last success', 'Details', 'Actions'];
+const backupColumns = ['Storage', 'Time', 'ID', 'Made by', 'Actions'];
+
+const badges = {
+  ok: { tone: 'ok', label: 'OK' },
+  new: { tone: 'idle', label: 'Not run yet' },
+  pending: { tone: 'idle', label: 'Not run yet' },
+  running: { tone: 'busy', label: 'Running' },
+  overdue: { tone: 'bad', label: 'Overdue' },
+  failed: { tone: 'bad', label: 'Failed' },
+} as const;
+
+export default function Backups() {
+  const because = notice.value?.text ?? '';
+  const all = usePolled<readonly RepositoryRow[]>('repository/ls', {}, pollIntervalMs, because);
+  const cluster = useAnswer<BackupStatus>('backup/copies', {}, all.refresh);
+  const { isDaily = true, targets = [] } = cluster.answer.value ?? {};
+  const backUp = run('Back up the cluster', 'backup/cluster', {}, 'Finished the cluster backup');
+  return (
+    <>
+      <PageHead title="Backups" of={all}>
+        {null}
+      </PageHead>
+      {all.data?.length === 0 && (
+        <section class="card empty">
+          <h2>No repositories yet</h2>
+          <p>
+            To back up storage, add a repository with <code>trellis repository add</code>.
+          </p>
+        </section>
+      )}
+      {all.data?.map((row) => (
+        <Repository key={row.name} row={row} />
+      ))}
+      <section class="card" aria-labelledby="cluster-backup">
+        <div class="over-list">
+          <h2 id="cluster-backup">Configuration and secrets</h2>
+          <ActionButton of={backUp}>Back up now…</ActionButton>
+        </div>
+        <Problem text={cluster.problem.value} />
+        {!isDaily && (
+          <p class="muted">
+            Daily backups are off. Turn them on with <code>trellis env set backup.daily on</code>.
+          </p>
+        )}
+        {targets.length > 0 && (
+          <DataTable label="Copies of the cluster backup" columns={columns.slice(0, -1)}>
+            {targets.map((one) => (
+              <Row key={one.target} cells={[one.target, ...statusCells(one, '')]} />
+            ))}
+          </DataTable>
+        )}
+      </section>
+    </>
+  );
+}
+
+function run(title: string, call: string, params: Record<string, string>, done: string) {
+  const about = ['Services keep running. Closing this browser tab cancels the work.'];
+  return { title, call, params, about, hasNoPlan: true, word: 'Start', done } as const;
+}
+
+function statusCells(
+  status: Omit<TaskStatus, 'state'> & { readonly state: keyof typeof badges },
+  schedule: string,
+) {
+  return [
+    <Badge {...badges[status.state]} />,
+    status.lastGoodAt === null ? 'Never' : <Age of={status.lastGoodAt} />,
+    status.error === null ? schedule : <Reason text={status.error} />,
+  ];
+}
+
+function Repository({ row: { name, url, check, storage } }: { readonly row: RepositoryRow }) {
+  // Reading a repository takes seconds and may cost money, so it happens only on request.
+  const isListed = useSignal(false);
+  const checkNow = run(`Check ${name}`, 'backup/check', { name }, `${name} has no errors`);
+  const backUp = (one: string) =>
+    run(`Back up ${one}`, 'backup/run', { storage: one }, `Backed up ${one}`);
+  return (
+    <section class="card" aria-labelledby={`repository-${name}`}>
+      <div class="over-list">
+        <h2 id={`repository-${name}`}>{name}</h2>
+        <span class="muted">{url}</span>
+      </div>
+      <DataTable label={`Status of ${name}`} columns={columns}>
+        {storage.map((one) => (
+          <Row
+            key={one.name}
+            cells={[
+              one.name,
+              ...statusCells(one, `Schedule: ${one.schedule}`),
+              <ActionButton of={backUp(one.name)}>Back up now…</ActionButton>,
+            ]}
+          />
+        ))}
+        <Row
+          cells={[
+            'Repository check',
+            ...statusCells(check, 'Weekly'),
+            <ActionButton of={checkNow}>Check now…</ActionButton>,
+          ]}
+        />
+      </DataTable>
+      <div class="buttons">
+        <button type="button" onClick={() => (isListed.value = !isListed.value)}>
+          {isListed.value ? 'Hide backups' : 'Show backups'}
+        </button>
+      </div>
+      {isListed.value && <List name={name} refresh={storage.map((s) => s.lastGoodAt).join()} />}
+    </section>
+  );
+}
+
+function List({ name, refresh }: { readonly name: string; readonly refresh: string }) {
+  const { answer, problem } = useAnswer<BackupList>('backup/ls', { repository: name }, refresh);
+  const backups = answer.value?.backups;
+  if (problem.value !== null) return <Problem text={problem.value} />;
+  if (!backups?.length) return <p class="muted">{backups ? 'No backups yet.' : 'Loading…'}</p>;
+  return (
+    <>
+      <DataTable label={`Backups in ${name}`} columns={backupColumns}>
+        {backups.slice(0, shownMax).map((one) => (
+          <Backup key={one.id} backup={one} />
+        ))}
+      </DataTable>
+      {backups.length > shownMax && (
+        <p class="muted">
+          List older backups with <code>trellis backup ls</code>.
+        </p>
+      )}
+    </>
+  );
+}
+
+function Backup({ backup }: { readonly backup: BackupRow }) {
+  const { id, storage, at, repository, isOwn, cluster } = backup;
+  const restore = {
+    title: `Restore ${storage} from backup ${id}`,
+    call: 'backup/restore',
+    params: { name: storage, from: id, repository },
+    word: 'Restore',
+    done: `Restored ${storage}. Its previous data is on the Storage page`,
+  };
+  return (
+    <Row
+      cells={[
+        storage ?? 'Configuration and secrets',
+        <Clock of={at} />,
+        <code>{id}</code>,
+        isOwn ? 'This cluster' : `Cluster ${cluster.slice(0, 8)}`,
+        storage !== null && <ActionButton of={restore}>Restore…</ActionButton>,
+      ]}
+    />
+  );
+}

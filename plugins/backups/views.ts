@@ -1,0 +1,79 @@
+/** Formats the output of the `repository` and `backup` commands. */
+import { count } from '../../crdt/listed.ts';
+import { recordTable } from '../../daemon/cli/layout.ts';
+import type { ViewContext } from '../../daemon/cli/view.ts';
+import { edited } from '../../daemon/cli/views/edits.ts';
+import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import { formatBytes } from '../shared/sizes.ts';
+import type { BackupList, BackupResult, InitResult, RepositoryRow, TaskStatus } from './answers.ts';
+
+const time = (at: string | null): string =>
+  at === null ? '-' : `${at.slice(0, 19).replace('T', ' ')} UTC`;
+
+function paragraphs(...parts: readonly string[]): string {
+  return parts.flatMap((part) => part.trimEnd() || []).join('\n\n');
+}
+
+export function repositoryTable(rows: readonly RepositoryRow[], { style }: ViewContext): string {
+  if (rows.length === 0) return 'no repositories; add one with `trellis repository add`';
+  const state = (of: TaskStatus): string =>
+    ['failed', 'overdue'].includes(of.state) ? style.bad(of.state) : of.state;
+  const repositories = rows.map(({ name, url, hasCluster, check }) => ({
+    NAME: name,
+    LOCATION: url,
+    'CLUSTER BACKUP': hasCluster ? 'yes' : 'no',
+    CHECK: state(check),
+    'LAST GOOD CHECK': time(check.lastGoodAt),
+  }));
+  const storage = rows.flatMap(({ name, storage: own }) =>
+    own.map((one) => ({
+      STORAGE: one.name,
+      REPOSITORY: name,
+      SCHEDULE: one.schedule,
+      STATUS: state(one),
+      'LAST GOOD BACKUP': time(one.lastGoodAt),
+      NEXT: time(one.nextAt),
+    })),
+  );
+  const errors = rows
+    .flatMap((row) => [{ ...row.check, name: row.name }, ...row.storage])
+    .flatMap(({ name, error }) => (error === null ? [] : style.bad(`${name}: ${error}`)));
+  return paragraphs(
+    recordTable(repositories, style),
+    recordTable(storage, style),
+    errors.join('\n'),
+  );
+}
+
+export function initText({ isNew, host, warnings }: InitResult, { style }: ViewContext): string {
+  const text = isNew
+    ? `created the repository from ${host}; keep a copy of its password outside the cluster, because backups cannot be restored without it`
+    : `opened the existing repository from ${host}`;
+  return [text, ...warnings.map((one) => style.warn(`warning: ${one}`))].join('\n');
+}
+
+export function addedText(data: EditAnswer & { repository?: InitResult }, context: ViewContext) {
+  const first = data.repository === undefined ? [] : [initText(data.repository, context)];
+  return [...first, edited(data, context)].join('\n');
+}
+
+export function backupText(made: BackupResult, { style }: ViewContext): string {
+  const source = made.source === 'live' ? 'the live directory' : `a ${made.source}`;
+  return [
+    `backed up ${made.storage} to ${made.repository} as ${made.id}, from ${source} on ${made.host}`,
+    `${count(made.files, 'file')}, ${formatBytes(made.bytes)}, ${formatBytes(made.addedBytes)} new; removed ${count(made.expired, 'old backup')}`,
+    ...made.warnings.map((one) => style.warn(`warning: ${one}`)),
+  ].join('\n');
+}
+
+export function backupTable({ backups, unreadable }: BackupList, { style }: ViewContext): string {
+  const rows = backups.map(({ id, storage, at, repository, isOwn, cluster, env }) => ({
+    ID: id,
+    STORAGE: storage ?? '(cluster)',
+    TIME: time(at),
+    REPOSITORY: repository,
+    'MADE BY': isOwn ? 'this cluster' : `cluster ${cluster.slice(0, 8)}, environment ${env}`,
+  }));
+  const errors = unreadable.map(({ reason }) => style.bad(reason)).join('\n');
+  return paragraphs(recordTable(rows, style), errors) || 'no backups';
+}
