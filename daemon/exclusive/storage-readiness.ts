@@ -7,6 +7,7 @@ import type { DesiredInstance, DesiredStorage, DesiredView } from '../../plugins
 import type { StorageDriver } from '../../plugins/storage-api.ts';
 import type { StorageControl } from './workload.ts';
 import type { LeaseName } from '../lease/model.ts';
+import { isAwaitingRestore } from '../../crdt/restored-storage.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 
 /**
@@ -23,6 +24,8 @@ export function applyStorageReadiness(
   const instances = view.instances.flatMap((instance): readonly DesiredInstance[] => {
     const followed = isUnderItsLease(instance) ? undefined : storageOf(instance, all);
     if (followed === undefined) return [instance];
+    // The planner holds back all services but those that run on every host.
+    if (isAwaitingRestore(followed)) return [];
     switch (storage.groundOf(followed.id)) {
       case 'same':
         return [instance];
