@@ -1,0 +1,207 @@
+/** Carries out this host's part of an upgrade, and publishes its build and its progress. */
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Hash } from '../../../crdt/ids.ts';
+import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
+import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
+import type { Timer } from '../../../daemon/ports.ts';
+import { runningBuild } from '../../../daemon/running-build.ts';
+import { readJson, writeFileAtomic } from '../../shared/atomic-file.ts';
+import { isSwitching, parseStep, upgradeTopic, type Step, type UpgradeFact } from '../builds.ts';
+import { latestUpgrade, type Target, type Upgrade } from '../request.ts';
+import { turnBlocker, upgradeStatus } from '../status.ts';
+import { baselineOf, healthReport, quorumBlocker, runsThisBuild, type Baseline } from './health.ts';
+import { Installation } from './installation.ts';
+
+const pollMs = 200;
+
+export class UpgradeAgent {
+  readonly #context: HostContext;
+  readonly #file: string;
+  readonly #build = runningBuild();
+  readonly #installation = new Installation(this.#build.home);
+  readonly #unsubscribe: readonly (() => void)[];
+  #step: Step | null;
+  #baseline: Baseline;
+  #guardPid: number | undefined;
+  /** Set while this host has something to do. An idle host has no timer. */
+  #timer: Timer | null = null;
+  /** Aborts the current step. */
+  #abort = new AbortController();
+  #isStopped = false;
+
+  constructor(context: HostContext, stateDir: string) {
+    this.#context = context;
+    this.#file = join(stateDir, 'step.json');
+    const stored = fieldsOf(readJson(this.#file));
+    this.#step = parseStep(stored['step']);
+    this.#baseline = stored['baseline'] as Baseline;
+    const { member, leases } = context;
+    this.#unsubscribe = [
+      member.node.onChange(() => this.wake()),
+      leases.link.onChange(() => {
+        if (leases.link.status()?.pid !== this.#guardPid) this.#publish();
+      }),
+    ];
+    this.#publish();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const unsubscribe of this.#unsubscribe) unsubscribe();
+    this.#timer?.cancel();
+    this.#abort.abort();
+  }
+
+  async purge(): Promise<void> {
+    this.stop();
+    await rm(this.#file, { force: true });
+  }
+
+  /** Schedules the next step, if there is one. */
+  wake(): void {
+    const { clock, log } = this.#context;
+    const pending = this.#pending();
+    if (this.#step?.state === 'preparing' && pending?.id !== this.#step.request)
+      this.#abort.abort();
+    if (this.#isStopped || this.#timer !== null) return;
+    if (pending === null && !isSwitching(this.#step)) return;
+    this.#timer = clock.setTimer(pollMs, () => {
+      this.#advance()
+        .catch((error: unknown) => log.warn('upgrade.step-failed', { reason: reasonOf(error) }))
+        .finally(() => {
+          this.#timer = null;
+          this.wake();
+        });
+    });
+  }
+
+  /** Returns the upgrade in which this host still has to take its turn, or null. */
+  #pending(): Upgrade | null {
+    const { node } = this.#context.member;
+    const upgrade = latestUpgrade(node);
+    if (upgrade === null || !upgrade.targets.has(node.self.host)) return null;
+    const step = this.#step;
+    const hasEnded = step?.request === upgrade.id && ['done', 'failed'].includes(step.state);
+    const isWanted = !hasEnded && this.#context.isSynced();
+    return isWanted && upgradeStatus(node).state === 'running' ? upgrade : null;
+  }
+
+  async #advance(): Promise<void> {
+    if (this.#step !== null && isSwitching(this.#step)) return await this.#followSwitch(this.#step);
+    const upgrade = this.#pending();
+    const target = upgrade?.targets.get(this.#context.member.node.self.host);
+    if (upgrade === null || target === undefined) return;
+    const isPrepared = this.#step?.request === upgrade.id && this.#step.state === 'waiting';
+    const { id: request, atMs } = upgrade;
+    const step: Step = { request, atMs, content: target.content, state: 'preparing', details: '' };
+    const { signal } = (this.#abort = new AbortController());
+    try {
+      if (isPrepared) await this.#switchInTurn(upgrade, target, step);
+      else await this.#prepare(target, step);
+    } catch (error) {
+      if (!signal.aborted) await this.#finish(step, reasonOf(error));
+    }
+  }
+
+  async #prepare(target: Target, step: Step): Promise<void> {
+    if (this.#isRunning(target.content)) return await this.#finish(step, null);
+    if (!this.#installation.isService())
+      throw new Error('Trellis is not installed from a bundle as a systemd service');
+    this.#report(step);
+    const { signal } = this.#abort;
+    const download = (): Promise<string> =>
+      this.#context.blobs.fetch(target.blob as Hash, { signal }).catch((error: unknown) => {
+        const isMissing = error instanceof ClusterError && error.code === 'BLOB_UNAVAILABLE';
+        const reason = isMissing ? 'no reachable host has it' : reasonOf(error);
+        throw new Error(`the bundle could not be downloaded: ${reason}`, { cause: error });
+      });
+    await this.#installation.stage(target, target.blob === undefined ? null : download, signal);
+    this.#report({ ...step, state: 'waiting' });
+  }
+
+  async #switchInTurn(upgrade: Upgrade, target: Target, step: Step): Promise<void> {
+    const { node } = this.#context.member;
+    const blocker = turnBlocker(node, upgrade) ?? quorumBlocker(this.#context);
+    if (blocker !== null) return this.#report({ ...step, state: 'waiting', details: blocker });
+    const isFirst = upgrade.targets.keys().next().value === node.self.host;
+    this.#baseline = baselineOf(this.#context);
+    await this.#installation.clearFailure();
+    await this.#save({ ...step, state: 'switching', details: 'restarting the daemon' });
+    await this.#installation.startSwitch(
+      target,
+      isFirst ? upgrade.observeMs : 0,
+      this.#abort.signal,
+    );
+  }
+
+  /** Runs in both builds: the new one reports its health, and whichever is left at the end reports the outcome. */
+  async #followSwitch(step: Step): Promise<void> {
+    const { member, leases, runDir } = this.#context;
+    const isNew = this.#build.content === step.content;
+    if (await this.#installation.hasSwitchEnded()) {
+      const failure = await this.#installation.failure();
+      if (failure !== null) return await this.#finish(step, `rolled back: ${failure}`);
+      if (isNew && leases.link.status() === null) return;
+      return await this.#finish(
+        step,
+        this.#isRunning(step.content) ? null : 'the switch was interrupted before it began',
+      );
+    }
+    if (!isNew) return;
+    const isCanceled = member.node.envView().upgrade?.canceled === step.request;
+    const health = healthReport(this.#context, this.#baseline);
+    await writeFile(join(runDir, 'upgrade-health'), isCanceled ? 'cancel' : health);
+    if (health === 'ok') this.#report({ ...step, state: 'observing', details: '' });
+    else this.#report({ ...step, details: health === 'daemon' ? 'waiting for the guard' : health });
+  }
+
+  #isRunning(content: string): boolean {
+    const guard = this.#context.leases.link.status();
+    return this.#build.content === content && guard !== null && runsThisBuild(guard.pid);
+  }
+
+  async #finish(step: Step, failure: string | null): Promise<void> {
+    const state = failure === null ? 'done' : 'failed';
+    const ended: Step = { ...step, state, details: failure?.slice(0, 500) ?? '' };
+    const { version } = this.#build;
+    this.#context.member.node.emit({
+      kind: `upgrade.${state}`,
+      severity: failure === null ? 'info' : 'warn',
+      text:
+        failure === null ? `now running Trellis ${version}` : `upgrade failed: ${ended.details}`,
+    });
+    // Report first, because the cause of a failure may be a full disk.
+    this.#report(ended);
+    await this.#save(ended);
+  }
+
+  async #save(step: Step): Promise<void> {
+    await writeFileAtomic(this.#file, JSON.stringify({ step, baseline: this.#baseline }));
+    this.#report(step);
+  }
+
+  #report(step: Step): void {
+    if (JSON.stringify(step) === JSON.stringify(this.#step)) return;
+    this.#step = step;
+    this.#publish();
+  }
+
+  #publish(): void {
+    if (this.#isStopped) return;
+    const guard = this.#context.leases.link.status();
+    const { home: _, ...build } = this.#build;
+    const isService = this.#installation.isService();
+    this.#guardPid = guard?.pid;
+    const fact: UpgradeFact = {
+      ...build,
+      isService,
+      guard: guard?.version ?? null,
+      isGuardCurrent: guard !== null && runsThisBuild(guard.pid),
+      previous: isService ? this.#installation.previous() : null,
+      step: this.#step,
+    };
+    this.#context.member.node.publishFact(upgradeTopic, { v: 1, ...fact });
+  }
+}

@@ -1,0 +1,70 @@
+/** The health check of a new build, which compares the host with its condition before the switch. */
+import { readlinkSync } from 'node:fs';
+import { knownLevel } from '../../../crdt/levels.ts';
+import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
+import { hostNames } from '../../../daemon/host-names.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
+
+/** Later releases read this from disk, so it may only gain fields. */
+export interface Baseline {
+  readonly aliveHosts: number;
+  /** The subjects of the host's problems. */
+  readonly faults: readonly string[];
+  readonly hasQuorum: boolean;
+  readonly canFence: boolean;
+}
+
+export function baselineOf(context: HostContext): Baseline {
+  const guard = context.leases.link.status();
+  const members = context.member.node.members();
+  // A daemon that has just started assumes that the others are alive, so it must also have reached one.
+  const isConnected = members.some((one) => !one.isSelf && one.isConnected);
+  return {
+    aliveHosts: isConnected ? members.filter(({ liveness }) => liveness === 'alive').length : 1,
+    faults: context.faults().map(({ subject }) => subject),
+    hasQuorum: guard?.hasQuorum === true,
+    canFence: guard?.gateFault === null,
+  };
+}
+
+/** Returns 'ok', 'daemon' if only the guard is not ready, or the daemon's problem. */
+export function healthReport(context: HostContext, before: Baseline): string {
+  const { node } = context.member;
+  const now = baselineOf(context);
+  const level = node.envView().needs ?? knownLevel;
+  if (level > knownLevel) return `this release does not support feature level ${level}`;
+  const isReady = fieldsOf(node.fact('host', node.self.node)?.value)['isReady'] === true;
+  if (!isReady || !context.isSynced()) return 'the new daemon has not become ready';
+  if (now.aliveHosts < before.aliveHosts)
+    return `the new daemon sees ${now.aliveHosts} hosts online instead of ${before.aliveHosts}`;
+  const fault = context.faults().find(({ subject }) => !before.faults.includes(subject));
+  if (fault !== undefined) return fault.text;
+  const guard = context.leases.link.status();
+  const isGuardReady =
+    guard !== null &&
+    runsThisBuild(guard.pid) &&
+    guard.silentMs === 0 &&
+    (now.hasQuorum || !before.hasQuorum) &&
+    (now.canFence || !before.canFence);
+  return isGuardReady ? 'ok' : 'daemon';
+}
+
+/** Compares the programs, because two builds can have the same version. */
+export function runsThisBuild(pid: number): boolean {
+  try {
+    return readlinkSync(`/proc/${pid}/exe`) === process.execPath;
+  } catch {
+    // The process has just exited, or belongs to another user.
+    return false;
+  }
+}
+
+/** Returns why restarting this host's guard now could cost the quorum, or null if it cannot. */
+export function quorumBlocker({ leases, member: { node } }: HostContext): string | null {
+  const voters = leases.link.status()?.voters;
+  if (voters === undefined) return 'the guard is not running; run `systemctl start trellis-guard`';
+  const others = voters.filter(({ host }) => host !== node.self.host);
+  const down = others.find(({ isReachable, isSilent }) => !isReachable || isSilent);
+  if (others.length === voters.length || down === undefined) return null;
+  return `voter ${hostNames(node).get(down.host) ?? down.host} is down`;
+}

@@ -1,0 +1,90 @@
+/** Starts an upgrade or a rollback, and follows it, also while this host's own daemon restarts. */
+import { resolve } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { askForConfirmation } from '../../../daemon/cli/confirm.ts';
+import { callOperation, progressHooks, show } from '../../../daemon/cli/show.ts';
+import type { Run } from '../../../daemon/cli/spec.ts';
+import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
+import { warningMark } from '../../../daemon/operations/wire.ts';
+import type { UpgradeAnswer, UpgradeStatus } from '../answers.ts';
+import { observeMsDefault, stallMsDefault } from '../limits.ts';
+import { statusView } from './views.ts';
+
+const pollMs = 500;
+
+export async function run(given: Run): Promise<number> {
+  const { detach, timeoutMs = stallMsDefault, to = [], ...rest } = given.params;
+  const isUpgrade = given.command.words.length === 1;
+  const params = isUpgrade ? { ...rest, to: (to as string[]).map((file) => resolve(file)) } : rest;
+  const run = { ...given, params };
+  const preview = (await callOperation(run, { ...params, dryRun: true })) as UpgradeAnswer;
+  for (const line of preview.warnings) progressHooks(run).onProgress(`${warningMark}${line}`);
+  const isStarting = rest['dryRun'] !== true && preview.plan.length > 0;
+  if (isStarting) await askForConfirmation(run, preview.plan);
+  const answer = isStarting ? ((await callOperation(run, params)) as UpgradeAnswer) : preview;
+  const exit = answer.warnings.length > 0 && rest['dryRun'] !== true ? 1 : 0;
+  if (answer.id === null || detach === true) {
+    show(run, answer);
+    return exit;
+  }
+  run.terminal.setInterruptMessage(
+    'the hosts continue in the background; see `trellis upgrade status`, or stop them with `trellis upgrade cancel`',
+  );
+  const observeMs = isUpgrade ? Number(rest['observeMs'] ?? observeMsDefault) : 0;
+  const status = await follow(run, answer.id, Number(timeoutMs), observeMs);
+  const { summary, todo, state, hosts } = status;
+  if (state === 'awaiting-approval')
+    throw new ClusterError('CONFLICT', { reason: summary, todo, id: answer.id });
+  if (state !== 'done') {
+    const reason = todo === null ? summary : `${summary}; ${todo}`;
+    throw new ClusterError('COMMAND_FAILED', { command: 'trellis upgrade', reason, hosts });
+  }
+  show(run, { ...status, warnings: answer.warnings }, statusView);
+  return exit;
+}
+
+/** Prints each change of a host's state until the upgrade is no longer running, or has stalled for `stallMs`. */
+async function follow(
+  run: Run,
+  id: string,
+  stallMs: number,
+  observeMs: number,
+): Promise<UpgradeStatus> {
+  const printed = new Map<string, string>();
+  let deadlineMs = performance.now() + stallMs;
+  for (; performance.now() < deadlineMs; await pause(pollMs)) {
+    const status = await currentStatus(run);
+    if (status === null) continue;
+    if (status.id !== id)
+      throw new ClusterError('CONFLICT', {
+        reason: 'a newer request has replaced this one',
+        todo: 'follow it with `trellis upgrade status`',
+      });
+    for (const { name, target, state, details, build } of status.hosts) {
+      const more = state === 'done' ? `running ${build}` : details;
+      const line = `${name}: ${state}${more === '' ? '' : `, ${more}`}`;
+      if (target === null || state === 'unchanged' || printed.get(name) === line) continue;
+      printed.set(name, line);
+      progressHooks(run).onProgress(line);
+      deadlineMs = performance.now() + stallMs + (state === 'observing' ? observeMs : 0);
+    }
+    if (status.state !== 'running') return status;
+  }
+  throw new ClusterError('TIMED_OUT', {
+    what: 'the current step',
+    seconds: stallMs / 1_000,
+    todo: 'the hosts keep trying; see `trellis upgrade status`, or stop them with `trellis upgrade cancel`',
+  });
+}
+
+/** Returns null while the daemon is restarting. */
+async function currentStatus({ client }: Run): Promise<UpgradeStatus | null> {
+  try {
+    return (await client.call('upgrade/status', {}, { timeoutMs: 10_000 })) as UpgradeStatus;
+  } catch (error) {
+    // A daemon that stops in the middle of a response causes INTERNAL.
+    const restarting = ['DAEMON_UNREACHABLE', 'DAEMON_STARTING', 'INTERNAL'];
+    if (restarting.includes(asClusterError(error).code)) return null;
+    throw error;
+  }
+}

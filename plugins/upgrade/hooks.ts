@@ -1,0 +1,39 @@
+/** Reports an upgrade that has failed, awaits approval or is in progress. */
+import { objectRefs } from '../../daemon/health/problem.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { defineHooks, type Check } from '../../daemon/operations/operation-hooks.ts';
+import type { UpgradeStatus } from './answers.ts';
+import { latestUpgrade } from './request.ts';
+import { upgradeStatus } from './status.ts';
+
+function inState(node: NodeApi, state: UpgradeStatus['state']): readonly UpgradeStatus[] {
+  if (latestUpgrade(node) === null) return [];
+  return [upgradeStatus(node)].filter((status) => status.state === state);
+}
+
+function finder(state: UpgradeStatus['state']): Check['find'] {
+  return (node) =>
+    inState(node, state).map(({ id, summary, todo, hosts }) => ({
+      subject: `upgrade ${id?.slice(0, 8)}`,
+      objects: objectRefs(
+        'host',
+        hosts.filter((host) => host.state === 'failed'),
+      ),
+      text: summary,
+      todo: todo ?? '',
+    }));
+}
+
+export default defineHooks({
+  checks: [
+    { code: 'upgrade-failed', severity: 'warn', find: finder('failed') },
+    { code: 'upgrade-approval', severity: 'notice', find: finder('awaiting-approval') },
+  ],
+  backgroundWork: (node) =>
+    inState(node, 'running').map(({ summary }) => ({
+      kind: 'upgrade',
+      name: node.env,
+      summary: 'Trellis is being upgraded',
+      details: summary,
+    })),
+});

@@ -1,0 +1,85 @@
+/** Identifies the bundles of an upgrade, and stores them where the other hosts can download them. */
+import { createReadStream } from 'node:fs';
+import { rm, stat } from 'node:fs/promises';
+import { isAbsolute, join } from 'node:path';
+import { BundleSource } from '../../../bootstrap/bundle-source.ts';
+import { fieldsOf, textOr } from '../../../crdt/facts/fact-fields.ts';
+import { inMiB } from '../../../crdt/mebibytes.ts';
+import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { runningBuild } from '../../../daemon/running-build.ts';
+import { readText } from '../../shared/atomic-file.ts';
+import { runTool } from '../../shared/tools.ts';
+import { parseBuildId, type BuildId } from '../builds.ts';
+
+const bundleBytesMax = 512 << 20;
+
+export interface Bundle {
+  readonly build: BuildId;
+  readonly arch: string;
+  /** The path of the archive, or null for the build that this host runs. */
+  readonly file: string | null;
+}
+
+/** Returns the bundle for each CPU architecture. Without files, that is the build that this host runs. */
+export async function bundlesByArch(files: readonly string[]): Promise<Map<string, Bundle>> {
+  const bundles = files.length === 0 ? [ownBundle()] : await Promise.all(files.map(readBundle));
+  const byArch = new Map(bundles.map((bundle) => [bundle.arch, bundle]));
+  if (byArch.size === bundles.length) return byArch;
+  throw new ClusterError('INVALID', { reason: '--to takes only one bundle per CPU architecture' });
+}
+
+function ownBundle(): Bundle {
+  const own = runningBuild();
+  const build = parseBuildId(own);
+  if (build !== null && own.installedBy === 'bundle') return { build, arch: own.arch, file: null };
+  throw new ClusterError('CONFLICT', {
+    reason: 'this host was not installed from a bundle, so it has none to give to other hosts',
+    todo: 'name one with --to',
+  });
+}
+
+async function readBundle(file: string): Promise<Bundle> {
+  const invalid = (reason: string) => new ClusterError('FILE_INVALID', { file, reason });
+  if (!isAbsolute(file)) throw invalid('the path must be absolute');
+  const info = await stat(file).catch((error: unknown) => {
+    throw invalid(`it cannot be read on this host (${reasonOf(error)})`);
+  });
+  if (!info.isFile() || info.size > bundleBytesMax)
+    throw invalid(`a bundle is a regular file of at most ${inMiB(bundleBytesMax)}`);
+  const { stdout } = await runTool('tar', ['--occurrence', '-xzOf', file, 'trellis/bundle.json']);
+  const manifest = parseJson(stdout);
+  const build = parseBuildId(manifest);
+  if (build === null) throw invalid('expected a bundle, such as trellis-VERSION-linux-x64.tar.gz');
+  return { build, arch: textOr(fieldsOf(manifest)['arch']), file };
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return null;
+  }
+}
+
+/** Stores the bundle's archive as a blob, and returns its hash. A `.sha256` file next to the archive must match. */
+export async function storeBundle(
+  context: OperationContext,
+  { file }: Bundle,
+  stateDir: string,
+): Promise<string> {
+  if (file === null) {
+    const dir = join(stateDir, 'plugins/upgrade/own-bundle');
+    try {
+      const packed = await new BundleSource(dir).bundle();
+      return (await context.blobs.put(createReadStream(packed.file))).hash;
+    } finally {
+      await rm(dir, { recursive: true, force: true });
+    }
+  }
+  const { hash } = await context.blobs.put(createReadStream(file));
+  const sum = await readText(`${file}.sha256`);
+  if (sum === null || sum.startsWith(hash)) return hash;
+  const reason = `it does not match the checksum in ${file}.sha256`;
+  throw new ClusterError('FILE_INVALID', { file, reason });
+}

@@ -1,0 +1,208 @@
+/** Implements the `upgrade` commands. They only write the request; each host's agent does the work. */
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { listed } from '../../../crdt/listed.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { editDocument, tryDocument } from '../../../daemon/operations/edit-document.ts';
+import { findHost } from '../../../daemon/operations/find-host.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { assertEnv, memberOf, sessionOf } from '../../../daemon/operations/member-access.ts';
+import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { isOpen, type UpgradeAnswer } from '../answers.ts';
+import { isSwitching, type BuildId } from '../builds.ts';
+import commands from '../commands.ts';
+import { editPrefix, formatRequest, latestUpgrade, requestId, type Target } from '../request.ts';
+import { approvedPointer, canceledPointer, requestPointer } from '../schema.ts';
+import { membersInOrder, upgradeStatus, type Member } from '../status.ts';
+import { bundlesByArch, storeBundle } from './bundles.ts';
+import {
+  choosePrevious,
+  chooseRevert,
+  chooseUpgrade,
+  describeSwitch,
+  type Choice,
+} from './select.ts';
+
+export function upgradeOperations(tools: HostTools): readonly Operation[] {
+  return [
+    handle(commands.upgrade, {
+      privilege: () => 'replace the Trellis programs on hosts',
+      run: async (context, given) => {
+        const node = memberOf(context, given);
+        if (given.all && given.hosts !== undefined && given.hosts.length > 0)
+          throw new ClusterError('INVALID', { reason: 'specify either hosts or --all' });
+        const members = selected(node, given.hosts).filter(
+          ({ host }) => given.all || given.hosts?.length || host.id === node.self.host,
+        );
+        const bundles = await bundlesByArch(given.to);
+        const builds = new Map([...bundles].map(([arch, { build }]) => [arch, build]));
+        return await request(context, members, {
+          ...given,
+          isRollback: false,
+          choose: (member) => chooseUpgrade(member, builds),
+          store: async (build) => {
+            const bundle = [...bundles.values()].find((one) => one.build === build)!;
+            context.progress(`storing the bundle for ${bundle.arch}`);
+            return { ...build, blob: await storeBundle(context, bundle, tools.stateDir()) };
+          },
+        });
+      },
+    }),
+    handle(commands['upgrade rollback'], rollBack),
+    handle(commands['upgrade status'], (context, given) => upgradeStatus(memberOf(context, given))),
+    handle(commands['upgrade cancel'], cancel),
+    handle(commands['upgrade approve'], approve),
+  ];
+}
+
+/** Returns the named hosts, or all hosts of the environment if there are no names. */
+function selected(node: NodeApi, names: readonly string[] = []): readonly Member[] {
+  const named = names.map((name) => findHost(node, name));
+  for (const host of named) assertEnv(node, host.env);
+  return membersInOrder(node, null).filter(
+    ({ host }) => named.length === 0 || named.some(({ id }) => id === host.id),
+  );
+}
+
+interface Options {
+  readonly dryRun: boolean;
+  readonly env?: string | undefined;
+}
+
+function rollBack(
+  context: OperationContext,
+  given: Options & { readonly hosts: readonly string[] | undefined },
+): Promise<UpgradeAnswer> {
+  const node = memberOf(context, given);
+  const latest = given.hosts?.length ? null : latestUpgrade(node);
+  if (latest === null && !given.hosts?.length)
+    throw new ClusterError('CONFLICT', {
+      reason: 'there has been no upgrade to roll back',
+      todo: 'to return hosts to their previous build, name them',
+    });
+  return request(context, selected(node, given.hosts), {
+    ...given,
+    isRollback: true,
+    observeMs: 0,
+    choose: (member) => (latest === null ? choosePrevious(member) : chooseRevert(member, latest)),
+    store: (build) => Promise.resolve(build),
+  });
+}
+
+interface RequestOptions extends Options {
+  readonly isRollback: boolean;
+  readonly observeMs: number;
+  choose(member: Member): Choice;
+  store(build: BuildId): Promise<Target>;
+}
+
+/** Writes a request that replaces the previous one, which is how an interrupted or failed upgrade is resumed. */
+async function request(
+  context: OperationContext,
+  members: readonly Member[],
+  options: RequestOptions,
+): Promise<UpgradeAnswer> {
+  const node = memberOf(context);
+  const { isRollback, observeMs } = options;
+  const chosen = new Map<Member, BuildId>();
+  const warnings: string[] = [];
+  for (const member of inTurnOrder(context, members)) {
+    const choice = options.choose(member);
+    if (typeof choice === 'string') warnings.push(`${member.host.name} is skipped: ${choice}`);
+    else if (choice !== null) chosen.set(member, choice);
+  }
+  const plan = [...chosen].map(([member, build]) => describeSwitch(member, build));
+  const [first] = chosen.keys();
+  if (first === undefined) return { id: null, plan, warnings };
+  refuseOtherBuild(node, [...chosen.values()]);
+  if (observeMs > 0)
+    plan.push(`observe ${first.host.name} for ${observeMs / 1_000} s after its switch`);
+  const names = listed([...chosen.keys()].map(({ host }) => host.name));
+  const message = `${editPrefix}${isRollback ? ' rollback' : ''} of ${names}`;
+  tryDocument(context, { message, puts: [setting(requestPointer, '')] });
+  if (options.dryRun) return { id: null, plan, warnings };
+  const stored = new Map<BuildId, Target>();
+  for (const build of new Set(chosen.values())) stored.set(build, await options.store(build));
+  const earlier = membersInOrder(node, null).map(({ fact }) => fact?.step?.atMs ?? 0);
+  const text = formatRequest({
+    atMs: Math.max(Math.round(context.clock.wallMs()), ...earlier.map((atMs) => atMs + 1)),
+    operator: sessionOf(context, 'upgrade').operator,
+    isRollback,
+    observeMs,
+    targets: new Map([...chosen].map(([{ host }, build]) => [host.id, stored.get(build)!])),
+  });
+  await editDocument(context, { message, puts: [setting(requestPointer, text)] });
+  return { id: requestId(text), plan, warnings };
+}
+
+/** Puts a host that is already switching first, then hosts that do not vote, and this host last. */
+function inTurnOrder(context: OperationContext, members: readonly Member[]): readonly Member[] {
+  const voters = context.leases?.status()?.voters.map(({ host }) => host) ?? [];
+  const rankOf = ({ host, fact }: Member): number => {
+    if (isSwitching(fact?.step)) return 0;
+    if (host.id === context.node?.self.host) return 3;
+    return voters.includes(host.id) ? 2 : 1;
+  };
+  return members.toSorted((a, b) => rankOf(a) - rankOf(b));
+}
+
+function refuseOtherBuild(node: NodeApi, builds: readonly BuildId[]): void {
+  const isOther = (content: string | undefined) => builds.every((one) => one.content !== content);
+  const targets = isOpen(upgradeStatus(node)) ? [...latestUpgrade(node)!.targets.values()] : [];
+  const isBusy = membersInOrder(node, null).some(
+    ({ host, fact }) =>
+      host.liveness !== 'dead' && isSwitching(fact?.step) && isOther(fact?.step?.content),
+  );
+  if (isBusy || (targets.length > 0 && targets.every(({ content }) => isOther(content))))
+    throw new ClusterError('CONFLICT', {
+      reason: 'a switch to another build is in progress',
+      todo: 'follow it with `trellis upgrade status`, or stop it with `trellis upgrade cancel`',
+    });
+}
+
+async function cancel(context: OperationContext, given: Options): Promise<UpgradeAnswer> {
+  const status = upgradeStatus(memberOf(context, given));
+  const { id, hosts } = status;
+  if (id === null || !(isOpen(status) || status.state === 'failed'))
+    return { id: null, plan: [], warnings: [] };
+  const plan = [
+    'stop the upgrade; hosts that are done keep their new build',
+    ...hosts
+      .filter(({ state }) => state === 'switching' || state === 'observing')
+      .map(({ name }) => `roll back ${name}, unless its switch ends first`),
+  ];
+  if (given.dryRun) return { id: null, plan, warnings: [] };
+  const message = `${editPrefix} ${id.slice(0, 8)} canceled`;
+  await editDocument(context, { message, puts: [setting(canceledPointer, id)] });
+  return { id, plan, warnings: [] };
+}
+
+async function approve(
+  context: OperationContext,
+  given: Options & { readonly id: string },
+): Promise<UpgradeAnswer> {
+  const node = memberOf(context, given);
+  const { id, state, hosts } = upgradeStatus(node);
+  if (id !== given.id || state !== 'awaiting-approval')
+    throw new ClusterError('CONFLICT', {
+      reason: `no upgrade with ID ${given.id} awaits approval`,
+      todo: 'run `trellis upgrade status`',
+    });
+  if (latestUpgrade(node)?.operator === sessionOf(context, 'upgrade approve').operator)
+    throw new ClusterError('CONFLICT', {
+      reason: 'you requested this upgrade yourself',
+      todo: 'ask a second operator to approve it',
+    });
+  const plan = hosts.flatMap(({ name, build, target }) =>
+    target === null ? [] : `${name}: ${build} -> ${target}`,
+  );
+  if (given.dryRun) return { id: null, plan, warnings: [] };
+  const message = `${editPrefix} ${id.slice(0, 8)} approved`;
+  await editDocument(context, { message, puts: [setting(approvedPointer, id)] });
+  return { id, plan, warnings: [] };
+}
+
+function setting(pointer: string, value: string): LeafPut {
+  return { object: 'settings', pointer, value };
+}
