@@ -9,8 +9,6 @@ import type { BackupResult, BackupRow, InitResult } from './answers.ts';
 import { failure, problemOf } from './restic-errors.ts';
 import { incompleteCode, type Restic, type ResticOptions } from './restic.ts';
 
-export { Restic } from './restic.ts';
-
 /** The cluster and environment that make a backup. */
 export interface Origin {
   readonly clusterId: string;

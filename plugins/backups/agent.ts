@@ -95,7 +95,7 @@ export class BackupAgent implements Backups {
     // The values arrive a moment after the plan that gives them to this host.
     for (let ms = 0; ms < secretWaitMs && secretsOf(repository).some(isAwaited); ms += 100)
       await pause(100, undefined, { signal: this.#stopping.signal });
-    return new (await loadActions()).Restic({ ...this.#dirs, secrets }, repository);
+    return new (await import('./restic.ts')).Restic({ ...this.#dirs, secrets }, repository);
   }
 
   storeClusterBackup: Backups['storeClusterBackup'] = (input, signal, names) => {

@@ -12,6 +12,7 @@ import { parseArgs } from 'node:util';
 import { runCommand } from '../../bootstrap/local-cluster/run-command.ts';
 import { budgets } from './budgets.ts';
 import { BenchContext, loadAverage, type BenchGroup } from './context.ts';
+import { backupBenches } from './backups.ts';
 import { composeFamily } from './compose.ts';
 import { documentFamily } from './document.ts';
 import { engineFamily } from './engines.ts';
@@ -45,6 +46,7 @@ const families: readonly BenchGroup[] = [
   composeFamily,
   storageDatabaseFamily,
   storageLargeFamily,
+  backupBenches,
   webPageFamily,
 ];
 

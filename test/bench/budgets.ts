@@ -113,6 +113,18 @@ export const budgets: readonly Budget[] = [
     budget: '2 s more than without one',
   },
   {
+    id: 'backup-1gb',
+    what: '`trellis backup run` of 1 GB to a directory, including the retention',
+    unit: 's',
+    budget: '1.2 times plain restic',
+  },
+  {
+    id: 'restore-1gb',
+    what: '`trellis backup restore` of 1 GB from a directory',
+    unit: 's',
+    budget: '1.2 times plain restic',
+  },
+  {
     id: 'site-add',
     what: '`trellis site add` with a domain and an image, until the first HTTPS response',
     unit: 's',

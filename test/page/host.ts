@@ -59,6 +59,8 @@ export interface Shared {
   readonly clock: Clock;
   readonly guards: PageGuards;
   readonly vault: PageVault;
+  /** More plugin services, by their keys. */
+  readonly services: ReadonlyMap<string, object>;
   readonly streams: PageStreams;
   /** Returns a host's API port. Only the first host actually listens on its port. */
   apiPort(index: number): number;
@@ -267,7 +269,7 @@ class Daemon {
         clock,
         tokens,
         displays: tokens.displays,
-        tools: toolsOf(host, this.logins, load, shared.vault),
+        tools: toolsOf(host, this.logins, load, shared),
         renderInvitation: async (target, form) => {
           const script = hex(systemCrypto.sha256(Buffer.from(pinnedScript())));
           const codeKey = provenKeyOf(target.code);
@@ -328,7 +330,7 @@ function toolsOf(
   { node, roster }: PageHost,
   logins: Logins,
   load: LoadHistory,
-  vault: PageVault,
+  { vault, services }: Shared,
 ): HostTools {
   return {
     removeMember: async (session, member, reason) => {
@@ -360,6 +362,7 @@ function toolsOf(
     dataDisks: async () => [],
     load: () => load,
     plugin: (name) => {
+      if (services.has(name)) return services.get(name) as never;
       if (name === 'secret-store') return vault as never;
       if (name === 'firewall') return { openings: async () => [], neverClosed: () => [] } as never;
       if (name === 'storage') {

@@ -73,6 +73,8 @@ export class PageWorld {
   readonly guards: PageGuards;
   /** Overrides for how services behave, keyed by instance name or by service name. */
   readonly behaviors = new Map<string, Behavior>();
+  /** Plugin services that a test provides to all hosts, by their keys. */
+  readonly services = new Map<string, object>();
   readonly vault = new PageVault(() => {
     for (const index of this.sim.up()) this.#hosts[index]?.publish();
   });
@@ -155,6 +157,7 @@ export class PageWorld {
       clock: this.clock,
       guards: this.guards,
       vault: this.vault,
+      services: this.services,
       streams: new PageStreams((from, to) => sim.network.isConnected(from, to)),
       apiPort: (index) => (index === 0 ? this.#port : otherApiPort),
     };

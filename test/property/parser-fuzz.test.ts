@@ -23,6 +23,8 @@ import { withinBudget } from '../fuzz-budget.ts';
 import { testSize } from '../run/test-size.ts';
 import { read, service } from '../unit/compose/project.ts';
 import { parseKeys } from '../../plugins/accounts/schema/keys.ts';
+import { parseCredentials } from '../../plugins/backups/credentials.ts';
+import { parseLocation } from '../../plugins/backups/schema/location.ts';
 import { sampleKey } from '../unit/accounts/sample-key.ts';
 
 const frameBytesMax = 4 << 20;
@@ -117,6 +119,16 @@ const parsers: Readonly<Record<string, Parser>> = {
       ['', '=\n', ''],
       ['A=', '${}', ''],
     ],
+  },
+  'repository locations': {
+    pieces: ['s3:', 'sftp:', 'https:', '/', '//', 'a', '.', '@', ':', '22', '[', ']', '-', ' '],
+    charsMax: 2_000,
+    parse: (input) => faultsOf(parseLocation(input)),
+  },
+  'S3 credentials': {
+    pieces: ['AWS_ACCESS_KEY_ID', 'export ', '=', '"', "'", 'a', ' ', '\n', '#'],
+    charsMax: 64 << 10,
+    parse: (input) => faultsOf(parseCredentials('s3', input)),
   },
   'SSH public keys': {
     pieces: [sampleKey(1), 'ssh-rsa ', 'AAAA', 'command="', '\\"', '"', ',', '=', ' ', '\n', '#'],

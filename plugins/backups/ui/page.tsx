@@ -9,7 +9,7 @@ import { Badge } from '../../../daemon/ui/parts/badge.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Problem } from '../../../daemon/ui/parts/problem.tsx';
 import { Reason } from '../../../daemon/ui/parts/reason.tsx';
-import type { BackupStatus } from '../../cluster-backup/answers.ts';
+import type { BackupStatus } from '../../../daemon/ui/client/api-types.ts';
 import type { BackupList, BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
 
 const pollIntervalMs = 5_000;

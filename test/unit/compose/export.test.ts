@@ -114,6 +114,22 @@ test('applies, exports and validates replication settings', () => {
   expect(JSON.stringify(read(compose('keepDaily: 900')).errors)).toContain('x-trellis.keepDaily');
 });
 
+test('applies, exports and validates backup settings', () => {
+  const compose = (backup: string): string =>
+    `x-trellis: { backup: { ${backup} } }\nservices: { app: { image: x } }`;
+  const { file, before, after } = exported(
+    compose("repository: nas, schedule: '0 3 * * *', timeZone: Asia/Tokyo, keep: { daily: 3 }"),
+  );
+  expect(after).toBe(before);
+  expect(file).toMatch(/repository: nas\n.*0 3 \* \* \*.*\n.*Asia\/Tokyo\n +keep:\n +daily: 3/);
+  for (const [backup, field] of [
+    ['schedule: "@daily"', 'repository'],
+    ['repository: nas, schedule: once', 'x-trellis.backup.schedule'],
+    ['repository: nas, keep: { last: 0 }', 'x-trellis.backup.keep.last'],
+  ] as const)
+    expect(JSON.stringify(read(compose(backup)).errors)).toContain(field);
+});
+
 describe('services that did not come from a Compose file', () => {
   const service = { role: 'web', image: 'demo/web:1', ports: [{ name: 'http', container: 80 }] };
   const written = (more: object, storage = {}) => {

@@ -1,0 +1,93 @@
+/** Tests the Backups page against a real restic repository in a temporary directory. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Browser } from 'playwright-core';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { backUp } from '../../plugins/backups/actions.ts';
+import { Restic } from '../../plugins/backups/restic.ts';
+import { agentKey } from '../../plugins/backups/agent.ts';
+import { backupsTopic, tasksOf } from '../../plugins/backups/status.ts';
+import { launch, pageOf } from './browser.ts';
+import { hostile } from './small.ts';
+import { PageWorld } from './world.ts';
+
+const dir = mkdtempSync(join(tmpdir(), 'trellis-backups-'));
+const repository = { name: 'nas', url: join(dir, 'nas'), passwordSecret: 'password' };
+const credential = (name: string) => ({ name, version: '', text: 'password', isNeeded: true });
+const host = { secrets: { credential }, runDir: join(dir, 'run'), stateDir: join(dir, 'state') };
+const restic = new Restic(host, repository);
+const options = { signal: new AbortController().signal };
+
+let world: PageWorld;
+let base: string;
+let browser: Browser;
+
+beforeAll(async () => {
+  const hosts = { hostCount: 2, roles: ['web'], startWallMs: Date.now() };
+  [world, browser] = await Promise.all([
+    PageWorld.make('shop', hosts),
+    launch(),
+    restic.run(['init'], options),
+  ]);
+  world.services.set(agentKey, { resticFor: () => Promise.resolve(restic) });
+  base = await world.open();
+});
+
+afterAll(async () => {
+  await browser?.close();
+  await world?.stop();
+  rmSync(dir, { recursive: true });
+});
+
+test('shows a failure as text, lists the backups, and asks before it restores one', async () => {
+  const { page, go, errors } = await pageOf(browser, { world, base });
+  await page.setViewportSize({ width: 360, height: 800 });
+  await go('backups');
+  await page.getByText('No repositories yet').waitFor();
+  await page.getByText('Daily backups are off').waitFor();
+
+  const text = JSON.stringify({
+    apiVersion: 'trellis/v1',
+    secrets: { password: { generate: 16 } },
+    repositories: { nas: { url: repository.url, passwordSecret: 'password' } },
+    storage: {
+      shop: {
+        role: 'web',
+        path: '/srv/shop',
+        driver: 'sync',
+        exclusive: true,
+        backup: { repository: 'nas' },
+      },
+    },
+    services: { db: { role: 'web', image: 'demo/db:1', follows: 'shop' } },
+  });
+  await world.call('desired/apply', { text, source: 'shop.yaml', wait: true });
+  const { node } = world.host(0);
+  const nowMs = world.clock.wallMs();
+  const record = { goodMs: nowMs - 7_200_000, failedMs: nowMs, failures: 1, error: hostile };
+  node.publishFact(backupsTopic, { v: 1, tasks: { [tasksOf(node)[0]!.key]: record } });
+  mkdirSync(join(dir, 'shop'));
+  writeFileSync(join(dir, 'shop/file'), 'text');
+  const { id } = await backUp(
+    restic,
+    node,
+    { storage: 'shop', directory: join(dir, 'shop') },
+    options,
+  );
+
+  const row = page.getByRole('table', { name: 'Status of nas' }).getByRole('row', { name: /shop/ });
+  await row.getByText('Failed').waitFor();
+  expect(await row.textContent()).toContain(hostile);
+  expect(await row.locator('time').textContent()).toMatch(/^2 ?h/);
+  await page.getByRole('button', { name: 'Show backups' }).click();
+  await page.getByRole('table', { name: 'Backups in nas' }).getByText(id).waitFor();
+  const overhang = 'document.documentElement.scrollWidth - document.documentElement.clientWidth';
+  expect(await page.evaluate(overhang)).toBe(0);
+  await page.getByRole('button', { name: 'Restore…' }).click();
+  await page
+    .getByRole('dialog')
+    .getByText(new RegExp(`with backup ${id} of shop`))
+    .waitFor();
+  expect(errors).toEqual([]);
+});
