@@ -150,7 +150,9 @@ export class UpgradeAgent {
       );
     }
     if (!isNew) return;
-    const isCanceled = member.node.envView().upgrade?.canceled === step.request;
+    // The host may still be switching for a request that a second run of the command has replaced.
+    const canceled = member.node.envView().upgrade?.canceled;
+    const isCanceled = [step.request, latestUpgrade(member.node)?.id].includes(canceled ?? '');
     const health = healthReport(this.#context, this.#baseline);
     await writeFile(join(runDir, 'upgrade-health'), isCanceled ? 'cancel' : health);
     if (health === 'ok') this.#report({ ...step, state: 'observing', details: '' });

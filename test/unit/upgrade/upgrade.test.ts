@@ -1,0 +1,144 @@
+/** Tests the `upgrade` commands and the order of turns on a simulated cluster. The tests share it and run in order. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { pluginChecks } from '../../../daemon/health/checks.ts';
+import type { UpgradeAnswer, UpgradeStatus } from '../../../plugins/upgrade/answers.ts';
+import { latestUpgrade, parseRequest } from '../../../plugins/upgrade/request.ts';
+import { approvedPointer } from '../../../plugins/upgrade/schema.ts';
+import { turnBlocker } from '../../../plugins/upgrade/status.ts';
+import { ben, turnOn, twoOperatorWorld } from '../../page/approving.ts';
+import type { PageWorld } from '../../page/world.ts';
+import { current, next, publishBuild, publishStep, writeBundle } from './simulated-hosts.ts';
+
+const dir = mkdtempSync(`${tmpdir()}/trellis-upgrade-`);
+const bundle = writeBundle(dir, 'next.tar.gz', next);
+const all = [0, 1, 2];
+let world: PageWorld;
+
+beforeAll(async () => {
+  world = await twoOperatorWorld();
+});
+
+afterAll(async () => {
+  await world?.stop();
+  rmSync(dir, { recursive: true });
+});
+
+const spread = (): void => world.pass(1_000);
+const status = () => world.call<UpgradeStatus>('upgrade/status');
+const preview = (params: object) =>
+  world.call<UpgradeAnswer>('upgrade/start', { all: true, to: [bundle], dryRun: true, ...params });
+
+/** Simulated hosts store no blobs, so requests are made with `rollback`, which needs none. */
+async function request(): Promise<string> {
+  for (const index of all) publishBuild(world, index);
+  spread();
+  const { id } = await world.call<UpgradeAnswer>('upgrade/rollback', { hosts: ['h1', 'h2', 'h3'] });
+  spread();
+  return id!;
+}
+
+function mayBegin(): readonly boolean[] {
+  spread();
+  return all.map((index) => {
+    const { node } = world.host(index);
+    return turnBlocker(node, latestUpgrade(node)!) === null;
+  });
+}
+
+describe('the plan of an upgrade', () => {
+  test.each([
+    [{ installedBy: 'deb' }, 'apt install'],
+    [{ installedBy: 'npm' }, 'npm install'],
+    [{ installedBy: 'container' }, 'new image'],
+    [{ installedBy: 'source' }, 'update the checkout'],
+    [{ isService: false }, 'not a systemd service'],
+    [{ arch: 'arm64' }, 'no bundle for arm64'],
+    [{ version: 'another' }, 'its release has no `trellis upgrade`'],
+  ])('skips a host with %o, and gives advice', async (fact, advice) => {
+    for (const index of all) publishBuild(world, index, index === 2 ? fact : {});
+    spread();
+    const { plan, warnings } = await preview({});
+    expect(plan.map((line) => line.split(' ')[0])).toEqual(['h2:', 'h1:', 'observe']);
+    expect(warnings).toEqual([expect.stringMatching(new RegExp(`^h3 is skipped: .*${advice}`))]);
+  });
+
+  test('includes a host that has the build only if its guard does not', async () => {
+    for (const index of all) publishBuild(world, index, { isGuardCurrent: index !== 1 });
+    spread();
+    const { plan } = await preview({ to: [writeBundle(dir, 'same', current)], observeMs: 0 });
+    expect(plan).toEqual([`h2: complete the switch to ${current.version} (cccccccc)`]);
+  });
+
+  test('is refused for a file that is not a bundle, and for an operator', async () => {
+    const escaping = writeBundle(dir, 'bad', { ...next, version: '../../bin' });
+    for (const file of [dir, `${dir}/missing`, `${dir}/trellis/bundle.json`, escaping, '-x'])
+      await expect(preview({ to: [file] })).rejects.toMatchObject({ code: 'FILE_INVALID' });
+    await expect(preview({ to: [bundle, bundle] })).rejects.toMatchObject({ code: 'INVALID' });
+    for (const name of ['start', 'rollback', 'cancel'])
+      await expect(world.call(`upgrade/${name}`, {}, ben)).rejects.toMatchObject({
+        code: 'FORBIDDEN',
+      });
+  });
+});
+
+describe('hosts', () => {
+  test('switch one at a time, and only when all of them are prepared', async () => {
+    await request();
+    for (const index of [0, 1]) publishStep(world, index, 'waiting');
+    expect(mayBegin()).toEqual([false, false, false]);
+    publishStep(world, 2, 'waiting');
+    expect(mayBegin()).toEqual([false, true, false]);
+    publishStep(world, 1, 'observing');
+    expect(mayBegin()).toEqual([false, true, false]);
+    await expect(preview({})).rejects.toMatchObject({ code: 'CONFLICT' });
+    publishStep(world, 1, 'done');
+    expect(mayBegin()).toEqual([false, true, true]);
+  });
+
+  test('stop after a failure, which is a finding until the upgrade is canceled', async () => {
+    const check = pluginChecks().find(({ code }) => code === 'upgrade-failed')!;
+    publishStep(world, 2, 'failed', 'rolled back: no luck');
+    expect(mayBegin()[0]).toBe(false);
+    expect((await status()).hosts.map(({ state }) => state)).toEqual([
+      'done',
+      'failed',
+      'unchanged',
+    ]);
+    expect(check.find(world.host(0).node, 0)[0]?.text).toMatch(/failed on h3.*no luck/);
+    const again = await world.call<UpgradeAnswer>('upgrade/rollback', { dryRun: true });
+    expect(again.plan.map((line) => line.slice(0, 2))).toEqual(['h3', 'h1']);
+    await world.call('upgrade/cancel');
+    expect(check.find(world.host(0).node, 0)).toEqual([]);
+  });
+
+  test('wait for a second operator if approval is required, whatever the first one writes', async () => {
+    await turnOn(world);
+    const id = await request();
+    await expect(world.call('upgrade/approve', { id })).rejects.toMatchObject({ code: 'CONFLICT' });
+    const puts = [{ object: 'settings', pointer: approvedPointer, value: id } as const];
+    world.host(0).node.edit(world.session({}), 'env/prod', { message: 'upgrade', puts }, () => {});
+    spread();
+    expect(world.host(1).node.envView().upgrade?.approved).toBe(id);
+    expect((await status()).state).toBe('awaiting-approval');
+    const second = await request();
+    await expect(world.call('upgrade/approve', { id }, ben)).rejects.toMatchObject({
+      code: 'CONFLICT',
+    });
+    await world.call('upgrade/approve', { id: second }, ben);
+    spread();
+    expect((await status()).state).toBe('running');
+  });
+});
+
+test('an invalid request is ignored', () => {
+  const build = JSON.stringify({ ...next, version: '../x' });
+  for (const text of [
+    '',
+    'null',
+    '{"builds":[],"hosts":[["h",0]]}',
+    `{"builds":[${build}],"hosts":[["h",0]]}`,
+  ])
+    expect(parseRequest(text)).toBeNull();
+});
