@@ -48,9 +48,12 @@ const commands = [
   'quick/everyday',
   'quick/readme-tour',
 ];
+const backups = ['backups', 'backup-restore', 'disaster'];
+const upgrades = ['upgrade-systemd', 'upgrade-power-cuts'];
 const joining = [
   'bare-debian.guest',
   'daemon-in-container',
+  'debian-package',
   'guides',
   'install',
   'machines.guest',
@@ -59,6 +62,7 @@ const joining = [
   'releases',
   'systemd',
   'upgrade',
+  ...upgrades,
 ];
 
 export const areas: Readonly<Record<string, readonly string[]>> = {
@@ -80,6 +84,9 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'daemon/lease': [...journeys, ...leases],
   'plugins/sites/host': ['certificates', 'guides', 'site-options', 'sites', 'systemd'],
   'plugins/accounts': ['accounts'],
+  'plugins/backups': backups,
+  'plugins/cluster-backup': ['cluster-backup', 'disaster'],
+  'plugins/upgrade': upgrades,
   'plugins/clones': ['clones'],
   'plugins/reboots': ['reboot-alerts', 'reboot', 'secrets', 'secrets-systemd', ...journeys],
   'plugins/inventory': ['commands'],
@@ -98,6 +105,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
     ...journeys,
   ],
   'plugins/storage/host': [
+    ...backups,
     'compose',
     'database',
     'durability',
