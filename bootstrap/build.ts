@@ -233,7 +233,7 @@ const cipherStub = 'module.exports = { newInstance() {}, ChaCha20Poly1305: class
 function packagesOf(metafile: Metafile): string[] {
   const found = new Set<string>();
   for (const name of Object.keys(metafile.inputs)) {
-    // Files loaded by a plugin are listed with a namespace prefix and an absolute path.
+    // Files loaded by a plugin are listed with a namespace prefix.
     const input = path.relative(root, path.resolve(root, name.replace(/^[\w-]+:/, '')));
     const place = /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(input)?.[1];
     if (place !== undefined) found.add(place);

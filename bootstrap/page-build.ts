@@ -96,11 +96,12 @@ const plainFiles: Plugin = {
   name: 'plain-files',
   setup(setup) {
     setup.onResolve({ filter: /^file:/ }, ({ path: name }) => ({
-      path: path.join(root, 'node_modules', name.slice('file:'.length)),
+      // An absolute path would make the hashed file names depend on the location of the checkout.
+      path: path.join('node_modules', name.slice('file:'.length)),
       namespace: 'plain-file',
     }));
     setup.onLoad({ filter: /.*/, namespace: 'plain-file' }, async ({ path: name }) => ({
-      contents: await readFile(name),
+      contents: await readFile(path.join(root, name)),
       loader: 'file',
     }));
   },
