@@ -63,6 +63,8 @@ export interface TaskStatus {
 export interface StorageStatus extends TaskStatus {
   readonly name: string;
   readonly schedule: string;
+  /** Whether backups read the live directory, because the storage has no snapshots. */
+  readonly isLive: boolean;
   readonly nextAt: string | null;
 }
 

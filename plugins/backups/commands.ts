@@ -5,7 +5,7 @@ import { edited } from '../../daemon/cli/views/edits.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
 import type * as Answers from './answers.ts';
 import { restoreCommands } from './restore/commands.ts';
-import * as views from './views.ts';
+import * as views from './cli/views.ts';
 
 const timeLimitMs = 7 * 86_400_000;
 

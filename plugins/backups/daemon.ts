@@ -1,11 +1,11 @@
 /** Backs storage up to restic repositories. */
 import { definePlugin } from '../../daemon/plugin.ts';
-import { agentKey, BackupAgent } from './agent.ts';
-import { backupOperations } from './operations.ts';
-import { repositoryOperations } from './repositories.ts';
+import { agentKey, BackupAgent } from './tasks/agent.ts';
+import { backupOperations } from './operations/backups.ts';
+import { repositoryOperations } from './operations/repositories.ts';
 import { restoreOperations } from './restore/operations.ts';
 import { backupsKey } from './service.ts';
-import { backupsTopic } from './status.ts';
+import { backupsTopic } from './tasks/status.ts';
 
 export default definePlugin({
   operations: (tools) => [

@@ -6,7 +6,7 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { secretsOf } from './schema/kind.ts';
-import { taskStates, type TaskState } from './status.ts';
+import { taskStates, type TaskState } from './tasks/status.ts';
 
 /** The retention needs the repository to itself, so it may have to wait a few hours for other backups. */
 const expireFailuresMax = 6;

@@ -3,7 +3,7 @@ import type { HostId } from '../../crdt/ids.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { PluginKey } from '../api.ts';
 import { parseCredentials, parsePassword } from './credentials.ts';
-import type { Restic } from './restic.ts';
+import type { Restic } from './restic/restic.ts';
 import { secretsOf, type RepositorySpec } from './schema/kind.ts';
 import { parseLocation, type Location } from './schema/location.ts';
 

@@ -21,6 +21,8 @@ export function auditedParams(params: unknown): Record<string, unknown> {
 
 function auditedParam(name: string, value: unknown): unknown {
   if (secretName.test(name)) return '(hidden)';
+  // A URL may have a password before its host.
+  if (name === 'url' && typeof value === 'string' && value.includes('@')) return '(hidden)';
   if (name === 'cmd' && Array.isArray(value)) return auditedCommand(value);
   const isText = textNames.has(name) && typeof value === 'string' && !value.startsWith('(');
   return isText ? `(${value.length} characters)` : auditedValue(value);

@@ -14,6 +14,7 @@ import type { BackupList, BackupRow, RepositoryRow, TaskStatus } from '../answer
 
 const pollIntervalMs = 5_000;
 const shownMax = 200;
+const liveNote = '. Reads live files without a snapshot, so a database may be inconsistent';
 const columns = ['Name', 'Status', 'Last success', 'Details', 'Actions'];
 const backupColumns = ['Storage', 'Time', 'ID', 'Made by', 'Actions'];
 
@@ -105,7 +106,7 @@ function Repository({ row: { name, url, check, storage } }: { readonly row: Repo
             key={one.name}
             cells={[
               one.name,
-              ...statusCells(one, `Schedule: ${one.schedule}`),
+              ...statusCells(one, `Schedule: ${one.schedule}${one.isLive ? liveNote : ''}`),
               <ActionButton of={backUp(one.name)}>Back up now…</ActionButton>,
             ]}
           />

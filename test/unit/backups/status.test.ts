@@ -7,7 +7,7 @@ import {
   stateOf,
   type Task,
   type TaskRecord,
-} from '../../../plugins/backups/status.ts';
+} from '../../../plugins/backups/tasks/status.ts';
 
 const storage = { name: 'shop', backup: { schedule: '0 3 * * *', timeZone: 'Asia/Tokyo' } };
 const backup = { kind: 'backup', key: '', repository: { name: 'nas' }, storage } as Task;

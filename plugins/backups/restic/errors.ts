@@ -1,6 +1,6 @@
 /** Explains why restic failed, from its error output. */
-import { ClusterError } from '../../daemon/errors.ts';
-import type { RepositorySpec } from './schema/kind.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import type { RepositorySpec } from '../schema/kind.ts';
 
 interface Cause {
   readonly pattern: RegExp;

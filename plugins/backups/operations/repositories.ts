@@ -1,36 +1,36 @@
 /** `trellis repository …`. */
 import { z } from 'zod';
-import { pointerOf } from '../../crdt/document/pointer.ts';
-import { defaultSchedule } from '../../crdt/kinds/backup.ts';
-import { fitsParts } from '../../crdt/kinds/group.ts';
-import { tableOf } from '../../crdt/kinds/kinds.ts';
-import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
-import { listed } from '../../crdt/listed.ts';
-import type { EnvView } from '../../crdt/model.ts';
-import { ClusterError } from '../../daemon/errors.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { tryDocument } from '../../daemon/operations/edit-document.ts';
-import { selfHost } from '../../daemon/operations/find-host.ts';
-import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
-import { objectIds } from '../../daemon/operations/object-ids.ts';
-import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
-import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
-import type { HostTools } from '../../daemon/operations/tools.ts';
-import { agentKey, loadActions } from './agent.ts';
-import type { InitResult, RepositoryRow, TaskStatus } from './answers.ts';
-import commands from './commands.ts';
+import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { defaultSchedule } from '../../../crdt/kinds/backup.ts';
+import { fitsParts } from '../../../crdt/kinds/group.ts';
+import { tableOf } from '../../../crdt/kinds/kinds.ts';
+import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
+import { listed } from '../../../crdt/listed.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { tryDocument } from '../../../daemon/operations/edit-document.ts';
+import { selfHost } from '../../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
+import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { agentKey, loadActions } from '../tasks/agent.ts';
+import type { InitResult, RepositoryRow, TaskStatus } from '../answers.ts';
+import commands from '../commands.ts';
 import { callWithSecrets, optionsOf } from './forward.ts';
-import { failure } from './restic-errors.ts';
+import { failure } from '../restic/errors.ts';
 import {
   combinationError,
   repositoriesMax,
   type Repository,
   type RepositorySpec,
-} from './schema/kind.ts';
-import { hostKeyError, locationError } from './schema/location.ts';
-import { taskStates } from './status.ts';
+} from '../schema/kind.ts';
+import { hostKeyError, locationError } from '../schema/location.ts';
+import { taskStates } from '../tasks/status.ts';
 
 const specSchema = z
   .record(z.string(), z.unknown())
@@ -159,7 +159,8 @@ function rowsOf(node: NodeApi, nowMs: number): readonly RepositoryRow[] {
       if (task.kind !== 'backup' || task.repository.name !== name) return [];
       const { schedule = defaultSchedule } = task.storage.backup!;
       const nextAt = dueMs === null ? null : new Date(dueMs).toISOString();
-      return { name: task.storage.name, schedule, nextAt, ...statusOf(status) };
+      const isLive = task.storage.driver === 'local';
+      return { name: task.storage.name, schedule, isLive, nextAt, ...statusOf(status) };
     });
     storage.sort((a, b) => a.name.localeCompare(b.name));
     return { name, url, hasCluster, source, check: statusOf(check), storage };

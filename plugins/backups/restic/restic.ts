@@ -1,12 +1,13 @@
-/** Runs restic for one repository. Failures are ClusterErrors that say what to do next; see `restic-errors.ts`. */
+/** Runs restic for one repository. Failures are ClusterErrors that say what to do next; see `errors.ts`. */
 import { spawn } from 'node:child_process';
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
-import { problemIn, resticError } from './restic-errors.ts';
-import { prepare, type ResticHost, type Setup } from './restic-setup.ts';
-import type { RepositorySpec } from './schema/kind.ts';
+import { programPath } from '../../shared/install-package.ts';
+import { problemIn, resticError } from './errors.ts';
+import { prepare, type ResticHost, type Setup } from './setup.ts';
+import type { RepositorySpec } from '../schema/kind.ts';
 
 export interface ResticOptions {
   /** Stops restic, and makes the call reject with the signal's reason. There is no other timeout. */
@@ -105,10 +106,10 @@ async function runOnce(
   { signal, cwd, input, onLine }: ResticOptions,
 ): Promise<Result> {
   signal.throwIfAborted();
-  const child = spawn('restic', [...setup.args, ...args], {
-    env: setup.env,
-    cwd: cwd?.path ?? '/',
-  });
+  // An orphaned restic would go on using directories that the next daemon deletes or fills.
+  const tied = programPath('setpriv') === undefined ? [] : ['setpriv', '--pdeathsig', 'KILL', '--'];
+  const [program = '', ...words] = [...tied, 'restic', ...setup.args, ...args];
+  const child = spawn(program, words, { env: setup.env, cwd: cwd?.path ?? '/' });
   let [stdout, stderr] = ['', ''];
   let timer: NodeJS.Timeout | undefined;
   // SIGINT lets restic remove its lock.

@@ -1,11 +1,11 @@
 /** Finds a host that can use a repository, for operations that any such host can run. */
-import { ClusterError } from '../../daemon/errors.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
-import { runOn, selfHost } from '../../daemon/operations/find-host.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
-import { problemOf } from './restic-errors.ts';
-import type { ResticOptions } from './restic.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { runOn, selfHost } from '../../../daemon/operations/find-host.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { problemOf } from '../restic/errors.ts';
+import type { ResticOptions } from '../restic/restic.ts';
 
 export function optionsOf(context: OperationContext): ResticOptions {
   return { signal: context.signal, progress: (text) => context.progress(text) };

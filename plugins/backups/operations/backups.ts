@@ -1,21 +1,21 @@
 /** `trellis backup run`, `ls` and `check`. With `here`, an operation runs on the host that receives it. */
-import { listed } from '../../crdt/listed.ts';
-import { isAwaitingRestore } from '../../crdt/restored-storage.ts';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
-import { findStorage } from '../../daemon/operations/data/replicas.ts';
-import { runOn, selfHost } from '../../daemon/operations/find-host.ts';
-import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
-import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
-import type { HostTools } from '../../daemon/operations/tools.ts';
-import { until } from '../../daemon/operations/until.ts';
-import { backupHostOf, primariesOf } from '../storage/service.ts';
-import { agentKey, checkPercent, loadActions } from './agent.ts';
-import type { BackupList, BackupResult, CheckResult } from './answers.ts';
-import commands from './commands.ts';
+import { listed } from '../../../crdt/listed.ts';
+import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
+import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { findStorage } from '../../../daemon/operations/data/replicas.ts';
+import { runOn, selfHost } from '../../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { until } from '../../../daemon/operations/until.ts';
+import { backupHostOf, primariesOf } from '../../storage/service.ts';
+import { agentKey, checkPercent, loadActions } from '../tasks/agent.ts';
+import type { BackupList, BackupResult, CheckResult } from '../answers.ts';
+import commands from '../commands.ts';
 import { callWithSecrets, optionsOf } from './forward.ts';
-import { failure } from './restic-errors.ts';
-import { tasksOf, type Task } from './status.ts';
+import { failure } from '../restic/errors.ts';
+import { tasksOf, type Task } from '../tasks/status.ts';
 
 const planWaitMs = 3_000;
 
@@ -93,11 +93,14 @@ async function run(
   const others = primariesOf(node, task.storage).flatMap((one) =>
     one.id === host.id ? [] : one.name,
   );
-  const partial =
-    isExclusive || isShared === true || others.length === 0
-      ? []
-      : [`the separate files of ${name} on ${listed(others)} are not backed up`];
-  return { ...made, host: host.name, warnings: [...made.warnings, ...partial] };
+  const warnings = [...made.warnings];
+  if (!isExclusive && isShared !== true && others.length > 0)
+    warnings.push(`the separate files of ${name} on ${listed(others)} are not backed up`);
+  if (made.source === 'live')
+    warnings.push(
+      `${name} has no snapshots, so files that changed during the backup may be inconsistent; back up a dump of any database in it`,
+    );
+  return { ...made, host: host.name, warnings };
 }
 
 async function list(

@@ -1,12 +1,12 @@
 /** The restic commands behind backups, retention, checks and lists. */
 import { stat } from 'node:fs/promises';
-import { fieldsOf, numberOr, textOr } from '../../crdt/facts/fact-fields.ts';
-import { defaultRetention } from '../../crdt/kinds/backup.ts';
-import type { Retention } from '../../crdt/objects.ts';
-import { reasonOf } from '../../daemon/errors.ts';
-import { formatBytes } from '../shared/sizes.ts';
-import type { BackupResult, BackupRow, InitResult } from './answers.ts';
-import { failure, problemOf } from './restic-errors.ts';
+import { fieldsOf, numberOr, textOr } from '../../../crdt/facts/fact-fields.ts';
+import { defaultRetention } from '../../../crdt/kinds/backup.ts';
+import type { Retention } from '../../../crdt/objects.ts';
+import { reasonOf } from '../../../daemon/errors.ts';
+import { formatBytes } from '../../shared/sizes.ts';
+import type { BackupResult, BackupRow, InitResult } from '../answers.ts';
+import { failure, problemOf } from './errors.ts';
 import { incompleteCode, type Restic, type ResticOptions } from './restic.ts';
 
 /** The cluster and environment that make a backup. */

@@ -1,14 +1,14 @@
 /** Prepares what restic needs on this host: the programs, a clean environment, and the files for SSH. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { SecretSource } from '../secrets-api.ts';
-import { canInstall, installPackage, programPath } from '../shared/install-package.ts';
-import { Masker } from '../shared/masker.ts';
-import { installCommand } from '../shared/packages.ts';
-import { parseCredentials, parsePassword } from './credentials.ts';
-import { failure } from './restic-errors.ts';
-import type { RepositorySpec } from './schema/kind.ts';
-import { parseLocation, type Location } from './schema/location.ts';
+import type { SecretSource } from '../../secrets-api.ts';
+import { canInstall, installPackage, programPath } from '../../shared/install-package.ts';
+import { Masker } from '../../shared/masker.ts';
+import { installCommand } from '../../shared/packages.ts';
+import { parseCredentials, parsePassword } from '../credentials.ts';
+import { failure } from './errors.ts';
+import type { RepositorySpec } from '../schema/kind.ts';
+import { parseLocation, type Location } from '../schema/location.ts';
 
 export interface ResticHost {
   readonly secrets: Pick<SecretSource, 'credential'>;

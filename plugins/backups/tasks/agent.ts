@@ -6,19 +6,19 @@
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { pathsOverlap } from '../../crdt/storage-path.ts';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
-import { every } from '../../daemon/every.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
-import { secretSource, type PluginKey } from '../api.ts';
-import { backupHostOf, storageDataKey } from '../storage/service.ts';
-import type { BackupResult } from './answers.ts';
+import { pathsOverlap } from '../../../crdt/storage-path.ts';
+import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { every } from '../../../daemon/every.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
+import { secretSource, type PluginKey } from '../../api.ts';
+import { backupHostOf, storageDataKey } from '../../storage/service.ts';
+import type { BackupResult } from '../answers.ts';
 import { TaskRecords } from './records.ts';
-import { failure } from './restic-errors.ts';
-import type { Restic, ResticOptions } from './restic.ts';
-import { secretsOf, type RepositorySpec } from './schema/kind.ts';
-import type { Backups } from './service.ts';
+import { failure } from '../restic/errors.ts';
+import type { Restic, ResticOptions } from '../restic/restic.ts';
+import { secretsOf, type RepositorySpec } from '../schema/kind.ts';
+import type { Backups } from '../service.ts';
 import { backupsTopic, taskStates, tasksOf, type Task, type TaskState } from './status.ts';
 
 export const agentKey: PluginKey<BackupAgent> = 'backup-agent';
@@ -30,7 +30,7 @@ const secretWaitMs = 10_000;
 
 type StorageTask = Extract<Task, { kind: 'backup' | 'expire' }>;
 
-export const loadActions = () => import('./actions.ts');
+export const loadActions = () => import('../restic/actions.ts');
 
 export class BackupAgent implements Backups {
   readonly #context: HostContext;
@@ -95,7 +95,7 @@ export class BackupAgent implements Backups {
     // The values arrive a moment after the plan that gives them to this host.
     for (let ms = 0; ms < secretWaitMs && secretsOf(repository).some(isAwaited); ms += 100)
       await pause(100, undefined, { signal: this.#stopping.signal });
-    return new (await import('./restic.ts')).Restic({ ...this.#dirs, secrets }, repository);
+    return new (await import('../restic/restic.ts')).Restic({ ...this.#dirs, secrets }, repository);
   }
 
   storeClusterBackup: Backups['storeClusterBackup'] = (input, signal, names) => {
@@ -208,11 +208,15 @@ export class BackupAgent implements Backups {
     }
     const roles = this.#node.hosts().find(({ id }) => id === this.#node.self.host)?.roles ?? [];
     // Every host that could run a task remembers its last good run, which then outlives the host that made it.
-    for (const { task, goodMs } of states) {
+    for (const { task, goodMs, failure: last } of states) {
       const canCheck = task.kind === 'check' && this.canReach(task.repository);
       const isOwn = task.kind === 'backup' && roles.includes(task.storage.role);
       if (canCheck || isOwn || this.#records.has(task.key))
-        this.#records.update(task.key, { goodMs, canCheck });
+        this.#records.update(task.key, {
+          goodMs,
+          canCheck,
+          ...(!last && { failures: 0, error: '' }),
+        });
     }
     const due = states.filter(({ dueMs, running }) => (dueMs ?? Infinity) <= nowMs && !running);
     for (const state of due.toSorted((a, b) => a.dueMs! - b.dueMs!)) this.#startIfOwn(state);

@@ -1,11 +1,17 @@
 /** Formats the output of the `repository` and `backup` commands. */
-import { count } from '../../crdt/listed.ts';
-import { recordTable } from '../../daemon/cli/layout.ts';
-import type { ViewContext } from '../../daemon/cli/view.ts';
-import { edited } from '../../daemon/cli/views/edits.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
-import { formatBytes } from '../shared/sizes.ts';
-import type { BackupList, BackupResult, InitResult, RepositoryRow, TaskStatus } from './answers.ts';
+import { count } from '../../../crdt/listed.ts';
+import { recordTable } from '../../../daemon/cli/layout.ts';
+import type { ViewContext } from '../../../daemon/cli/view.ts';
+import { edited } from '../../../daemon/cli/views/edits.ts';
+import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import { formatBytes } from '../../shared/sizes.ts';
+import type {
+  BackupList,
+  BackupResult,
+  InitResult,
+  RepositoryRow,
+  TaskStatus,
+} from '../answers.ts';
 
 const time = (at: string | null): string =>
   at === null ? '-' : `${at.slice(0, 19).replace('T', ' ')} UTC`;
@@ -30,6 +36,7 @@ export function repositoryTable(rows: readonly RepositoryRow[], { style }: ViewC
       STORAGE: one.name,
       REPOSITORY: name,
       SCHEDULE: one.schedule,
+      READS: one.isLive ? style.warn('live files') : 'snapshot',
       STATUS: state(one),
       'LAST GOOD BACKUP': time(one.lastGoodAt),
       NEXT: time(one.nextAt),

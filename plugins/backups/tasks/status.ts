@@ -1,18 +1,18 @@
 /** What hosts report about their backups and checks, and what follows from it: when each is due, failed or overdue. */
-import { fieldsOf, numberOr, textOr } from '../../crdt/facts/fact-fields.ts';
-import { hash32 } from '../../crdt/hash32.ts';
-import { defaultSchedule } from '../../crdt/kinds/backup.ts';
-import { memoized } from '../../crdt/memoized.ts';
-import type { HostView } from '../../crdt/model.ts';
-import type { Storage } from '../../crdt/objects.ts';
-import type { PlanInputs } from '../../crdt/plan.ts';
-import { isAwaitingRestore } from '../../crdt/restored-storage.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
-import { nextRunMs } from '../../daemon/jobs/due-run.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { zoneOffset } from '../../daemon/time-zones.ts';
-import type { TaskStatus } from './answers.ts';
-import type { Repository } from './schema/kind.ts';
+import { fieldsOf, numberOr, textOr } from '../../../crdt/facts/fact-fields.ts';
+import { hash32 } from '../../../crdt/hash32.ts';
+import { defaultSchedule } from '../../../crdt/kinds/backup.ts';
+import { memoized } from '../../../crdt/memoized.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import type { Storage } from '../../../crdt/objects.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { nextRunMs } from '../../../daemon/jobs/due-run.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { zoneOffset } from '../../../daemon/time-zones.ts';
+import type { TaskStatus } from '../answers.ts';
+import type { Repository } from '../schema/kind.ts';
 
 export const backupsTopic = 'backups';
 

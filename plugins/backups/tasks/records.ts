@@ -1,7 +1,7 @@
 /** Keeps this host's task records on disk, and publishes them to the other hosts. */
-import { reasonOf } from '../../daemon/errors.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
-import { readJson, writeFileAtomic } from '../shared/atomic-file.ts';
+import { reasonOf } from '../../../daemon/errors.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
+import { readJson, writeFileAtomic } from '../../shared/atomic-file.ts';
 import { backupsTopic, readRecords, type TaskRecord } from './status.ts';
 
 const blank = { goodMs: 0, failedMs: 0, failures: 0, error: '', progress: '', canCheck: false };
