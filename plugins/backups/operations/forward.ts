@@ -8,7 +8,12 @@ import { problemOf } from '../restic/errors.ts';
 import type { ResticOptions } from '../restic/restic.ts';
 
 export function optionsOf(context: OperationContext): ResticOptions {
-  return { signal: context.signal, progress: (text) => context.progress(text) };
+  let last = '';
+  const progress = (text: string): void => {
+    if (text !== last) context.progress(text);
+    last = text;
+  };
+  return { signal: context.signal, progress };
 }
 
 /** Calls an operation with `here` on this host, and then on the others, until one has the secrets and the directory. */

@@ -11,8 +11,10 @@ interface Cause {
 
 const causes = {
   full: {
-    pattern: /Save\(.*(no space left|quota|XMinioStorageFull|insufficient storage)/i,
-    reason: 'is full',
+    // SFTP has no error code for a full disk.
+    pattern:
+      /Save\(.*(no space left|quota|storage ?full|insufficient storage|Write: sftp: "Failure)/i,
+    reason: 'is full or cannot store more data',
     todo: () => 'free up space there; earlier backups are intact',
   },
   password: {

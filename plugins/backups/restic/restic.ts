@@ -103,7 +103,7 @@ async function runUnlocked(
 async function runOnce(
   setup: Setup,
   args: readonly string[],
-  { signal, cwd, input, onLine }: ResticOptions,
+  { signal, cwd, input, onLine, progress }: ResticOptions,
 ): Promise<Result> {
   signal.throwIfAborted();
   // An orphaned restic would go on using directories that the next daemon deletes or fills.
@@ -114,7 +114,7 @@ async function runOnce(
   let timer: NodeJS.Timeout | undefined;
   // SIGINT lets restic remove its lock.
   const stop = (): void => {
-    child.kill('SIGINT');
+    if (timer === undefined) child.kill('SIGINT');
     timer ??= setTimeout(() => child.kill('SIGKILL'), killAfterMs);
   };
   signal.addEventListener('abort', stop);
@@ -126,7 +126,9 @@ async function runOnce(
   createInterface(child.stderr).on('line', (line) => {
     stderr = `${stderr}${line}\n`.slice(-stderrCharsMax);
     // restic would go on retrying for minutes.
-    if (timer === undefined && problemIn(line) === 'full') stop();
+    if (problemIn(line) === 'full') return stop();
+    const [, cause] = /returned error, retrying after \S+ (.*)/.exec(line) ?? [];
+    if (cause !== undefined) progress?.(`retrying: ${setup.masker.mask(cause).slice(0, 200)}`);
   });
   const [code, killedBy] = await new Promise<[number | null, string | null]>((resolve) =>
     child.on('error', note).on('close', (...ended) => resolve(ended)),

@@ -26,6 +26,7 @@ export const agentKey: PluginKey<BackupAgent> = 'backup-agent';
 export const checkPercent = 5;
 
 const tickMs = 2_000;
+const runMsMax = 86_400_000;
 const secretWaitMs = 10_000;
 
 type StorageTask = Extract<Task, { kind: 'backup' | 'expire' }>;
@@ -231,7 +232,8 @@ export class BackupAgent implements Backups {
     const host =
       task.kind === 'backup' ? backupHostOf(this.#node, task.storage)?.id : hosts[task.kind];
     if (host !== this.#node.self.host) return;
-    const options = { signal: new AbortController().signal };
+    // restic waits forever for a server that has stopped responding. The next run reuses what was uploaded.
+    const options = { signal: AbortSignal.timeout(runMsMax) };
     const run =
       task.kind === 'check'
         ? this.check(task, checkPercent, options)
