@@ -24,7 +24,7 @@ export const clusterBackupsKey: PluginKey<ClusterBackups> = 'cluster-backups';
 
 const copiesMax = 7;
 const checkMs = 5_000;
-const retryMs = { min: 15_000, max: 3_600_000 };
+const retryMs = { min: 5_000, max: 3_600_000 };
 const stepMsMax = 600_000;
 
 /** A failed backup is retried after as long as it has been failing, which doubles the delay. */

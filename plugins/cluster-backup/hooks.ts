@@ -14,7 +14,7 @@ import { commandPointer, dailyPointer, programPattern } from './schema.ts';
 import { externalTargets, isDaily, statusOf } from './status.ts';
 
 /** Longer than the first retries, so that a passing failure raises no alert. */
-const holdMs = 60_000;
+const holdMs = 15_000;
 
 function setting(
   pointer: string,

@@ -4,6 +4,7 @@ import type { AlertRow } from '../../operations/overview/overview-answers.ts';
 import type { ExclusiveRow } from '../../operations/leases/lease-answers.ts';
 import { serviceAlertKind, isSettled } from '../alerts/service-problems.ts';
 import type { Situation } from '../situation.ts';
+import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { isServiceHealthy } from '../../operations/services/health-classes.ts';
 
 export interface UnhealthyService extends ServiceStatus {
@@ -21,7 +22,7 @@ export interface UnhealthyService extends ServiceStatus {
 
 /**
  * The root cause of a service's problem.
- * - `storage`: its primary data is missing.
+ * - `storage`: its primary data is missing, or has not been restored yet.
  * - `host`, `engine`: a host or its container engine is unreachable.
  * - `alert`: an alert, such as that of a closed vault, reports the cause.
  * - `lease`: no host holds its lease.
@@ -129,7 +130,8 @@ function causeOf(
   const { mode, hasQuorum } = seen.quorum;
   if (isUnheld && mode !== 'none' && !hasQuorum) return { kind: 'voters', name: '' };
   const storage = seen.world.view.services.get(name)?.follows;
-  if (seen.lostOriginals.some((lost) => lost.storage === storage))
+  const isAwaited = isAwaitingRestore(seen.world.view.storage.get(storage ?? '') ?? {});
+  if (isAwaited || seen.lostOriginals.some((lost) => lost.storage === storage))
     return { kind: 'storage', name: storage ?? '' };
   const host = judged.awaits ?? (isUnheld ? seen.lost.get(name) : undefined);
   if (host !== undefined && dead.has(host)) return { kind: 'host', name: host };

@@ -29,6 +29,7 @@ import {
   noticeFindings,
 } from './environment.ts';
 import { idleFindings, serviceFindings, boundFindings, lostFindings } from './services.ts';
+import { awaitedDataFindings } from './services.ts';
 import type { Finding } from '../../live/topics.ts';
 import { keyOf, objectRefs } from '../problem.ts';
 import { compareText } from '../../../crdt/codec.ts';
@@ -53,6 +54,7 @@ function draftsOf(seen: Situation): readonly Draft[] {
   const causes = new Causes(seen);
   const named = withEvents(seen, [
     ...lostFindings(seen, causes),
+    ...awaitedDataFindings(seen, causes),
     ...voterFindings(seen, causes),
     ...serviceFindings(seen, causes),
     ...idleFindings(seen),

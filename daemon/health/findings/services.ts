@@ -13,13 +13,14 @@ import {
 } from '../../operations/desired/host-path-warnings.ts';
 import { formatReplicaAge, type LostPrimary } from '../../operations/data/storage-copies.ts';
 import type { AlertRow } from '../../operations/overview/overview-answers.ts';
+import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { hasWarning } from '../../operations/services/health-classes.ts';
 
 export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
   const leases = new Map(causes.all('lease'));
   // Without a quorum no host can acquire a lease, and a separate finding reports that.
   const { mode, hasQuorum } = seen.quorum;
-  const lost = new Set(seen.lostOriginals.map(({ storage }) => storage));
+  const lost = new Set([...seen.lostOriginals.map(({ storage }) => storage), ...awaitedData(seen)]);
   for (const name of hasQuorum || mode === 'none' ? seen.unheldStorage : [])
     if (!leases.has(`storage ${name}`) && !lost.has(name)) leases.set(`storage ${name}`, []);
   return [
@@ -260,6 +261,41 @@ export function lostFindings(seen: Situation, causes: Causes): Draft[] {
       ],
       text: line(`its directory ${path} on ${host.name} is missing`, describeReplicas(lost)),
       todo: `${copies.length === 0 ? '' : `continue from the most recent replica: \`trellis lease switch ${storage}\`; or `}restore the directory; or start with empty storage: \`mkdir ${path}\` on ${host.name}`,
+      alerts,
+      isMore: true,
+    };
+  });
+}
+
+function awaitedData({ world }: Situation): readonly string[] {
+  return [...world.view.storage.values()].filter(isAwaitingRestore).map(({ name }) => name);
+}
+
+/** Findings for the storage of a restored cluster that has not received its data yet. */
+export function awaitedDataFindings(seen: Situation, causes: Causes): Draft[] {
+  return awaitedData(seen).map((storage) => {
+    const services = causes.of('storage', storage);
+    const about = new Set([
+      `${leaseAlertKind}:storage ${storage}`,
+      ...services.flatMap(({ name, alert }) => [`${leaseAlertKind}:service ${name}`, alert?.id]),
+    ]);
+    const alerts = seen.alerts.filter(({ id }) => about.has(id));
+    return {
+      id: `storage-awaited:${storage}`,
+      kind: 'storage',
+      severity: 'alarm',
+      rank: ranks.lost,
+      subject: storage,
+      objects: [
+        ...objectRefs('storage', [storage]),
+        ...objectRefs('service', services),
+        ...alertRefs(alerts),
+      ],
+      text: line(
+        'has no data yet, because the cluster was restored from a backup',
+        statement(services, 'is waiting', 'are waiting'),
+      ),
+      todo: `run \`trellis backup restore ${storage}\`; or start with the files on a host, or with none: \`trellis storage init ${storage} --on HOST\``,
       alerts,
       isMore: true,
     };

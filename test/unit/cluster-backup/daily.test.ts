@@ -30,9 +30,9 @@ function findings(settings: object, attempts: Record<string, Attempt[]>, day: nu
 describe('the daily backup', () => {
   test('is due after a day, and after a failure with a growing delay of at most an hour', () => {
     const delayOf = (attempt: Attempt): number | undefined =>
-      [14, 15, 120, 3_600, 86_399, 86_400].find((s) => isDue(attempt, attempt.triedMs + s * 1_000));
+      [4, 5, 120, 3_600, 86_399, 86_400].find((s) => isDue(attempt, attempt.triedMs + s * 1_000));
     const failures = [0, 120_000, dayMs].map((ms) => failed('host', dayMs + ms, dayMs));
-    expect([good('host', 1), ...failures].map(delayOf)).toEqual([86_400, 15, 120, 3_600]);
+    expect([good('host', 1), ...failures].map(delayOf)).toEqual([86_400, 5, 120, 3_600]);
     expect(isDue(good('host', 9), dayMs)).toBe(true);
   });
 
