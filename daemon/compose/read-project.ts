@@ -470,7 +470,8 @@ function errorInFile(error: unknown, fileName: string, made: ComposeProject): un
 }
 
 function checkStorageOwner({ project }: ProjectGround, name: string): void {
-  if (project === null || project.source === name) return;
+  // A project adopts a storage that `backup restore --as` created.
+  if (project === null || project.source === name || project.source === 'command') return;
   throw new ClusterError('CONFLICT', {
     reason: `a project named ${name} would need storage ${name}, which already belongs to ${project.source || 'an unknown source'}`,
     todo: 'choose another project name with --project',

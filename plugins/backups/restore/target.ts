@@ -32,12 +32,11 @@ export function newStorage(
   name: string,
   given: { readonly name: string; readonly role?: string | undefined },
 ): StorageSpec {
-  const { storage, roles } = node.envView();
+  const { storage } = node.envView();
+  const roles = new Set(envMembers(node).flatMap((host) => host.roles));
   const source = storage.get(given.name);
-  const role = given.role ?? source?.role ?? (roles.size === 1 ? [...roles.keys()][0] : undefined);
+  const role = given.role ?? source?.role ?? (roles.size === 1 ? [...roles][0] : undefined);
   if (role === undefined) refuse(`the new storage ${name} needs a role`, 'name one with --role');
-  if (!roles.has(role))
-    throw new ClusterError('NOT_FOUND', { kind: 'role', name: role, list: 'trellis role ls' });
   const { driver = 'sync', isExclusive = true, replication } = source ?? {};
   const path = `${projectsDir}/${name}`;
   const other = [...storage.values()].find((one) => one.path === path);

@@ -35,7 +35,7 @@ export async function replaceData(
   const remove = async (): Promise<void> => {
     if (subvolumes !== null) return await deleteSubvolumes([directory]);
     await rm(directory, { recursive: true, force: true });
-    await removeIfEmpty(dirname(directory));
+    if (status.desired.driver === 'local') await removeIfEmpty(dirname(directory));
   };
   if (subvolumes === null && (await mountAt(layout.path)) !== null)
     throw new Error(`${layout.path} is a mount point, so it cannot be swapped for other data`);
