@@ -28,6 +28,7 @@ import { siteFamily } from './sites.ts';
 import { storageDatabaseFamily } from './storage-database.ts';
 import { storageLargeFamily } from './storage-large.ts';
 import { formatTable } from './table.ts';
+import { upgradeBenches } from './upgrade.ts';
 import { webPageFamily } from './web-page.ts';
 import { secretBenches } from './secrets.ts';
 
@@ -47,6 +48,7 @@ const families: readonly BenchGroup[] = [
   storageDatabaseFamily,
   storageLargeFamily,
   backupBenches,
+  upgradeBenches,
   webPageFamily,
 ];
 

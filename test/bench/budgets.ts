@@ -113,6 +113,12 @@ export const budgets: readonly Budget[] = [
     budget: '2 s more than without one',
   },
   {
+    id: 'upgrade-3',
+    what: '`trellis upgrade --all` of three hosts, without the observation period',
+    unit: 's',
+    budget: '60 s',
+  },
+  {
     id: 'backup-1gb',
     what: '`trellis backup run` of 1 GB to a directory, including the retention',
     unit: 's',

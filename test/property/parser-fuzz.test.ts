@@ -25,6 +25,7 @@ import { read, service } from '../unit/compose/project.ts';
 import { parseKeys } from '../../plugins/accounts/schema/keys.ts';
 import { parseCredentials } from '../../plugins/backups/credentials.ts';
 import { parseLocation } from '../../plugins/backups/schema/location.ts';
+import { parseRequest } from '../../plugins/upgrade/request.ts';
 import { sampleKey } from '../unit/accounts/sample-key.ts';
 
 const frameBytesMax = 4 << 20;
@@ -129,6 +130,11 @@ const parsers: Readonly<Record<string, Parser>> = {
     pieces: ['AWS_ACCESS_KEY_ID', 'export ', '=', '"', "'", 'a', ' ', '\n', '#'],
     charsMax: 64 << 10,
     parse: (input) => faultsOf(parseCredentials('s3', input)),
+  },
+  'upgrade requests': {
+    pieces: ['{"builds":[', '],"hosts":[', ']}', '{}', '["h",0]', '[', ']', ',', 'null', '"a"'],
+    charsMax: 64 << 10,
+    parse: (input) => (parseRequest(input) === null ? ['invalid request'] : []),
   },
   'SSH public keys': {
     pieces: [sampleKey(1), 'ssh-rsa ', 'AAAA', 'command="', '\\"', '"', ',', '=', ' ', '\n', '#'],

@@ -25,6 +25,8 @@ export class UpgradeAgent {
   #step: Step | null;
   #baseline: Baseline;
   #guardPid: number | undefined;
+  /** The last time at which it was not yet this host's turn. */
+  #turnSinceMs = 0;
   /** Set while this host has something to do. An idle host has no timer. */
   #timer: Timer | null = null;
   /** Aborts the current step. */
@@ -89,6 +91,10 @@ export class UpgradeAgent {
   }
 
   async #advance(): Promise<void> {
+    const { link } = this.#context.leases;
+    // Refresh the cached status, because the guard does not report changes that only depend on time.
+    if (link.status() !== null) await link.look(AbortSignal.timeout(5_000));
+    if (this.#isStopped) return;
     if (this.#step !== null && isSwitching(this.#step)) return await this.#followSwitch(this.#step);
     const upgrade = this.#pending();
     const target = upgrade?.targets.get(this.#context.member.node.self.host);
@@ -118,12 +124,15 @@ export class UpgradeAgent {
         throw new Error(`the bundle could not be downloaded: ${reason}`, { cause: error });
       });
     await this.#installation.stage(target, target.blob === undefined ? null : download, signal);
+    this.#turnSinceMs = this.#context.clock.monotonicMs();
     this.#report({ ...step, state: 'waiting' });
   }
 
   async #switchInTurn(upgrade: Upgrade, target: Target, step: Step): Promise<void> {
     const { node } = this.#context.member;
-    const blocker = turnBlocker(node, upgrade) ?? quorumBlocker(this.#context);
+    const [early, nowMs] = [turnBlocker(node, upgrade), this.#context.clock.monotonicMs()];
+    if (early !== null) this.#turnSinceMs = nowMs;
+    const blocker = early ?? quorumBlocker(this.#context, nowMs - this.#turnSinceMs);
     if (blocker !== null) return this.#report({ ...step, state: 'waiting', details: blocker });
     const isFirst = upgrade.targets.keys().next().value === node.self.host;
     this.#baseline = baselineOf(this.#context);

@@ -59,12 +59,16 @@ export function runsThisBuild(pid: number): boolean {
   }
 }
 
-/** Returns why restarting this host's guard now could cost the quorum, or null if it cannot. */
-export function quorumBlocker({ leases, member: { node } }: HostContext): string | null {
+/**
+ * Returns null if restarting this host's guard cannot cost the quorum, and otherwise the reason. That is empty until
+ * every other voter has been heard within the last `turnMs`, since a voter that has just stopped still looks reachable.
+ */
+export function quorumBlocker({ leases, member }: HostContext, turnMs: number): string | null {
   const voters = leases.link.status()?.voters;
   if (voters === undefined) return 'the guard is not running; run `systemctl start trellis-guard`';
-  const others = voters.filter(({ host }) => host !== node.self.host);
+  const others = voters.filter(({ host }) => host !== member.node.self.host);
+  if (others.length === voters.length) return null;
   const down = others.find(({ isReachable, isSilent }) => !isReachable || isSilent);
-  if (others.length === voters.length || down === undefined) return null;
-  return `voter ${hostNames(node).get(down.host) ?? down.host} is down`;
+  if (down !== undefined) return `voter ${hostNames(member.node).get(down.host)} is down`;
+  return others.every(({ lastHeardMs }) => (lastHeardMs ?? Infinity) < turnMs) ? null : '';
 }

@@ -54,6 +54,10 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   [/^logs site --attempt/, 1],
   [/^init/, 'ALREADY_MEMBER'],
   [/^plan (approve|withdraw)/, 'CONFLICT'],
+  // Simulated hosts are not installed from a bundle.
+  [/^upgrade --all --to/, 'FILE_INVALID'],
+  [/^upgrade rollback h2/, 1],
+  [/^upgrade (h2|--all|rollback|approve)/, 'CONFLICT'],
   [/^(leave|host (rescan|remove)|role (create|delete)|file rm)/, 'CONFLICT'],
   [/^(image push|site add --domain)/, 'IMAGE_UNAVAILABLE'],
   // Simulated guards refuse everything except a switch and a release.
