@@ -81,7 +81,7 @@ function locate(table: readonly Command[], argv: readonly string[]) {
     }
   }
   const words = argv.slice(i);
-  const found = findCommand(table, words);
+  const found = findCommand(table, words) ?? impliedCommand(table, words);
   if (found === null) throw unknownCommand(table, words);
   const rest = words.slice(found.taken);
   const next = rest[0];
@@ -92,6 +92,17 @@ function locate(table: readonly Command[], argv: readonly string[]) {
     if ((found.command.positionals?.length ?? 0) === 0) throw unknownCommand(table, words);
   }
   return { command: found.command, rest: [...before, ...rest] };
+}
+
+/** Finds the command for input such as `backup shop.backup`. A plain word is more likely a mistyped subcommand. */
+function impliedCommand(
+  table: readonly Command[],
+  [group, ...rest]: readonly string[],
+): ReturnType<typeof findCommand> {
+  const command = table.find(({ words, isImpliedByFile }) => isImpliedByFile && words[0] === group);
+  const flags = [...(command?.flags ?? []), ...globalFlags];
+  const first = rest.find((word) => findFlag(flags, word)?.kind !== 'boolean') ?? '';
+  return command !== undefined && /^(?!-).*[./]/.test(first) ? { command, taken: 1 } : null;
 }
 
 /** Builds the error for a non-global flag that appears before the command name. */

@@ -132,6 +132,8 @@ export interface Command {
   readonly words: readonly string[];
   /** The command's name in earlier releases. It is still accepted, but is not listed, suggested or completed. */
   readonly alias?: readonly string[];
+  /** Whether the command's second word may be omitted before a file name that has a dot or a slash. */
+  readonly isImpliedByFile?: true;
   readonly section: Section;
   readonly summary: string;
   /** A longer description, shown by `trellis help COMMAND`. */

@@ -9,10 +9,10 @@ const hasFailed = ({ targets }: BackupStatus): boolean =>
 
 export default section('cluster', {
   'backup create': command({
-    alias: ['backup'],
+    isImpliedByFile: true,
     summary: 'Write the configuration, operators and secrets to an encrypted file',
     about:
-      "`trellis backup FILE` does the same. An operator's passphrase or the recovery key opens the file, and `trellis init --restore FILE` creates a new cluster from it. " +
+      "`trellis backup FILE` does the same if FILE has a dot or a slash. An operator's passphrase or the recovery key opens the file, and `trellis init --restore FILE` creates a new cluster from it. " +
       'It does not contain the data of storage and volumes. If there are secrets, run the command on a vault host.',
     ...mutation('admin'),
     privilege: 'depends',

@@ -13,6 +13,8 @@ const names = operations.map(({ group, command }) => `${group}/${command}`);
  */
 const internal = new Set([
   'audit/seen',
+  'backup/download',
+  'backup/write',
   'cluster/moment',
   'file/put',
   'file/salt',
