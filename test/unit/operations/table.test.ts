@@ -71,6 +71,10 @@ const clientFlags = new Set([
   'invite --wait',
   'job run --follow',
   'around',
+  'upgrade --detach',
+  'upgrade --timeout',
+  'upgrade rollback --detach',
+  'upgrade rollback --timeout',
 ]);
 
 test('every command maps to an operation, and every operation has a command', () => {
