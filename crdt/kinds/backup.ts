@@ -41,7 +41,8 @@ export const backupForm = group<BackupSettings, BackupSettings>(
       example: 'offsite',
       form: nameOf('repository'),
       isRequired: true,
-      privilege: 'none',
+      // The grant of the storage's `path` names the repository.
+      privilege: () => [],
     },
     schedule: {
       about: 'When to make a backup, in crontab syntax. Defaults to `@daily`.',

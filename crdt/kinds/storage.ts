@@ -5,7 +5,7 @@ import type { FieldReader } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import type { HostId } from '../ids.ts';
 import type { LeafValue } from '../document/leaves.ts';
-import type { BackupSettings, Storage, StorageInit } from '../objects.ts';
+import type { Storage, StorageInit } from '../objects.ts';
 import { storagePathProblem } from '../storage-path.ts';
 import { backupForm } from './backup.ts';
 import type { Form, Kind, ObjectSpec } from './field.ts';
@@ -113,8 +113,12 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: '/srv/shop',
       form: directory,
       isRequired: true,
-      privilege: (path: string) =>
-        needsAdmin(path) ? [{ what: 'is a system directory', item: path }] : [],
+      privilege: (path: string, { backup }: Partial<StorageSpec>) => {
+        if (!needsAdmin(path)) return [];
+        const grant = { what: 'is a system directory', item: path };
+        const what = 'sends a system directory to a repository';
+        return backup === undefined ? [grant] : [grant, { what, item: backup.repository }];
+      },
     },
     isShared: {
       title: 'shared file system',
@@ -193,10 +197,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       form: backupForm,
       level: 7,
       change: 'nothing',
-      privilege: ({ repository }: BackupSettings, { path }: Partial<StorageSpec>) =>
-        typeof path === 'string' && needsAdmin(path)
-          ? [{ what: 'sends a system directory to a repository', item: repository }]
-          : [],
+      privilege: 'parts',
     },
     begin: {
       title: 'host with the initial files',

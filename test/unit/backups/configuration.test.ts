@@ -67,7 +67,7 @@ test("backup settings restart nothing, and give the secrets only to the storage'
   world.pass(2_000);
   expect([instances(), secrets()]).toEqual([before, ['h1:', 'h2:pw,s3']]);
   expect(await run('export')).toMatch(/backup:\n +repository: offsite\n +keep:\n +last: 5/);
-  expect(await run('repository ls')).toMatch(/shop +offsite +@daily +new/);
+  expect(await run('repository ls')).toMatch(/shop +offsite +@daily +live files +new/);
 });
 
 test('a repository and its secrets cannot be removed or spoiled while they are in use', async () => {
