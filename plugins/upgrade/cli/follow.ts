@@ -22,7 +22,7 @@ export async function run(given: Run): Promise<number> {
   const isStarting = rest['dryRun'] !== true && preview.plan.length > 0;
   if (isStarting) await askForConfirmation(run, preview.plan);
   const answer = isStarting ? ((await callOperation(run, params)) as UpgradeAnswer) : preview;
-  const exit = answer.warnings.length > 0 && rest['dryRun'] !== true ? 1 : 0;
+  const exit = answer.warnings.length > 0 ? 1 : 0;
   if (answer.id === null || detach === true) {
     show(run, answer);
     return exit;

@@ -2,6 +2,7 @@
 import { createReadStream } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { isAbsolute, join } from 'node:path';
+import { archiveAt } from '../../../bootstrap/archive.ts';
 import { BundleSource } from '../../../bootstrap/bundle-source.ts';
 import { fieldsOf, textOr } from '../../../crdt/facts/fact-fields.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
@@ -9,7 +10,7 @@ import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { runningBuild } from '../../../daemon/running-build.ts';
 import { readText } from '../../shared/atomic-file.ts';
-import { runTool } from '../../shared/tools.ts';
+import { launch } from '../../shared/launcher.ts';
 import { parseBuildId, type BuildId } from '../builds.ts';
 
 const bundleBytesMax = 512 << 20;
@@ -43,14 +44,20 @@ async function readBundle(file: string): Promise<Bundle> {
   const invalid = (reason: string) => new ClusterError('FILE_INVALID', { file, reason });
   if (!isAbsolute(file)) throw invalid('the path must be absolute');
   const info = await stat(file).catch((error: unknown) => {
-    throw invalid(`it cannot be read on this host (${reasonOf(error)})`);
+    const isMissing = fieldsOf(error)['code'] === 'ENOENT';
+    throw invalid(isMissing ? 'no such file; --to takes a bundle on this host' : reasonOf(error));
   });
   if (!info.isFile() || info.size > bundleBytesMax)
     throw invalid(`a bundle is a regular file of at most ${inMiB(bundleBytesMax)}`);
-  const { stdout } = await runTool('tar', ['--occurrence', '-xzOf', file, 'trellis/bundle.json']);
+  const sum = await readText(`${file}.sha256`);
+  if (sum !== null && !sum.startsWith((await archiveAt(file)).sha256))
+    throw invalid(`it does not match the checksum in ${file}.sha256`);
+  const limits = { timeoutMs: 120_000, charsMax: 64 << 10 };
+  const { stdout, code } = await launch('tar', ['-xzOf', file, 'trellis/bundle.json'], limits);
   const manifest = parseJson(stdout);
   const build = parseBuildId(manifest);
   if (build === null) throw invalid('expected a bundle, such as trellis-VERSION-linux-x64.tar.gz');
+  if (code !== 0) throw invalid('the archive is incomplete or damaged');
   return { build, arch: textOr(fieldsOf(manifest)['arch']), file };
 }
 
@@ -62,24 +69,17 @@ function parseJson(text: string): unknown {
   }
 }
 
-/** Stores the bundle's archive as a blob, and returns its hash. A `.sha256` file next to the archive must match. */
+/** Stores the bundle's archive as a blob, and returns its hash. */
 export async function storeBundle(
-  context: OperationContext,
+  { blobs }: OperationContext,
   { file }: Bundle,
   stateDir: string,
 ): Promise<string> {
-  if (file === null) {
-    const dir = join(stateDir, 'plugins/upgrade/own-bundle');
-    try {
-      const packed = await new BundleSource(dir).bundle();
-      return (await context.blobs.put(createReadStream(packed.file))).hash;
-    } finally {
-      await rm(dir, { recursive: true, force: true });
-    }
+  const dir = join(stateDir, 'plugins/upgrade/own-bundle');
+  try {
+    const archive = file ?? (await new BundleSource(dir).bundle()).file;
+    return (await blobs.put(createReadStream(archive))).hash;
+  } finally {
+    await rm(dir, { recursive: true, force: true });
   }
-  const { hash } = await context.blobs.put(createReadStream(file));
-  const sum = await readText(`${file}.sha256`);
-  if (sum === null || sum.startsWith(hash)) return hash;
-  const reason = `it does not match the checksum in ${file}.sha256`;
-  throw new ClusterError('FILE_INVALID', { file, reason });
 }

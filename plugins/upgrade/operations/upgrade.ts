@@ -31,7 +31,9 @@ export function upgradeOperations(tools: HostTools): readonly Operation[] {
       run: async (context, given) => {
         const node = memberOf(context, given);
         if (given.all && given.hosts !== undefined && given.hosts.length > 0)
-          throw new ClusterError('INVALID', { reason: 'specify either hosts or --all' });
+          throw new ClusterError('INVALID', {
+            reason: 'specify either hosts or --all, and name a bundle with --to',
+          });
         const members = selected(node, given.hosts).filter(
           ({ host }) => given.all || given.hosts?.length || host.id === node.self.host,
         );

@@ -1,5 +1,5 @@
 /** Tests the `upgrade` commands and the order of turns on a simulated cluster. The tests share it and run in order. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { pluginChecks } from '../../../daemon/health/checks.ts';
@@ -73,6 +73,11 @@ describe('the plan of an upgrade', () => {
 
   test('is refused for a file that is not a bundle, and for an operator', async () => {
     const escaping = writeBundle(dir, 'bad', { ...next, version: '../../bin' });
+    const [cut, other] = [writeBundle(dir, 'cut', next), writeBundle(dir, 'other', next)];
+    truncateSync(cut, statSync(cut).size - 4);
+    await expect(preview({ to: [cut] })).rejects.toThrow('incomplete or damaged');
+    writeFileSync(`${other}.sha256`, `${'0'.repeat(64)}  other\n`);
+    await expect(preview({ to: [other] })).rejects.toThrow('does not match the checksum');
     for (const file of [dir, `${dir}/missing`, `${dir}/trellis/bundle.json`, escaping, '-x'])
       await expect(preview({ to: [file] })).rejects.toMatchObject({ code: 'FILE_INVALID' });
     await expect(preview({ to: [bundle, bundle] })).rejects.toMatchObject({ code: 'INVALID' });
