@@ -4,9 +4,10 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
+import { readText } from '../../shared/atomic-file.ts';
 import { programPath } from '../../shared/install-package.ts';
 import { problemIn, resticError } from './errors.ts';
-import { prepare, type ResticHost, type Setup } from './setup.ts';
+import { prepare, sshLog, type ResticHost, type Setup } from './setup.ts';
 import type { RepositorySpec } from '../schema/kind.ts';
 
 export interface ResticOptions {
@@ -61,7 +62,8 @@ export class Restic {
       const setup = await prepare(this.#host, this.repository, dir, options.progress ?? (() => {}));
       const result = await runUnlocked(await withAlias(setup, runDir, options), args, options);
       if (result.code === 0 || codes.includes(result.code ?? 0)) return result;
-      throw resticError(this.repository, args[0] ?? '', result.stderr);
+      const ofSsh = setup.masker.mask((await readText(join(dir, sshLog))) ?? '');
+      throw resticError(this.repository, args[0] ?? '', ofSsh + result.stderr);
     } finally {
       await rm(dir, { recursive: true, force: true });
     }

@@ -24,6 +24,9 @@ export interface Setup {
   readonly masker: Masker;
 }
 
+/** ssh writes its errors to this file, because restic can exit before it has passed them on. */
+export const sshLog = 'ssh.log';
+
 /** Installations run one after another. */
 let installing: Promise<unknown> = Promise.resolve();
 
@@ -121,5 +124,6 @@ async function sshArgs(
   if (hostKey !== undefined) await writeFile(knownHosts, `* ${hostKey}\n`);
   await writeFile(join(dir, 'key'), `${key.trim().replaceAll('\r', '')}\n`, { mode: 0o600 });
   await writeFile(join(dir, 'config'), `${config.join('\n')}\n`);
-  return ['-o', `sftp.command=ssh -F '${join(dir, 'config')}' repository -s sftp`];
+  const files = `-F '${join(dir, 'config')}' -E '${join(dir, sshLog)}'`;
+  return ['-o', `sftp.command=ssh ${files} repository -s sftp`];
 }

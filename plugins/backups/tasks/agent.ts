@@ -26,6 +26,8 @@ export const agentKey: PluginKey<BackupAgent> = 'backup-agent';
 export const checkPercent = 5;
 
 const tickMs = 2_000;
+/** After a start, the storage plugin needs a moment before it can provide a snapshot. */
+const startDelayMs = 10_000;
 const runMsMax = 86_400_000;
 const secretWaitMs = 10_000;
 
@@ -40,6 +42,7 @@ export class BackupAgent implements Backups {
   readonly #stopping = new AbortController();
   readonly #running = new Map<string, { task: Task; done: Promise<unknown> }>();
   readonly #records: TaskRecords;
+  #startedMs = 0;
   #stopTicks: (() => void) | null = null;
   #unsubscribe = (): void => {};
 
@@ -58,6 +61,7 @@ export class BackupAgent implements Backups {
     // A daemon that was killed may have left an SSH key there.
     rmSync(this.#dirs.runDir, { recursive: true, force: true });
     this.#records.load();
+    this.#startedMs = this.#context.clock.monotonicMs();
     const wake = (): void => {
       if (tasksOf(this.#node).length > 0)
         this.#stopTicks ??= every(this.#context.clock, tickMs, () => this.#tick());
@@ -219,6 +223,7 @@ export class BackupAgent implements Backups {
           ...(!last && { failures: 0, error: '' }),
         });
     }
+    if (this.#context.clock.monotonicMs() - this.#startedMs < startDelayMs) return;
     const due = states.filter(({ dueMs, running }) => (dueMs ?? Infinity) <= nowMs && !running);
     for (const state of due.toSorted((a, b) => a.dueMs! - b.dueMs!)) this.#startIfOwn(state);
   }
