@@ -99,7 +99,7 @@ export class BackupTargets {
     const s3 = ['serve', 's3', `--addr=:${s3Port}`, `--auth-key=${keyId},${this.#secretKey}`];
     const started = [
       await host.spawn(server, { label: 'sshd', env }),
-      await host.spawn([rclone, ...s3, '--dir-cache-time=0', '/srv/s3'], { label: 'rclone' }),
+      await host.spawn([rclone, ...s3, '--dir-cache-time=5s', '/srv/s3'], { label: 'rclone' }),
     ];
     const isListening = async (): Promise<boolean> => {
       const sockets = await host.mustExec('ss -Hltn');
