@@ -3,16 +3,16 @@ import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { reportsOn } from '../../daemon/operations/data/replicas.ts';
-import { storageFilesOf } from '../../daemon/exclusive/storage-facts.ts';
+import { storageFilesOf, storageFactOf } from '../../daemon/exclusive/storage-facts.ts';
 import { leaseNameOf } from '../../daemon/plan/leases/leases.ts';
 import type { PluginKey } from '../api.ts';
 import { storageKey, type RunningStorage } from './host/running-storage.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import { missingRoleReason } from '../../daemon/plan/placement/eligibility.ts';
+import { instanceRows } from '../../daemon/operations/hosts/host-rows.ts';
 
 export type { StorageView } from './host/backup-view.ts';
 export type { KeptData } from './host/replicator.ts';
-export { bytesIn } from './host/files.ts';
-export { assertMayInitialize } from './operations/storage.ts';
-export { stopStartCommands, usersOf } from './operations/storage-quarantine.ts';
 
 export const storageDataKey: PluginKey<Pick<RunningStorage, 'withView' | 'replaceData'>> =
   storageKey;
@@ -46,4 +46,60 @@ export function backupHostOf(node: NodeApi, storage: Storage): HostView | null {
     host.liveness === 'alive' && row?.state === 'replica' && row.isInSync ? [host] : [],
   );
   return primary && (standbys.toSorted((a, b) => (a.name < b.name ? -1 : 1))[0] ?? primary);
+}
+
+export function assertMayInitialize(node: NodeApi, storage: Storage, host: HostView): void {
+  const refuse = (reason: string, todo: string): never => {
+    throw new ClusterError('CONFLICT', { reason, todo });
+  };
+  const { name, role } = storage;
+  if (storage.isShared === true)
+    refuse(
+      `storage ${name} is shared, so all hosts see the same files`,
+      'it does not need to be initialized',
+    );
+  if (!host.roles.includes(role))
+    refuse(
+      `${host.name} ${missingRoleReason(role)}`,
+      `run \`trellis role add ${role} --host ${host.name}\``,
+    );
+  const isCopied = node
+    .hosts()
+    .some((one) =>
+      storageFactOf(node, one)?.storage.some(({ id, epoch }) => id === storage.id && epoch > 0),
+    );
+  if (storage.driver === 'sync' && isCopied)
+    refuse(
+      `${name} is already initialized and has replicas`,
+      `move it with \`trellis lease switch ${name}\` or, if its holder is lost, with \`trellis lease force-active ${name}\``,
+    );
+}
+
+/**
+ * Returns the commands that stop these services and those that start them again. If the services make up a whole
+ * Compose project, there is one command of each kind.
+ */
+export function stopStartCommands(
+  node: NodeApi,
+  project: string,
+  users: readonly string[],
+): readonly [stops: readonly string[], starts: readonly string[]] {
+  const all = [...node.envView().services.values()].filter(({ source }) => source === project);
+  const isProject = all.length === users.length && all.every(({ name }) => users.includes(name));
+  const stop = (what: string): string => `trellis ${what.replace(' ', ' stop ')} --wait`;
+  const start = (what: string): string => `trellis ${what.replace(' ', ' start ')}`;
+  const work =
+    isProject && users.length > 0 ? [`project ${project}`] : users.map((user) => `service ${user}`);
+  return [work.map(stop), work.map(start)];
+}
+
+/** Returns the services that are running on the storage or could start at any time. */
+export function usersOf(node: NodeApi, { name }: Storage): readonly string[] {
+  const running = new Set(
+    instanceRows(node, {}).flatMap(({ service, state }) => (state === 'running' ? [service] : [])),
+  );
+  return [...node.envView().services.values()]
+    .filter((one) => one.follows === name && (one.isEnabled || running.has(one.name)))
+    .map((one) => one.name)
+    .toSorted();
 }

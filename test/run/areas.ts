@@ -48,7 +48,7 @@ const commands = [
   'quick/everyday',
   'quick/readme-tour',
 ];
-const backups = ['backups', 'backup-restore', 'disaster'];
+const backups = ['backups', 'backups-one-host', 'backup-restore', 'disaster'];
 const upgrades = ['upgrade-systemd', 'upgrade-power-cuts'];
 const joining = [
   'bare-debian.guest',

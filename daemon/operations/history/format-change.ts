@@ -123,6 +123,7 @@ const fileFieldNames: Readonly<
   isVolatile: ['volatile'],
   isPerHost: ['perHost'],
   isConfig: ['config'],
+  hasCluster: ['cluster'],
   hasSudo: ['sudo'],
   own: ['value'],
   blob: ['content'],

@@ -8,10 +8,11 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { formatBytes } from '../../shared/sizes.ts';
-import { bytesIn, storageDataKey, type KeptData } from '../../storage/service.ts';
+import { storageDataKey, type KeptData } from '../../storage/service.ts';
 import { backupsKey } from '../service.ts';
 import type { restoreCommands } from './commands.ts';
 import { assertReplaceable } from './target.ts';
+import { bytesIn } from '../../shared/disk-usage.ts';
 
 const progressIntervalMs = 2_000;
 

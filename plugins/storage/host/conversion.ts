@@ -8,9 +8,9 @@ import { setFstabEntry } from './btrfs/fstab.ts';
 import { copyFirstPass, copyVerified, prepareImport } from './btrfs/import.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { processUsing } from './disks.ts';
-import { bytesIn } from './files.ts';
 import type { StorageParts } from './replicator.ts';
 import { assertFreeSpace } from './disk-space.ts';
+import { bytesIn } from '../../shared/disk-usage.ts';
 
 /** The name under which the files from before the conversion are quarantined. */
 const asideName = 'before-convert';

@@ -3,7 +3,6 @@ import { randomBytes } from 'node:crypto';
 import { chown, mkdir, open, opendir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { bootIdPath } from '../../../crdt/facts/boot-id.ts';
-import { launch } from '../../shared/launcher.ts';
 import type { PathContents } from '../../storage-api.ts';
 
 /** The maximum number of directory entries to examine individually. */
@@ -38,15 +37,6 @@ export function oneAtATime(): <T>(work: () => Promise<T>) => Promise<T> {
     last = done.catch(() => undefined);
     return done;
   };
-}
-
-/** Returns the disk space that a directory uses. Files that vanish during the scan are ignored. */
-export async function bytesIn(path: string): Promise<number> {
-  const limits = { timeoutMs: 3_600_000, charsMax: 1 << 20 };
-  const { stdout, stderr } = await launch('du', ['-sk', '--', `${path}/`], limits);
-  const kibibytes = Number.parseInt(stdout, 10);
-  if (Number.isNaN(kibibytes)) throw new Error(`cannot measure ${path}: ${stderr.trim()}`);
-  return kibibytes * 1024;
 }
 
 /** Removes a directory, unless it is missing or not empty. */

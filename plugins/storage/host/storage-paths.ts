@@ -5,7 +5,7 @@
 import { mkdir } from 'node:fs/promises';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage, DesiredView, PluginContext } from '../../api.ts';
-import { bytesIn, hasEntries } from './files.ts';
+import { hasEntries } from './files.ts';
 import { Layout } from './layout.ts';
 import { PathRegistry, type OwnedQuarantinedData } from './path-registry.ts';
 import type { StoragePorts } from './ports.ts';
@@ -25,6 +25,7 @@ import {
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { Disks, type Disk, type PathLocation } from './disks.ts';
 import { reasonOf } from '../../shared/reason.ts';
+import { bytesIn } from '../../shared/disk-usage.ts';
 
 interface PathCheck {
   /** The path, with symbolic links resolved if possible. */

@@ -1,7 +1,6 @@
 /** `trellis storage restore` and `trellis storage discard`: restore or delete quarantined data. */
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import type { Storage } from '../../../crdt/objects.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
@@ -9,7 +8,6 @@ import type { NodeApi } from '../../../daemon/node-api.ts';
 import { findHost, runOn, selfHost } from '../../../daemon/operations/find-host.ts';
 import { isoOf } from '../../../daemon/operations/format-time.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { instanceRows } from '../../../daemon/operations/hosts/host-rows.ts';
 import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
 import { hostName, holderOfStorage } from '../../../daemon/operations/leases/lease-view.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
@@ -19,6 +17,7 @@ import { handle } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import type { StorageParams } from './storage-plugin.ts';
+import { stopStartCommands, usersOf } from '../service.ts';
 
 type Given = StorageParams<'storage restore'>;
 type QuarantinedData = NonNullable<StorageFact['asides']>[number];
@@ -161,33 +160,4 @@ function assertMayRestore(
     reasons.join(', and '),
     `run these commands in order: ${steps.join(', ')}; newer writes are then quarantined, not lost`,
   );
-}
-
-/**
- * Returns the commands that stop these services and those that start them again. If the services make up a whole
- * Compose project, there is one command of each kind.
- */
-export function stopStartCommands(
-  node: NodeApi,
-  project: string,
-  users: readonly string[],
-): readonly [stops: readonly string[], starts: readonly string[]] {
-  const all = [...node.envView().services.values()].filter(({ source }) => source === project);
-  const isProject = all.length === users.length && all.every(({ name }) => users.includes(name));
-  const stop = (what: string): string => `trellis ${what.replace(' ', ' stop ')} --wait`;
-  const start = (what: string): string => `trellis ${what.replace(' ', ' start ')}`;
-  const work =
-    isProject && users.length > 0 ? [`project ${project}`] : users.map((user) => `service ${user}`);
-  return [work.map(stop), work.map(start)];
-}
-
-/** Returns the services that are running on the storage or could start at any time. */
-export function usersOf(node: NodeApi, { name }: Storage): readonly string[] {
-  const running = new Set(
-    instanceRows(node, {}).flatMap(({ service, state }) => (state === 'running' ? [service] : [])),
-  );
-  return [...node.envView().services.values()]
-    .filter((one) => one.follows === name && (one.isEnabled || running.has(one.name)))
-    .map((one) => one.name)
-    .toSorted();
 }

@@ -10,7 +10,6 @@ import { storagePathProblem } from '../../../crdt/storage-path.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { storageFactOf, storageFilesOf } from '../../../daemon/exclusive/storage-facts.ts';
-import { missingRoleReason } from '../../../daemon/plan/placement/eligibility.ts';
 import { removeObject } from '../../../daemon/operations/desired/remove-objects.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
@@ -30,6 +29,7 @@ import { storageKey } from '../host/running-storage.ts';
 import type { StorageParams } from './storage-plugin.ts';
 import { inspectPath } from '../host/files.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { assertMayInitialize } from '../service.ts';
 
 export function storageOperations(tools: HostTools): readonly Operation[] {
   return [
@@ -95,33 +95,6 @@ function beginPut(node: NodeApi, storage: Storage, host: HostView): LeafPut {
   ];
   const value = beginLeaf({ host: host.id, use: Math.max(...uses) + 1 });
   return { object: storage.id, pointer: '/begin', value };
-}
-
-export function assertMayInitialize(node: NodeApi, storage: Storage, host: HostView): void {
-  const refuse = (reason: string, todo: string): never => {
-    throw new ClusterError('CONFLICT', { reason, todo });
-  };
-  const { name, role } = storage;
-  if (storage.isShared === true)
-    refuse(
-      `storage ${name} is shared, so all hosts see the same files`,
-      'it does not need to be initialized',
-    );
-  if (!host.roles.includes(role))
-    refuse(
-      `${host.name} ${missingRoleReason(role)}`,
-      `run \`trellis role add ${role} --host ${host.name}\``,
-    );
-  const isCopied = node
-    .hosts()
-    .some((one) =>
-      storageFactOf(node, one)?.storage.some(({ id, epoch }) => id === storage.id && epoch > 0),
-    );
-  if (storage.driver === 'sync' && isCopied)
-    refuse(
-      `${name} is already initialized and has replicas`,
-      `move it with \`trellis lease switch ${name}\` or, if its holder is lost, with \`trellis lease force-active ${name}\``,
-    );
 }
 
 /** Describes what initialization does with the existing files on each host. */

@@ -78,6 +78,7 @@ const needed: Readonly<Record<string, string>> = {
   services: 'role: web, image: demo/site:1',
   storage: 'role: web, path: /srv/shop',
   ports: 'name: http, container: 80',
+  backup: 'repository: offsite',
   dependsOn: 'service: db',
   'services.files': 'file: shop.ini, mount: /etc/shop.ini',
   'services.secrets': 'secret: db-password',
@@ -105,7 +106,9 @@ function mapWith(
 function fileWith(field: FieldReference): string {
   const [section = '', ...names] = field.path.split('.');
   const above = names.length === 1 ? section : (names[0] ?? '');
-  let value = mapWith(/^services\.(files|secrets)(?=\.)/.exec(field.path)?.[0] ?? above, field);
+  const inner =
+    names.length > 2 ? { name: names[1]!, example: `${names[1]}: { ${field.example} }` } : field;
+  let value = mapWith(/^services\.(files|secrets)(?=\.)/.exec(field.path)?.[0] ?? above, inner);
   if (names.length > 1) {
     const isList = ['ports', 'dependsOn', 'files', 'secrets', 'variants'].includes(above);
     const example = `${above}: ${isList ? `[${value}]` : value}`;

@@ -3,7 +3,6 @@ import { EventEmitter, once } from 'node:events';
 import { join } from 'node:path';
 import { reasonOf } from '../../../shared/reason.ts';
 import { CopyError } from '../copy-error.ts';
-import { bytesIn } from '../files.ts';
 import { DirectoryIdentity } from '../directory-identity.ts';
 import type { IncomingRequest, StorageParts } from '../replicator.ts';
 import { intervalMsOf } from '../storage-status.ts';
@@ -13,6 +12,7 @@ import type { History } from './history.ts';
 import { createSnapshot, type Snapshot, type SnapshotKind } from './snapshots.ts';
 import type { Subvolumes } from './subvolumes.ts';
 import { sendSnapshot } from './transfer.ts';
+import { bytesIn } from '../../../shared/disk-usage.ts';
 
 /** How long a standby's request waits if there is nothing new, so that the next snapshot can be sent immediately. */
 const holdMs = 2_500;
