@@ -143,6 +143,11 @@ export const errorTable = {
     http: 403,
     text: 'operator {operator} is not allowed to {action}; ask an admin for permission',
   },
+  WRONG_ENVIRONMENT: {
+    exit: 3,
+    http: 403,
+    text: 'a host in environment {home} cannot {action}: {reason}; run the command on a host in {env}',
+  },
   INVITE_REFUSED: {
     exit: 3,
     http: 403,

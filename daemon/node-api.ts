@@ -87,7 +87,7 @@ export interface PastChange extends LeafPut {
  * should yield to the event loop in between.
  */
 export interface EditHistoryReader {
-  /** Lists the edits of all documents, newest first. An edit is never listed after one that it builds on. */
+  /** Lists the edits of the environment and the cluster, newest first. An edit never follows one that it builds on. */
   edits(): readonly PastEdit[];
   /** Looks up an edit by hash. Returns null if this host does not have it, or no longer has it. */
   edit(hash: Hash): PastEdit | null;
@@ -214,11 +214,23 @@ export interface RemovedHost {
   readonly name: string;
 }
 
+/** Covers one environment, `env`: its hosts, their facts and events, and its configuration, history and plan. */
 export interface NodeApi {
   readonly clusterId: ClusterId;
   readonly clusterName: string;
   readonly env: string;
+  /** The environment of this host. If it differs from `env`, `self` is not among `hosts()`. */
+  readonly homeEnv: string;
   readonly self: { readonly node: NodeId; readonly host: HostId };
+
+  /** Returns the node of one of `environments()`, which is always the same object. It checks no permission. */
+  at(env: string): NodeApi;
+  /** Lists the cluster's environments, sorted by name. */
+  environments(): readonly string[];
+  /** Lists the environments and links in the chain, earliest first. Empty if there is no chain. */
+  chain(): readonly string[];
+  /** Lists the hosts of all environments. Names are unique only within an environment. */
+  allHosts(): readonly HostView[];
 
   /** Returns why this host is no longer a member, or null if it is one. */
   exclusion(): Exclusion | null;
@@ -236,6 +248,7 @@ export interface NodeApi {
   formerHosts(): readonly RemovedHost[];
   members(): readonly MemberInfo[];
   facts(topic: string): readonly FactEntry[];
+  /** Returns the fact of a host in any environment. */
   fact(topic: string, owner: NodeId): FactEntry | null;
   /**
    * Publishes part of this host's status to the cluster under the given topic. An unchanged value is not published
@@ -264,7 +277,7 @@ export interface NodeApi {
   spread(hash: Hash): Propagation;
   conflicts(): readonly ConflictEntry[];
   operatorPrivileges(): readonly OperatorPrivilege[];
-  /** Lists the configuration fields that were last changed by an edit for which `isMeant` returns true. */
+  /** Lists the fields of all environments that were last changed by an edit for which `isMeant` returns true. */
   changesBy(isMeant: (edit: EditBy) => boolean): readonly ChangeBy[];
   /** The edit history, including authors and changed fields. */
   readonly past: EditHistoryReader;

@@ -7,23 +7,18 @@ import type { ClusterId, HostId, NodeId, SessionId } from '../crdt/ids.ts';
 import { knownLevel } from '../crdt/levels.ts';
 import { AccessProblems, bypassKind } from './health/alerts/access-problems.ts';
 import type { Config } from './config.ts';
-import { storageFilesOf } from './exclusive/storage-facts.ts';
 import { Exclusions } from './member/exclusion.ts';
 import { Membership, type StatusChange } from './membership/membership.ts';
-import type { DocName, NodeApi } from './node-api.ts';
-import { isDataKnown, type DataFile, type VolumeData } from './plan/data/volume-data.ts';
+import type { DocName, NodeApi, MemberInfo } from './node-api.ts';
+import { type DataFile, type VolumeData } from './plan/data/volume-data.ts';
 import { noLeases, type PlanningLeases } from './plan/leases/planning-leases.ts';
 import { Planning } from './plan/planning.ts';
 import { rolloutStepsTopic } from './plan/rollout/rollouts.ts';
 import type { KeyPair, Damage } from './ports.ts';
-import { operatorPrivileges } from './replication/access/operator-privileges.ts';
-import { changesBy } from './replication/changes-by.ts';
-import { createdTogether, listConflicts } from './replication/history.ts';
 import type { RosterOutcome } from './replication/access/roster.ts';
-import { isInSync, spreadOf } from './replication/replication-progress.ts';
-import { EventLog, eventsTopic } from './replication/event-log.ts';
+import { isInSync } from './replication/replication-progress.ts';
+import { EventLog } from './replication/event-log.ts';
 import { KnownHosts } from './replication/known-hosts.ts';
-import { PastEdits } from './replication/past-edits.ts';
 import { Replica } from './replication/replica.ts';
 import type { Change, Ports, SessionSigner } from './replication/replica-options.ts';
 import { decodeMessage, encodeMessage } from './replication/wire.ts';
@@ -31,8 +26,9 @@ import { zoneOffset } from './time-zones.ts';
 import { TickScheduler } from './tick-scheduler.ts';
 import type { SignedBytes } from '../crdt/records.ts';
 import type { DesiredView } from '../plugins/api.ts';
-import { hostNames } from './host-names.ts';
-import { approvalState } from './replication/plans/approvals.ts';
+import { EnvNode, type NodeParts } from './env-node.ts';
+import { OtherEnvNode } from './other-env-node.ts';
+import type { PlanningOptions } from './plan/planning-options.ts';
 
 export interface NodeOptions {
   readonly clusterId: ClusterId;
@@ -67,29 +63,30 @@ export interface NodeOptions {
  */
 const housekeepingMs = 1_000;
 
-export class TrellisNode implements NodeApi {
+export class TrellisNode extends EnvNode implements NodeApi {
   readonly clusterId: ClusterId;
   readonly self: NodeApi['self'];
   readonly replica: Replica;
-  readonly past: PastEdits;
   readonly membership: Membership;
   readonly exclusions: Exclusions;
   /** Counts of received frames that could not be decoded, by reason. */
   readonly rejectedFrames = new Map<string, number>();
+  protected readonly parts: NodeParts;
+  protected readonly leases: PlanningLeases;
+  protected readonly planning: Planning;
   readonly #access: AccessProblems;
   readonly #eventLog: EventLog;
   readonly #hostList: KnownHosts;
-  readonly #leases: PlanningLeases;
-  readonly #level: number;
-  readonly #planning: Planning;
+  readonly #others = new Map<string, NodeApi>();
   readonly #turns: TickScheduler;
   readonly #options: NodeOptions;
   #housekeepingAtMs = 0;
 
   constructor(options: NodeOptions) {
+    super();
     const { ports, config, self, incarnation, level = knownLevel, leases = noLeases } = options;
     this.#options = options;
-    [this.#level, this.#leases] = [level, leases];
+    this.leases = leases;
     this.clusterId = options.clusterId;
     this.self = self;
     this.#eventLog = new EventLog({
@@ -104,16 +101,15 @@ export class TrellisNode implements NodeApi {
       ...options,
       level,
       self: self.node,
-      computePlan: (inputs) => this.#planning.compute(inputs),
-      desired: (env) => (env === this.env ? this.#planning.desired() : null),
-      areHosts: (env, hosts) => env === this.env && this.#planning.hosts.areAsHere(hosts),
+      computePlan: (inputs) => this.planning.compute(inputs),
+      desired: (env) => (env === this.env ? this.planning.desired() : null),
+      areHosts: (env, hosts) => env === this.env && this.planning.hosts.areAsHere(hosts),
       onChange: (what, touched, doc) => this.#onReplica(what, touched, doc),
       onEvent: (kind, severity, text, details) => {
         this.emit({ kind, severity, text, details });
         if (kind === 'session.late-signature') this.#access.noteLate(text, details, this.#nowMs());
       },
     });
-    this.past = new PastEdits(this.replica);
     this.#access = new AccessProblems(this.replica.roster);
     this.exclusions = new Exclusions({
       roster: this.replica.roster,
@@ -142,120 +138,69 @@ export class TrellisNode implements NodeApi {
       clock: ports.clock,
       run: (nowMs) => this.#run(nowMs),
       nextDeadlineMs: () => this.#nextDeadlineMs(),
-      settle: (nowMs) => void this.#planning.evaluate(nowMs),
+      settle: (nowMs) => void this.planning.evaluate(nowMs),
     });
-    this.#planning = this.#makePlanning();
+    const nowMs = (): number => this.#nowMs();
+    this.parts = {
+      replica: this.replica,
+      hostList: this.#hostList,
+      eventLog: this.#eventLog,
+      level,
+      nowMs,
+    };
+    this.planning = new Planning(this.#planningOptions());
   }
 
-  #makePlanning(): Planning {
+  #planningOptions(): PlanningOptions {
     const { clusterId, ports, config, self, dataFile } = this.#options;
     // A peer that was heard from within this time is considered responsive to probes.
     const freshMs = config.probeIntervalMs + config.suspicionTimeoutMsMin;
-    return new Planning({
+    return {
       clusterId,
       config,
       crypto: ports.crypto,
       self: self.host,
-      level: this.#level,
-      env: () => this.env,
-      envView: () => this.envView(),
-      hosts: () => this.hosts(),
-      committed: () => this.committedPlan(),
+      level: this.parts.level,
+      ...this.planningSources(),
       isMergePending: () => this.replica.plans.isMergePending(this.env),
       isRefusing: () => this.replica.plans.isRefusing(this.env),
       // While two operators have removed each other and it is unclear whose changes are valid, leave the running
       // services unchanged.
       isBehind: () => this.isBehind() || this.replica.roster.authorization().disputed().size > 0,
-      facts: () => this.facts('docker'),
-      factsOf: (topic) => this.facts(topic),
-      filesOf: (storage, members) => storageFilesOf(this, storage, members),
       ...(dataFile === undefined ? {} : { dataFile }),
-      isDataKnown: (members) => isDataKnown(this, members),
-      hasLivePeer: () => this.#hostList.hasLivePeer(freshMs),
+      hasLivePeer: () => this.#hostList.hasLivePeer(this.env, freshMs),
       hasGateway: () => this.#options.hasGateway(),
-      leases: this.#leases,
       turns: {
         facts: () => this.facts(rolloutStepsTopic),
         publish: (fact) => this.publishFact(rolloutStepsTopic, fact),
         run: this.#options.incarnation,
       },
-      reach: (host) => this.#hostList.reach(host),
+      reach: (host) => this.#hostList.reach(this.env, host),
       isOut: () => this.exclusions.isOut(),
       wallTime: () => ({ wallMs: ports.clock.wallMs(), offsetOf: zoneOffset }),
       commit: (proposal) => this.replica.keptPlans.commit(null, this.env, proposal, () => {}),
       emit: this.emit,
-    });
+    };
   }
 
   // ---- NodeApi ----
 
   get env(): string {
-    return this.replica.roster.memberEver(this.self.node)?.record.env ?? '';
+    return this.homeEnv;
   }
 
-  get clusterName(): string {
-    return this.replica.roster.authority()?.name ?? '';
+  at(env: string): NodeApi {
+    if (env === this.env) return this;
+    const other =
+      this.#others.get(env) ?? new OtherEnvNode(env, this, this.parts, this.#planningOptions());
+    this.#others.set(env, other);
+    return other;
   }
 
   exclusion: NodeApi['exclusion'] = () => this.exclusions.ofSelf();
   returned: NodeApi['returned'] = () => this.exclusions.returned();
   accessProblems: NodeApi['accessProblems'] = () => this.#access.current(this.#nowMs());
 
-  envView: NodeApi['envView'] = () => this.#hostList.envView(this.env);
-  hosts: NodeApi['hosts'] = () => this.#hostList.views();
-  formerHosts: NodeApi['formerHosts'] = () => this.#hostList.former();
-  members: NodeApi['members'] = () => this.#hostList.members();
-  facts: NodeApi['facts'] = (topic) => this.replica.facts.all(topic, this.#nowMs());
-  fact: NodeApi['fact'] = (topic, owner) => this.replica.facts.get(topic, owner, this.#nowMs());
-  publishFact: NodeApi['publishFact'] = (topic, value) => this.replica.publish(topic, value);
-
-  reader: NodeApi['reader'] = (doc) => this.replica.documents.document(doc);
-  readerAtLastApply: NodeApi['readerAtLastApply'] = (doc, source) =>
-    this.replica.documents.lastApply(doc, source);
-  createdTogether: NodeApi['createdTogether'] = (doc, source) =>
-    createdTogether(this.replica, doc, source);
-  edit: NodeApi['edit'] = (session, doc, edit, done) =>
-    this.replica.edits.make(session, doc, edit, done);
-  tryEdit: NodeApi['tryEdit'] = (session, doc, edit) =>
-    this.replica.edits.dryRun(session, doc, edit);
-  spread: NodeApi['spread'] = (hash) => {
-    const asked = { self: this.self.host, hash, nowMs: this.#nowMs() };
-    return spreadOf(this.replica, this.members(), asked);
-  };
-  conflicts: NodeApi['conflicts'] = () => {
-    const names = hostNames(this);
-    return listConflicts(this.replica, (host) => names.get(host) ?? host);
-  };
-  operatorPrivileges: NodeApi['operatorPrivileges'] = () =>
-    operatorPrivileges(this.replica, this.envView());
-  changesBy: NodeApi['changesBy'] = (isMeant) => changesBy(this.replica.documents, isMeant);
-
-  planInputs: NodeApi['planInputs'] = (supposed) => {
-    if (supposed === undefined) return this.#planning.inputs();
-    const { view, keepsConfiguration } = supposed;
-    return this.#planning.inputsOf(view, this.#hostList.viewsIf(supposed), keepsConfiguration);
-  };
-  approvals: NodeApi['approvals'] = () =>
-    approvalState(this.replica, this.env, this.committedPlan()?.inputs.approval);
-  committedPlan: NodeApi['committedPlan'] = () =>
-    this.replica.plans.current(this.env)?.committed ?? null;
-  isBehind: NodeApi['isBehind'] = () => {
-    const { plans } = this.replica;
-    return plans.isBehind(this.env) || plans.needs(this.env) > this.#level;
-  };
-  commitPlan: NodeApi['commitPlan'] = (session, proposal, done) =>
-    this.replica.keptPlans.commit(session, this.env, proposal, done);
-  effectivePlacements: NodeApi['effectivePlacements'] = () => this.#planning.effective();
-
-  leaseInputs: NodeApi['leaseInputs'] = () => this.#planning.leases.inputs();
-  leaseHolders: NodeApi['leaseHolders'] = () => this.#leases.holders();
-  leaseGrants: NodeApi['leaseGrants'] = () => this.#leases.grants();
-
-  events: NodeApi['events'] = () =>
-    this.#eventLog.all(
-      this.facts(eventsTopic),
-      (owner) => this.replica.roster.memberEver(owner)?.host ?? null,
-    );
   emit: NodeApi['emit'] = (event) => {
     this.#eventLog.emit(event);
     if (event.kind === bypassKind) this.#access.noteBypass(event, this.#nowMs());
@@ -277,7 +222,7 @@ export class TrellisNode implements NodeApi {
 
   /** Returns the desired state for this host's plugins, or null if no plan has been committed yet. */
   desiredView(advertise: string): DesiredView | null {
-    return this.#planning.view(advertise, this.#nowMs());
+    return this.planning.view(advertise, this.#nowMs());
   }
 
   /** Records that a damaged state file was repaired earlier during startup, so that it is reported to operators. */
@@ -291,8 +236,13 @@ export class TrellisNode implements NodeApi {
    * signed there has arrived here.
    */
   isInStep(host: HostId): boolean {
-    const member = this.members().find((one) => one.host === host);
+    const member = this.allMembers().find((one) => one.host === host);
     return member !== undefined && isInSync(this.replica, member, this.#nowMs());
+  }
+
+  /** Lists the members of all environments. */
+  allMembers(): readonly MemberInfo[] {
+    return this.#hostList.members(null);
   }
 
   mayWrite(session: SessionId, doc: DocName): boolean {
@@ -301,13 +251,14 @@ export class TrellisNode implements NodeApi {
 
   /** Tracks which hosts have volume data for which instances. */
   get kept(): VolumeData {
-    return this.#planning.kept;
+    return this.planning.kept;
   }
 
   /** Loads the persisted state and starts communicating with peers. */
   start(): void {
     const { network } = this.#options.ports;
     this.replica.load();
+    this.#hostList.rosterChanged();
     for (const damage of this.replica.journal.damages()) this.#eventLog.emitDamage(damage);
     this.membership.setRoster(this.replica.roster.members().keys(), this.#nowMs());
     network.onFrame((from, frame) => this.#onFrame(from, frame));
@@ -380,11 +331,12 @@ export class TrellisNode implements NodeApi {
     if (change.status === 'dead') this.#options.onDead?.(change.node);
     this.replica.reviewPlans();
     const host = this.hosts().find((view) => view.node === change.node);
-    if (change.status === 'dead' || (change.status === 'alive' && change.was === 'dead')) {
+    const isNews = change.status === 'dead' || (change.status === 'alive' && change.was === 'dead');
+    if (isNews && host !== undefined) {
       this.emit({
         kind: `host.${change.status}`,
         severity: change.status === 'dead' ? 'warn' : 'info',
-        text: `host ${host?.name ?? change.node.slice(0, 8)} is ${change.status}`,
+        text: `host ${host.name} is ${change.status}`,
       });
     }
     this.#turns.changed();
@@ -401,14 +353,14 @@ export class TrellisNode implements NodeApi {
       if (this.replica.facts.isHeartbeatDue(nowMs))
         this.publishFact('heartbeat', Math.round(nowMs));
     }
-    if (this.#planning.evaluate(nowMs)) this.#turns.changed();
+    if (this.planning.evaluate(nowMs)) this.#turns.changed();
   }
 
   #nextDeadlineMs(): number {
     return Math.min(
       this.replica.sync.nextDeadlineMs(),
       this.membership.nextDeadlineMs(),
-      this.#planning.nextDeadlineMs(),
+      this.planning.nextDeadlineMs(),
       this.#housekeepingAtMs,
     );
   }

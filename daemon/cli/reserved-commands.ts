@@ -6,8 +6,6 @@ export const reservedCommands: readonly string[] = [
   'recommend',
   'service move',
   'service split',
-  'env create',
-  'env chain',
   'change',
   'branch',
   'release',

@@ -18,6 +18,7 @@ import { monitoringCommands, toolCommands } from './commands/monitoring.ts';
 import { operatorCommands } from './commands/operators.ts';
 import { serviceCommands } from './commands/services.ts';
 import { approvalCommands } from './commands/approval.ts';
+import { environmentCommands } from './commands/environments.ts';
 
 export const commands = cliCommands(
   clusterCommands,
@@ -31,6 +32,7 @@ export const commands = cliCommands(
   jobCommands,
   ...pluginCommands,
   leaseCommands,
+  environmentCommands,
   monitoringCommands,
   toolCommands,
 );

@@ -13,7 +13,7 @@ import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
 import { FirstPlacement } from './first-placement.ts';
 import type { Founding } from './founding.ts';
 import { CatchUp, leasesAwaitingCatchUp } from './catch-up.ts';
-import { gatherLeaseInput, leaseFactsOf, rivalsOf } from './input.ts';
+import { gatherLeaseInput, rivalsOf } from './input.ts';
 import type { LeaseLink } from './link.ts';
 import { PrimaryWait } from './primary-wait.ts';
 import type { LeaseProbes } from './probes.ts';
@@ -23,6 +23,7 @@ import type { StorageEpochs } from './storage-epochs.ts';
 import type { LeaseWorkload } from './workload.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import { envMembers } from './members.ts';
+import { leaseFactsOf } from './reported-leases.ts';
 
 export interface DesiredStateBuilderParts {
   readonly member: LocalMember;

@@ -11,14 +11,13 @@ import type { GuardStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { FirstPlacementInput } from './first-placement.ts';
 import type { LeaseDesiredInput } from './desired.ts';
-import type { LeaseApi } from './api.ts';
-import { leaseTopic, readLeaseFact, type HostLeaseFact } from './facts.ts';
-import { trustedLeaseFact } from './grants.ts';
+import type { HostLeaseFact } from './facts.ts';
 import type { TrellisNode } from '../node.ts';
 import type { FactEntry, NodeApi } from '../node-api.ts';
 import { holdersOf, isHeld } from '../plan/leases/holders.ts';
 import { reportedInstances } from '../plan/reported.ts';
 import { envMembers } from './members.ts';
+import { leaseFactsOf } from './reported-leases.ts';
 
 type PassedThrough =
   | 'votersWanted'
@@ -84,30 +83,6 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
     },
     containers: containersOf(node.fact('docker', self.node)),
   };
-}
-
-/** Returns the lease status published by each member of this environment, without claims that the voters contradict. */
-export function leaseFactsOf(node: TrellisNode): readonly HostLeaseFact[] {
-  const hosts = new Map(node.hosts().map((host) => [host.node as string, host]));
-  const known = { grants: node.leaseGrants(), inputs: node.leaseInputs() };
-  return node.facts(leaseTopic).flatMap(({ owner, value }) => {
-    const host = hosts.get(owner);
-    const fact = host?.env === node.env ? readLeaseFact(value) : null;
-    if (host === undefined || fact === null) return [];
-    const reported = { host: host.id, fact };
-    return [host.id === node.self.host ? reported : trustedLeaseFact(reported, known)];
-  });
-}
-
-/** Returns the lease status published by the hosts of all environments, each with its publishing host and age. */
-export function leaseFactsByOwner(node: TrellisNode): ReturnType<LeaseApi['facts']> {
-  const own = new Map(leaseFactsOf(node).map(({ host, fact }) => [host, fact]));
-  const hosts = new Map(node.hosts().map((host) => [host.node as string, host.id]));
-  return node.facts(leaseTopic).flatMap(({ owner, ageMs, value }) => {
-    const host = hosts.get(owner);
-    const fact = (host === undefined ? undefined : own.get(host)) ?? readLeaseFact(value);
-    return fact === null ? [] : [{ owner, ageMs, fact }];
-  });
 }
 
 /**

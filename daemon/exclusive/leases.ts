@@ -29,7 +29,7 @@ import { isGuardOfServiceManager, removeGates } from './guard-process.ts';
 import { DesiredStateBuilder } from './desired-state-builder.ts';
 import { LeaseHolds } from './hold.ts';
 import { ensureLeaseIdentity } from './identity.ts';
-import { envHosts, leaseFactsByOwner, leaseFactsOf } from './input.ts';
+import { envHosts } from './input.ts';
 import { JobScheduler } from './periodic-tasks.ts';
 import { JobRunner } from '../jobs/job-runner.ts';
 import { exitGuard, giveUpLeases } from './leave.ts';
@@ -43,6 +43,7 @@ import { LeaseWorkload, type StorageControl } from './workload.ts';
 import { envMembers } from './members.ts';
 import { InviteVoters } from '../trust/invite-uses.ts';
 import { hostNames, withHostNames } from '../host-names.ts';
+import { leaseFactsByOwner, leaseFactsOf } from './reported-leases.ts';
 
 /** How this daemon's guard process is run. */
 export interface GuardOptions {

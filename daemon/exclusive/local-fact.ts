@@ -7,8 +7,8 @@ import type { GuardStatus } from '../lease/guard-api.ts';
 import type { LocalMember } from '../member/local-member.ts';
 import type { Clock } from '../ports.ts';
 import { leaseFactOf, leaseTopic } from './facts.ts';
-import { leaseFactsOf } from './input.ts';
 import type { LeaseLink } from './link.ts';
+import { leaseFactsOf } from './reported-leases.ts';
 
 const graceMs = 5_000;
 

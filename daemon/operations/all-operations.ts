@@ -42,6 +42,7 @@ import type { HostTools } from './tools.ts';
 import { volumeOperations } from './images/volume.ts';
 import { daemonPlugins } from '../../plugins/generated/daemon.ts';
 import { approvalOperations } from './planning/approval-commands.ts';
+import { registryOperations } from './environments/registry.ts';
 
 export interface OperationsDeps extends InviteDeps, OperatorDeps, DisplayDeps {
   readonly tools: HostTools;
@@ -83,6 +84,7 @@ export function allOperations(deps: OperationsDeps): readonly Operation[] {
     ...leaseOperations,
     ...lockOperations(deps.tools),
     ...envOperations,
+    ...registryOperations,
     ...alertOperations,
     ...removeOperations,
     ...daemonPlugins.flatMap((plugin) => plugin.operations?.(deps.tools) ?? []),

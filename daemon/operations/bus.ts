@@ -16,10 +16,11 @@ import { auditedParams } from './audit/audited-params.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
-import { assertEnv, removedError } from './member-access.ts';
+import { removedError } from './member-access.ts';
 import type { Access, Caller, Operation, OperationContext, StreamIo, Call } from './operation.ts';
 import { valueAt, formatIssue } from './param-errors.ts';
 import type { AuditEntry } from './audit/audit-line.ts';
+import { assertCanActIn, assertExists } from './environments/access.ts';
 
 /** Default timeout for non-streaming operations that do not set their own. */
 const operationTimeLimitMs = 120_000;
@@ -131,10 +132,12 @@ export class Bus {
     caller: Caller,
     control: CallControl,
   ): Promise<unknown> {
-    const isBound = this.#authorize(operation, call, caller);
+    const env = this.#otherEnv(operation, call);
+    const isBound = this.#authorize(operation, caller, env);
+    if (env !== undefined) assertCanActIn(this.#options.host.node()!, env);
     const params = parseParams(operation, call.params);
     const action = operation.privilege === 'none' ? null : operation.privilege.of(params);
-    if (action !== null && !this.#hasPermission(caller, 'admin'))
+    if (action !== null && !this.#hasPermission(caller, 'admin', env))
       throw new ClusterError('FORBIDDEN', {
         operator: caller.session?.operator ?? '(none)',
         action,
@@ -158,7 +161,7 @@ export class Bus {
       // Listen for the abort signal before the operation does, so that the caller receives the reason for the abort and
       // not a follow-up error from the operation.
       const aborted = rejectOnAbort(signal);
-      const run = (async () => operation.run(this.context(caller, control, signal), params))();
+      const run = (async () => operation.run(this.context(caller, control, signal, env), params))();
       return await Promise.race([aborted, run]);
     } finally {
       this.#running--;
@@ -171,9 +174,18 @@ export class Bus {
     }
   }
 
-  #hasPermission({ session }: Caller, right: Right): boolean {
+  /** Returns the environment that the call names, unless it is this host's own. */
+  #otherEnv(operation: Operation, call: Call): string | undefined {
+    const env = valueAt(call.params, ['env']);
+    if (typeof env !== 'string' || ['admin', 'public'].includes(operation.access)) return undefined;
+    return env === (this.#options.host.node()?.env ?? env) ? undefined : env;
+  }
+
+  #hasPermission({ session }: Caller, right: Right, env?: string): boolean {
     const node = this.#options.host.node();
-    return session !== null && node !== null && this.#options.mayAct(session, right, node.env);
+    return (
+      session !== null && node !== null && this.#options.mayAct(session, right, env ?? node.env)
+    );
   }
 
   #startLimit(operation: Operation, limit: AbortController): { cancel(): void } | null {
@@ -207,22 +219,31 @@ export class Bus {
   }
 
   /** Public because `init --restore` needs a context in the cluster that it has just created. */
-  context(caller: Caller, control: CallControl, signal: AbortSignal): OperationContext {
+  context(
+    caller: Caller,
+    control: CallControl,
+    signal: AbortSignal,
+    env?: string,
+  ): OperationContext {
     const { host, clock, log } = this.#options;
     const progress: OperationContext['progress'] = (...line) => control.progress?.(...line);
     const io = control.io ?? null;
+    const home = host.node();
+    const node = env === undefined ? home : (home?.at(env) ?? null);
     return {
-      node: host.node(),
+      node,
       caller,
-      isViewer: caller.via !== 'socket' && !this.#hasPermission(caller, 'operator'),
-      isAdmin: this.#hasPermission(caller, 'admin'),
+      isViewer: caller.via !== 'socket' && !this.#hasPermission(caller, 'operator', env),
+      isAdmin: this.#hasPermission(caller, 'admin', env),
+      at: (other) => this.context(caller, control, signal, other),
+      may: (right, other) => this.#hasPermission(caller, right, other),
       clock,
       log,
       signal,
       progress,
       io,
       runtime: host.runtime(),
-      leases: host.leases?.() ?? null,
+      leases: node === home ? (host.leases?.() ?? null) : null,
       get blobs() {
         // A getter, because the store for images and uploaded files does not exist before `trellis init`.
         return host.blobs();
@@ -262,7 +283,7 @@ export class Bus {
   }
 
   /** Checks the caller's permissions. Returns true if the session must stay valid for as long as the operation runs. */
-  #authorize(operation: Operation, call: Call, caller: Caller): boolean {
+  #authorize(operation: Operation, caller: Caller, env: string | undefined): boolean {
     const what = `${operation.group} ${operation.command}`;
     if (operation.isSocketOnly === true && caller.via !== 'socket') {
       throw new ClusterError('FORBIDDEN', {
@@ -274,11 +295,7 @@ export class Bus {
     if (needed === 'nothing') return false;
     const node = this.#options.host.node();
     if (node === null) throw new ClusterError('NOT_INITIALISED');
-    // Admin commands apply to the whole cluster, so their `env` parameter may name an environment other than this
-    // host's.
-    const env = valueAt(call.params, ['env']);
-    if (needed !== 'admin' && typeof env === 'string') assertEnv(node, env);
-    if (needed === 'viewer' && caller.display !== undefined) return false;
+    if (needed === 'viewer' && caller.display !== undefined && env === undefined) return false;
     const { session } = caller;
     if (session === null || session.expiresAtWallMs <= this.#options.clock.wallMs()) {
       throw new ClusterError('LOGIN_REQUIRED', { action: what });
@@ -286,8 +303,10 @@ export class Bus {
     // Reject changes on a removed host, because no other host would ever receive them.
     const removed = operation.isMutation && needed !== 'viewer' ? removedError(node) : null;
     if (removed !== null) throw removed;
-    if (!this.#options.mayAct(session, needed, node.env)) {
-      throw new ClusterError('FORBIDDEN', { operator: session.operator, action: `call ${what}` });
+    if (!this.#options.mayAct(session, needed, env ?? node.env)) {
+      if (env !== undefined) assertExists(node, env);
+      const action = env === undefined ? `call ${what}` : `call ${what} in environment ${env}`;
+      throw new ClusterError('FORBIDDEN', { operator: session.operator, action });
     }
     return true;
   }

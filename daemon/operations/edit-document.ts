@@ -118,7 +118,7 @@ function unreplicatedWarning(node: NodeApi): string | null {
   const unreachable = all.filter(
     ({ id, liveness }) => id !== node.self.host && liveness !== 'alive',
   );
-  if (unreachable.length * 2 < all.length) return null;
+  if (all.length === 0 || unreachable.length * 2 < all.length) return null;
   return unreachable.length === all.length - 1
     ? 'no other host has this change yet: all of them are unreachable and will receive it when they reconnect'
     : `${unreachable.length} of ${all.length} hosts do not have this change yet: they are unreachable and will receive it when they reconnect`;

@@ -26,6 +26,8 @@ export interface OperationHooks {
   doctorChecks?(node: NodeApi): readonly NamedCheck[];
   /** Opens a backup for `init --restore`, and returns the request that creates its cluster. It changes nothing. */
   openBackup?(request: RestoreRequest, control: Control): Promise<InitRequest>;
+  /** Fills a new environment, which `context` is at, with the definitions of `from`. Returns notes to show. */
+  seedEnvironment?(context: OperationContext, from: string): Promise<readonly string[]>;
   /** Returns what an invitation for this host name gives unless the operator says otherwise, and notes to show. */
   inviteDefaults?(node: NodeApi, hostName: string | undefined): InviteDefaults;
   /** Returns more fields for `host remove` to write, and warnings for it to show. The host is still a member. */

@@ -75,12 +75,16 @@ export interface StreamIo {
 }
 
 export interface OperationContext {
-  /** The local cluster node, or null until this host has created or joined a cluster. */
+  /** The node of the environment that the call is for, or null until this host has created or joined a cluster. */
   readonly node: NodeApi | null;
   readonly caller: Caller;
   /** Whether the caller has read-only access, so that values that may contain passwords must be hidden. */
   readonly isViewer?: boolean;
   readonly isAdmin?: boolean;
+  /** Returns the same caller's context in another environment. It checks neither the chain nor any permission. */
+  at(env: string): OperationContext;
+  /** Whether the caller is logged in and has the permission in the environment. */
+  may(right: 'viewer' | 'operator' | 'admin', env: string): boolean;
   readonly clock: Clock;
   readonly log: Log;
   /** Aborted when the caller disconnects or the daemon stops. */

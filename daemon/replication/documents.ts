@@ -344,6 +344,8 @@ export class Documents {
     if (record.change.length > this.#options.config.editBytesMax) return this.#reject('size');
     if (!isDocName(record.doc)) return this.#reject('document');
     const isNew = !this.#docs.has(record.doc);
+    // The edit that registers the environment may have arrived in the same message.
+    if (isNew && this.#state('cluster').parked.size > 0) this.retry();
     if (isNew && (this.#docs.size >= documentsMax || !this.#options.isDocument(record.doc)))
       return this.#reject('documents');
     const state = this.#state(record.doc);

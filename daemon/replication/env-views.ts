@@ -3,6 +3,7 @@ import type { Container, TrellisDocument } from '../../crdt/document/document.ts
 import type { EnvView } from '../../crdt/model.ts';
 import { EnvViewCache } from '../../crdt/view.ts';
 import type { DocName } from '../node-api.ts';
+import { readSettings } from '../../crdt/settings.ts';
 
 export class EnvViews {
   readonly #documentOf: (doc: DocName) => TrellisDocument;
@@ -10,6 +11,7 @@ export class EnvViews {
   /** The objects that changed since each view was last requested, or 'all' if the whole view must be rebuilt. */
   readonly #touched = new Map<string, Set<Container> | 'all'>();
   readonly #views = new Map<string, EnvView>();
+  readonly #hostSettings = new Map<string, EnvView['hosts']>();
 
   constructor(documentOf: (doc: DocName) => TrellisDocument) {
     this.#documentOf = documentOf;
@@ -22,9 +24,20 @@ export class EnvViews {
   invalidate(doc: DocName, touched: ReadonlySet<Container> | null): void {
     if (!doc.startsWith('env/')) return;
     const env = doc.slice('env/'.length);
+    this.#hostSettings.delete(env);
     const pending = this.#touched.get(env);
     if (touched === null || pending === 'all') this.#touched.set(env, 'all');
     else this.#touched.set(env, new Set([...(pending ?? []), ...touched]));
+  }
+
+  /** Returns the settings of an environment's hosts, without building a view that nothing else needs. */
+  hostSettings(env: string): EnvView['hosts'] {
+    if (this.#views.has(env)) return this.view(env).hosts;
+    const hosts =
+      this.#hostSettings.get(env) ??
+      readSettings(this.#documentOf(`env/${env}`).leaves('settings')).hosts;
+    this.#hostSettings.set(env, hosts);
+    return hosts;
   }
 
   view(env: string): EnvView {

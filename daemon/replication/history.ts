@@ -10,16 +10,15 @@ import type { Replica } from './replica.ts';
 
 export function listConflicts(
   replica: Replica,
+  docs: readonly DocName[],
   hostName: (host: HostId) => string,
 ): readonly ConflictEntry[] {
   const { documents } = replica;
-  return documents
-    .names()
-    .flatMap((doc) =>
-      documents
-        .openConflicts(doc)
-        .flatMap(({ ref, ops }) => toConflict(replica, doc, ref, ops, hostName) ?? []),
-    );
+  return docs.flatMap((doc) =>
+    documents
+      .openConflicts(doc)
+      .flatMap(({ ref, ops }) => toConflict(replica, doc, ref, ops, hostName) ?? []),
+  );
 }
 
 /** Describes a conflict, or returns null if all sides wrote the same value and there is nothing to resolve. */

@@ -10,9 +10,17 @@ import type { DocName, RemovedHost, MemberInfo, HypotheticalCluster } from '../n
 import { EnvViews } from './env-views.ts';
 import { buildHostViews } from './host-views.ts';
 import type { Replica } from './replica.ts';
+import {
+  clusterDoc,
+  linkNames,
+  registeredEnvironments,
+  storedChain,
+} from '../../crdt/environments.ts';
+import { compareText } from '../../crdt/codec.ts';
+import type { MemberEntry } from './access/admissions.ts';
 
 export interface KnownHostsOptions {
-  readonly replica: Pick<Replica, 'roster' | 'facts' | 'documents'>;
+  readonly replica: Pick<Replica, 'roster' | 'facts' | 'documents' | 'homeEnv'>;
   readonly self: NodeId;
   readonly liveness: {
     statusOf(node: NodeId): Liveness;
@@ -23,11 +31,17 @@ export interface KnownHostsOptions {
   readonly nowMs: () => number;
 }
 
+interface Environments {
+  readonly names: readonly string[];
+  readonly chain: readonly string[];
+}
+
 export class KnownHosts {
   readonly #options: KnownHostsOptions;
   readonly #envViews: EnvViews;
-  #views: readonly HostView[] | null = null;
-  #former: readonly RemovedHost[] | null = null;
+  readonly #views = new Map<string, readonly HostView[]>();
+  readonly #former = new Map<string, readonly RemovedHost[]>();
+  #environments: Environments | null = null;
 
   constructor(options: KnownHostsOptions) {
     this.#options = options;
@@ -38,16 +52,18 @@ export class KnownHosts {
 
   /** Call this when a host's liveness or published status changes. */
   changed(): void {
-    this.#views = null;
+    this.#views.clear();
   }
 
   rosterChanged(): void {
-    this.#former = null;
+    this.#former.clear();
+    this.#environments = null;
     this.changed();
   }
 
   /** Call this when a document changes. If `touched` is null, any part of it may have changed. */
   documentChanged(doc: DocName, touched: ReadonlySet<Container> | null): void {
+    if (doc === clusterDoc) this.#environments = null;
     this.#envViews.invalidate(doc, touched);
     this.changed();
   }
@@ -58,39 +74,63 @@ export class KnownHosts {
     return this.#envViews.view(env);
   }
 
-  views(): readonly HostView[] {
-    this.#views ??= this.viewsIf();
-    return this.#views;
+  environments(): Environments {
+    if (this.#environments !== null) return this.#environments;
+    const { replica } = this.#options;
+    const reader = replica.documents.document(clusterDoc);
+    const names = new Set([replica.homeEnv()]);
+    for (const { record } of replica.roster.members().values()) names.add(record.env);
+    for (const [name, exists] of registeredEnvironments(reader)) if (exists) names.add(name);
+    const links = linkNames(reader);
+    const chain = storedChain(reader).filter((name) => names.has(name) || links.includes(name));
+    this.#environments = {
+      names: [...names].toSorted(compareText),
+      chain: chain.length > 1 ? chain : [],
+    };
+    return this.#environments;
   }
 
-  viewsIf(supposed?: HypotheticalCluster): readonly HostView[] {
+  views(env: string): readonly HostView[] {
+    const views = this.#views.get(env) ?? this.viewsIf(env);
+    this.#views.set(env, views);
+    return views;
+  }
+
+  viewsIf(env: string, supposed?: HypotheticalCluster): readonly HostView[] {
     const { replica, liveness, nowMs } = this.#options;
     const atMs = nowMs();
-    const members = [...replica.roster.members().values()];
-    const viewOf = (env: string): EnvView =>
-      env === supposed?.view.env ? supposed.view : this.#envViews.view(env);
     return buildHostViews({
-      members: members.filter(({ host }) => host !== supposed?.without),
-      settings: (member) => viewOf(member.record.env).hosts.get(member.host) ?? null,
+      members: this.#entries(env).filter(({ host }) => host !== supposed?.without),
+      settings: ({ host }) =>
+        (supposed?.view.hosts ?? this.#envViews.hostSettings(env)).get(host) ?? null,
       fact: (topic, owner) => replica.facts.get(topic, owner, atMs)?.value ?? null,
       liveness: (node) => liveness.statusOf(node),
     });
   }
 
-  former(): readonly RemovedHost[] {
-    if (this.#former !== null) return this.#former;
-    const { roster } = this.#options.replica;
-    const present = new Set([...roster.members().values()].map(({ host }) => host));
-    const former = roster.membersEver().filter(({ host }) => !present.has(host));
-    this.#former = former.map(({ host, record }) => ({ id: host, name: record.name }));
-    return this.#former;
+  former(env: string): readonly RemovedHost[] {
+    const known = this.#former.get(env);
+    if (known !== undefined) return known;
+    const present = new Set(this.#entries(env).map(({ host }) => host));
+    const former = this.#options.replica.roster
+      .membersEver()
+      .filter(({ host, record }) => record.env === env && !present.has(host))
+      .map(({ host, record }) => ({ id: host, name: record.name }));
+    this.#former.set(env, former);
+    return former;
   }
 
-  members(): readonly MemberInfo[] {
-    const { replica, liveness, self, connected, nowMs } = this.#options;
+  #entries(env: string | null): readonly MemberEntry[] {
+    const all = [...this.#options.replica.roster.members().values()];
+    return env === null ? all : all.filter(({ record }) => record.env === env);
+  }
+
+  /** Lists the members of an environment, or of the whole cluster if `env` is null. */
+  members(env: string | null): readonly MemberInfo[] {
+    const { liveness, self, connected, nowMs } = this.#options;
     const atMs = nowMs();
     const links = new Set(connected());
-    return [...replica.roster.members().values()].map(({ node, host }) => {
+    return this.#entries(env).map(({ node, host }) => {
       const isSelf = node === self;
       const heardMs = liveness.lastHeardMs(node);
       return {
@@ -108,17 +148,17 @@ export class KnownHosts {
    * Whether a peer that is considered alive was heard from within `freshMs`. Being considered alive is not enough: an
    * isolated host marks its peers dead one at a time, and must not assume that it can still reach the remaining ones.
    */
-  hasLivePeer(freshMs: number): boolean {
-    return this.members().some(
+  hasLivePeer(env: string, freshMs: number): boolean {
+    return this.members(env).some(
       ({ isSelf, liveness, lastSeenMs }) =>
         !isSelf && liveness === 'alive' && lastSeenMs !== null && lastSeenMs <= freshMs,
     );
   }
 
   /** Returns the address and port of a host's HTTPS API, or null if they are not known yet. */
-  reach(host: HostId): { readonly address: string; readonly apiPort: number } | null {
+  reach(env: string, host: HostId): { readonly address: string; readonly apiPort: number } | null {
     const { replica, nowMs } = this.#options;
-    const view = this.views().find((one) => one.id === host);
+    const view = this.views(env).find((one) => one.id === host);
     if (view === undefined || view.address === null) return null;
     const fact = replica.facts.get('host', view.node, nowMs());
     const { apiPort } = (fact?.value ?? {}) as Partial<HostFact>;

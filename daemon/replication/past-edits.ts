@@ -27,22 +27,25 @@ interface Written {
 
 export class PastEdits implements EditHistoryReader {
   readonly #replica: Known;
+  readonly #docs: () => readonly DocName[];
   #sorted: { readonly of: string; readonly edits: readonly Entry[] } = { of: '', edits: [] };
 
-  constructor(replica: Known) {
+  constructor(replica: Known, docs: () => readonly DocName[]) {
+    this.#docs = docs;
     this.#replica = replica;
   }
 
   edits(): readonly PastEdit[] {
     const { documents } = this.#replica;
-    const all = documents.names().map((doc) => documents.entries(doc));
+    const all = this.#docs().map((doc) => documents.entries(doc));
     const of = all.map((entries) => `${entries.length} ${entries.at(-1)?.hash}`).join();
     if (of !== this.#sorted.of) this.#sorted = { of, edits: newestFirst(all.flat()) };
     return this.#sorted.edits;
   }
 
   edit(hash: Hash): PastEdit | null {
-    return this.#replica.documents.entryByHash(hash);
+    const entry = this.#replica.documents.entryByHash(hash);
+    return entry !== null && this.#docs().includes(entry.doc) ? entry : null;
   }
 
   operatorOf({ session }: PastEdit): string {

@@ -36,6 +36,7 @@ import { Equivocations } from './access/equivocations.ts';
 import type { Message, PushMessage } from './wire.ts';
 import { partitionValid } from './access/revoked-edits.ts';
 import { approvalsIn } from './plans/approvals.ts';
+import { clusterDoc, registeredEnvironments } from '../../crdt/environments.ts';
 
 export class Replica {
   readonly roster: Roster;
@@ -70,7 +71,7 @@ export class Replica {
       log,
       sessionKey: (session) => this.roster.session(session)?.sessionKey ?? null,
       isDocument: (doc) =>
-        doc === 'cluster' || this.roster.environments().some((env) => doc === `env/${env}`),
+        doc === clusterDoc || this.#environmentsEver().some((env) => doc === `env/${env}`),
       counts: (edit) => isEditAuthorized(this.roster, edit),
       onVoid: (edits) => this.late.ofEdits(edits),
       isAdmin: ({ session, doc }) => isAdminSession(this.roster, session, doc.replace('env/', '')),
@@ -113,7 +114,7 @@ export class Replica {
     this.late.isSilent = true;
     for (const signed of journal.roster()) roster.accept(signed);
     this.#loadDocuments();
-    for (const env of roster.environments()) this.keptPlans.readBack(env);
+    for (const env of this.#environmentsEver()) this.keptPlans.readBack(env);
     // Treat stored addresses as old enough that any newly published status replaces them, but not so old that they have
     // expired.
     const ageMs = this.#options.config.deadFactRetentionMs / 2;
@@ -157,6 +158,16 @@ export class Replica {
       journal.note({ name: `document ${doc}`, kind: 'corrupt', setAside: null, detail });
       documents.restore(doc, entries, null);
     }
+  }
+
+  /** Returns this host's environment, or '' until its member record is known. */
+  homeEnv(): string {
+    return this.roster.memberEver(this.#options.self)?.record.env ?? '';
+  }
+
+  #environmentsEver(): readonly string[] {
+    const registered = registeredEnvironments(this.documents.document(clusterDoc));
+    return [...new Set([...this.roster.environments(), ...registered.keys()])];
   }
 
   tick(nowMs: number): number {
@@ -291,6 +302,7 @@ export class Replica {
       },
       isAdmin: (session, env) => isAdminSession(this.roster, session, env),
       isMemberOf: (node, env) => this.roster.members().get(node)?.record.env === env,
+      isOtherEnv: (env) => !['', env].includes(this.homeEnv()),
       compute: (inputs) => options.computePlan(inputs),
       desired: (env) => options.desired(env),
       areHosts: (env, hosts) => options.areHosts(env, hosts),

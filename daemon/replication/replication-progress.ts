@@ -7,10 +7,11 @@ import type { Replica } from './replica.ts';
 export function spreadOf(
   replica: Pick<Replica, 'documents' | 'sync'>,
   members: readonly MemberInfo[],
-  { self, hash, nowMs }: { readonly self: HostId; readonly hash: Hash; readonly nowMs: number },
+  hash: Hash,
+  nowMs: number,
 ): Propagation {
   const entry = replica.documents.entryByHash(hash);
-  const have: HostId[] = [self];
+  const have: HostId[] = members.filter(({ isSelf }) => isSelf).map(({ host }) => host);
   const missing: HostId[] = [];
   const asked: NodeId[] = [];
   for (const member of members) {

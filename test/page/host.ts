@@ -13,7 +13,6 @@ import { ClusterError } from '../../daemon/errors.ts';
 import type { LeaseApi } from '../../daemon/exclusive/api.ts';
 import type { LoadHistory } from '../../daemon/load/load-history.ts';
 import { leaseFactOf, leaseTopic } from '../../daemon/exclusive/facts.ts';
-import { leaseFactsByOwner, leaseFactsOf } from '../../daemon/exclusive/input.ts';
 import { silentLog } from '../../daemon/logger.ts';
 import type { EditSession } from '../../daemon/node-api.ts';
 import type { TrellisNode } from '../../daemon/node.ts';
@@ -50,6 +49,7 @@ import { pageRuntime } from './runtime.ts';
 import type { PageStreams } from './streams.ts';
 import type { PageVault } from './vault.ts';
 import { secretsTopic } from '../../plugins/secrets/vault/status.ts';
+import { leaseFactsByOwner, leaseFactsOf } from '../../daemon/exclusive/reported-leases.ts';
 
 /** The state that all hosts of a simulated cluster share. */
 export interface Shared {
@@ -258,7 +258,7 @@ class Daemon {
     const remote = createRemoteCaller({
       clusterId,
       net: streams.of(node.self.node),
-      nodeOf: (id) => node.hosts().find((one) => one.id === id)?.node ?? null,
+      nodeOf: (id) => node.allHosts().find((one) => one.id === id)?.node ?? null,
       sessionRecord: (id) => node.replica.roster.anySession(id)?.signed ?? null,
       sign: (id, bytes) => sessions.sign(id, bytes),
       clock,

@@ -56,6 +56,8 @@ const otherApiPort = 8443;
 export interface PageWorldOptions {
   readonly hostCount: number;
   readonly roles?: readonly string[];
+  /** The environment of each host, by index. Defaults to 'prod'. There is no chain until a test calls `env/chain`. */
+  readonly envs?: readonly string[];
   /** When the cluster was created. */
   readonly startWallMs: number;
   /** The number of full nodes. The remaining hosts are lightweight simulations. Defaults to all hosts. */
@@ -96,19 +98,26 @@ export class PageWorld {
     const world = new PageWorld(founded, options);
     world.pass(2_000);
     // A new cluster starts at the highest feature level that its release supports.
-    await world.call('env/set', { key: 'level', value: String(knownLevel) });
+    const { envs = ['prod'] } = options;
+    for (const host of new Set(envs.map((env) => envs.indexOf(env))))
+      await world.call('env/set', { key: 'level', value: String(knownLevel) }, { host });
     return world;
   }
 
   private constructor(founded: FoundedCluster, options: PageWorldOptions) {
     const { hostCount, roles = [], startWallMs, wholeCount = hostCount } = options;
     this.#founded = founded;
+    const envs = Array.from(
+      { length: hostCount },
+      (_, index) => options.envs?.[index] ?? founded.kit.env,
+    );
     const engines: PageEngine[] = [];
     const wallMs = (): number => this.clock.wallMs();
     this.sim = new TrellisWorld({
       seed: 1,
       nodeCount: hostCount,
       roles,
+      envs,
       driftMax: 0,
       wallOffsetMsMax: 0,
       crypto: systemCrypto,
@@ -135,7 +144,8 @@ export class PageWorld {
       },
       around: (host, index, { clock }) => {
         const engine = engines[index] as PageEngine;
-        const made = new PageHost({ shared, host, index, engine, clock });
+        const own = { ...shared, guards: guards.get(envs[index]!)! };
+        const made = new PageHost({ shared: own, host, index, engine, clock });
         this.#hosts[index] = made;
         return made;
       },
@@ -150,7 +160,8 @@ export class PageWorld {
         return { cancel: () => sim.scheduler.cancel(event) };
       },
     };
-    this.guards = this.#makeGuards();
+    const guards = new Map([...new Set(envs)].map((env) => [env, this.#makeGuards(env, envs)]));
+    this.guards = guards.get(envs[0]!)!;
     const shared: Shared = {
       dir: this.#dir,
       caPem: founded.caPem,
@@ -172,7 +183,7 @@ export class PageWorld {
   /** Returns the index of the host with this name. */
   indexOf(name: string): number {
     const id = this.host(0)
-      .node.hosts()
+      .node.allHosts()
       .find((host) => host.name === name)?.id;
     return this.sim.kitHosts.findIndex((host) => host.host === id);
   }
@@ -337,13 +348,15 @@ export class PageWorld {
     }, tickMs);
   }
 
-  #makeGuards(): PageGuards {
+  #makeGuards(env: string, envs: readonly string[]): PageGuards {
     const { sim } = this;
-    const ids = sim.kitHosts.map(({ host }) => host);
-    const indexOf = (host: HostId): number => ids.indexOf(host);
-    const first = (): PageHost | undefined => this.#hosts.find((_, index) => sim.isUp(index));
+    const all = sim.kitHosts.map(({ host }) => host);
+    const ids = all.filter((_, index) => envs[index] === env);
+    const indexOf = (host: HostId): number => all.indexOf(host);
+    const first = (): PageHost | undefined =>
+      this.#hosts.find((_, index) => envs[index] === env && sim.isUp(index));
     return new PageGuards({
-      env: this.#founded.kit.env,
+      env,
       version,
       voters: ids.slice(0, votersMax),
       scheduler: sim.scheduler,

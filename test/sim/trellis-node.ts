@@ -135,7 +135,7 @@ export class TrellisSimNode implements SimNode {
   }
 
   #doc(): string {
-    return `env/${this.#options.kit.env}`;
+    return `env/${this.node.env}`;
   }
 
   /** Returns an operator's current session, and creates one if there is none. Defaults to the first operator. */

@@ -24,6 +24,8 @@ export interface TrellisWorldOptions extends Omit<
 > {
   readonly config?: Config;
   readonly roles?: readonly string[];
+  /** The environment of each host, by index. Defaults to that of the kit. */
+  readonly envs?: readonly string[];
   readonly kit?: ClusterKit;
   /** Creates each host's container engine. By default, every desired container starts after a short delay. */
   readonly makeEngine?: (options: EngineOptions) => Engine;
@@ -67,7 +69,8 @@ export class TrellisWorld extends World<TrellisSimNode> {
     const changes: EngineChange[] = [];
     const lives: number[] = [];
     const founding = [kit.authorityRecord, kit.operatorRecord];
-    const planner = new PerfectPlannerLease();
+    const envOf = (index: number): string => options.envs?.[index] ?? kit.env;
+    const planners = new Map<string, PerfectPlannerLease>();
     const makeEngine = options.makeEngine ?? ((of) => new SimEngine(of));
     super({
       ...options,
@@ -89,7 +92,7 @@ export class TrellisWorld extends World<TrellisSimNode> {
           engine: engines[index] as Engine,
           plannerLease: () =>
             options.plannerLease === undefined
-              ? planner.epochOf(index)
+              ? planners.get(envOf(index))!.epochOf(index)
               : options.plannerLease(index),
           ...(around === undefined ? {} : { around }),
           ...(options.levelOf === undefined ? {} : { level: options.levelOf(index) }),
@@ -104,7 +107,11 @@ export class TrellisWorld extends World<TrellisSimNode> {
       const keys = crypto.keyPair(this.keySeed(index));
       const host: KitHost = { ...kit.host(index), node, keys };
       kitHosts.push(host);
-      founding.push(kit.member(host, { roles: options.roles ?? ['web'] }));
+      founding.push(kit.member(host, { roles: options.roles ?? ['web'], env: envOf(index) }));
+      planners.set(
+        envOf(index),
+        new PerfectPlannerLease(() => this.up().filter((other) => envOf(other) === envOf(index))),
+      );
       engines.push(
         makeEngine({
           host: index,
@@ -118,7 +125,6 @@ export class TrellisWorld extends World<TrellisSimNode> {
     this.kitHosts = kitHosts;
     this.engines = engines;
     this.engineChanges = changes;
-    planner.up = () => this.up();
     if (options.isStarted !== false) this.startAll();
   }
 
@@ -167,13 +173,17 @@ export function worldFor(
  * holds it, regardless of partitions, and each change of holder increments the epoch.
  */
 class PerfectPlannerLease {
-  up: () => readonly number[] = () => [];
+  readonly #up: () => readonly number[];
   #holder = -1;
   #epoch = 0;
 
+  constructor(up: () => readonly number[]) {
+    this.#up = up;
+  }
+
   /** Returns the lease's epoch if this host holds it, or null otherwise. */
   epochOf(index: number): number | null {
-    const lowest = this.up()[0] ?? -1;
+    const lowest = this.#up()[0] ?? -1;
     if (lowest !== this.#holder) {
       this.#holder = lowest;
       this.#epoch += 1;
@@ -202,7 +212,7 @@ export function serviceLeaves(
 function describePending(world: TrellisWorld): string | null {
   const up = world.up();
   for (const by of up) {
-    for (const member of world.node(by).node.members()) {
+    for (const member of world.node(by).node.allMembers()) {
       if (member.isSelf) continue;
       const about = world.ids.indexOf(member.node);
       if (world.isUp(about) !== (member.liveness === 'alive'))

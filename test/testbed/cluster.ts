@@ -18,6 +18,8 @@ import type { TestbedOptions } from './testbed.ts';
 export interface ClusterOptions extends TestbedOptions {
   /** The roles of each host, passed to `init` and `join`. */
   readonly roles?: readonly (readonly string[])[];
+  /** The environment of each host. The first is 'prod', and each new one is put first in the chain. */
+  readonly envs?: readonly ['prod', ...string[]];
 }
 
 /**
@@ -52,8 +54,14 @@ export class TestCluster {
         cluster.found(options.roles?.[0]),
         ...others.map(({ index }) => cluster.startDaemon(index)),
       ]);
-      for (const { index } of others) await cluster.admit(index, options.roles?.[index]);
-      await cluster.waitReady(options.hosts);
+      const envOf = (index: number): string => options.envs?.[index] ?? 'prod';
+      const groups = Map.groupBy(cluster.bed.hosts.keys(), envOf);
+      const envs = [...groups.keys()];
+      for (const [later, name] of envs.slice(1).entries())
+        await cluster.json(0, ['env', 'create', name, '--before', envs[later]!]);
+      for (const { index } of others)
+        await cluster.admit(index, options.roles?.[index], 0, options.envs?.[index]);
+      for (const group of groups.values()) await cluster.waitReady(group.length, group);
       return cluster;
     } catch (error) {
       await cluster.destroy();
@@ -84,8 +92,9 @@ export class TestCluster {
   }
 
   /** Joins a host whose daemon is already running. */
-  async admit(index: number, roles: readonly string[] = [], from = 0): Promise<void> {
+  async admit(index: number, roles: readonly string[] = [], from = 0, env?: string): Promise<void> {
     const flags = roles.flatMap((role) => ['--role', role]);
+    if (env !== undefined) flags.push('--env', env);
     const ticket = await this.trellis(from, ['invite', '--json', ...flags]);
     this.bed.host(index).writeFile('/run/ticket', ticket.stdout, 0o600);
     await this.json(index, ['join', '--code-file', '/run/ticket']);

@@ -18,6 +18,16 @@ export interface EnvRow {
   readonly isOwn: boolean;
 }
 
+export interface ChainAnswer {
+  /** The environments and links in the chain, earliest first. Empty if there is no chain. */
+  readonly chain: readonly string[];
+}
+
+export interface EnvCreated extends ChainAnswer {
+  readonly name: string;
+  readonly notes: readonly string[];
+}
+
 export interface EnvDetails extends EnvRow {
   /** The configured voters: 'auto' or a list of host names. */
   readonly votersWanted: 'auto' | readonly string[];

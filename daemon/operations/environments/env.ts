@@ -389,7 +389,7 @@ function raisedLevel(
   return { put: levelPut(wanted), warnings };
 }
 
-function levelRefused(wanted: number, behind: readonly HostView[]): ClusterError {
+export function levelRefused(wanted: number, behind: readonly HostView[]): ClusterError {
   const words = behind.map(({ name, level }) =>
     level === undefined
       ? `${name} has not reported its feature level`

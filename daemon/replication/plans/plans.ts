@@ -31,6 +31,8 @@ import { RefusedPlans, type Refused, type RefusedPlansOptions } from './refused-
 
 export interface PlansOptions extends PlanValidatorOptions, RefusedPlansOptions {
   readonly blobBytesMax: number;
+  /** Whether this host is known to be in another environment. It then checks only the signatures of these plans. */
+  isOtherEnv(env: string): boolean;
 }
 
 export interface StoredPlan extends PointedPlan {
@@ -365,6 +367,7 @@ export class Plans {
     const inputs = withPartsOf(readInputs, before?.committed.inputs);
     const isFollowed =
       candidate.isFromDisk ||
+      this.#options.isOtherEnv(pointer.env) ||
       (this.#validator.isApproved(candidate, { inputs, plan }, before?.committed.inputs) &&
         ('session' in pointer.author
           ? this.#validator.mayDecide(pointer.author.session, inputs, before?.committed.inputs)

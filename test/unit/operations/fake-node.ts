@@ -59,6 +59,7 @@ export class FakeNode implements NodeApi {
   readonly clusterId = 'c1'.repeat(16) as ClusterId;
   readonly clusterName = 'shop';
   readonly env = 'prod';
+  readonly homeEnv = 'prod';
   readonly self: { readonly node: NodeId; readonly host: HostId };
   readonly doc = new TrellisDocument(null);
   readonly hostList: Mutable<HostView>[];
@@ -98,6 +99,23 @@ export class FakeNode implements NodeApi {
     for (const host of this.hostList) this.setHostFact(host.name, {});
     // Set the feature level, as `trellis init` does.
     this.doc.edit(session.id, 'level', [levelPut(knownLevel)]);
+  }
+
+  at(env: string): NodeApi {
+    if (env !== this.env) throw new Error('a fake node has one environment; use a PageWorld');
+    return this;
+  }
+
+  environments(): readonly string[] {
+    return [this.env];
+  }
+
+  chain(): readonly string[] {
+    return [];
+  }
+
+  allHosts(): readonly HostView[] {
+    return this.hosts();
   }
 
   accessProblems(): readonly Problem[] {
@@ -511,6 +529,8 @@ function createContext(options: RunOptions): OperationContext {
   const silent = () => undefined;
   return {
     node: options.node ?? null,
+    at: () => createContext(options),
+    may: () => options.isLoggedOut !== true,
     caller: {
       via: 'socket',
       session: options.isLoggedOut === true ? null : (options.session ?? session),

@@ -12,7 +12,7 @@ const put = (pointer: string, value: LeafValue) => [{ object, pointer, value }];
 
 /** Lists the changes to a field, newest first, as 'before > after'. '!' marks the current value. */
 function history({ replica }: Peer, pointer = '/image'): readonly string[] {
-  const past = new PastEdits(replica);
+  const past = new PastEdits(replica, () => ['cluster', 'env/prod']);
   return past.edits().flatMap((edit) =>
     past
       .changes(edit)
@@ -39,7 +39,7 @@ test('edits of all documents are listed newest first, in causal order even if a 
   world.nowMs = nowMs;
   world.rounds(2);
   for (const peer of world.peers) {
-    const past = new PastEdits(peer.replica);
+    const past = new PastEdits(peer.replica, () => ['cluster', 'env/prod']);
     expect(past.edits().map(({ doc }) => doc)).toEqual(['env/prod', 'env/prod', 'cluster']);
     expect(past.edits()[0]).toMatchObject({ atWallMs: 1_000_000 });
     expect(past.edits().map((edit) => past.operatorOf(edit))).toEqual(['admin', 'admin', 'admin']);
@@ -106,7 +106,7 @@ test('a previous value that is no longer available is reported as unknown', asyn
   const { roster, documents } = one.replica;
   const compacted = new Compacted({} as DocumentsOptions);
   compacted.restore('env/prod', documents.entries('env/prod'), null);
-  const past = new PastEdits({ roster, documents: compacted });
+  const past = new PastEdits({ roster, documents: compacted }, () => ['cluster', 'env/prod']);
   const [newest] = past.edits();
   expect(newest === undefined ? [] : past.changes(newest)).toMatchObject([
     { value: 'demo:2', before: undefined, now: [] },

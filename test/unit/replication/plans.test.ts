@@ -108,6 +108,7 @@ class Peer {
       blobBytesMax: 4 << 20,
       sessionKey: () => (this.isSessionKnown ? login.keys.publicKey : null),
       counts: () => true,
+      isOtherEnv: () => false,
       isAdmin: () => this.isAdmin,
       isMemberOf: (node, of) => of === env && node !== kit.host(9).node,
       compute,

@@ -1,0 +1,55 @@
+/** Reads the state of an environment's leases from what its hosts publish. */
+import { holdersOf } from '../plan/leases/holders.ts';
+import { noLeases, type PlanningLeases } from '../plan/leases/planning-leases.ts';
+import type { HostId } from '../../crdt/ids.ts';
+import type { NodeApi } from '../node-api.ts';
+import type { LeaseApi } from './api.ts';
+import {
+  leaseTopic,
+  newestChosen,
+  readChosen,
+  readLeaseFact,
+  type HostLeaseFact,
+} from './facts.ts';
+import { GrantCache, trustedLeaseFact } from './grants.ts';
+
+/** Returns the lease status published by each member of this environment, without claims that the voters contradict. */
+export function leaseFactsOf(node: NodeApi): readonly HostLeaseFact[] {
+  const hosts = new Map(node.hosts().map((host) => [host.node as string, host]));
+  const known = { grants: node.leaseGrants(), inputs: node.leaseInputs() };
+  return node.facts(leaseTopic).flatMap(({ owner, value }) => {
+    const host = hosts.get(owner);
+    const fact = readLeaseFact(value);
+    if (host === undefined || fact === null) return [];
+    const reported = { host: host.id, fact };
+    return [host.id === node.self.host ? reported : trustedLeaseFact(reported, known)];
+  });
+}
+
+/** Returns the lease status published by each member of this environment, with its publishing host and age. */
+export function leaseFactsByOwner(node: NodeApi): ReturnType<LeaseApi['facts']> {
+  const own = new Map(leaseFactsOf(node).map(({ host, fact }) => [host, fact]));
+  const hosts = new Map(node.hosts().map((host) => [host.node as string, host.id]));
+  return node.facts(leaseTopic).flatMap(({ owner, ageMs, value }) => {
+    const host = hosts.get(owner);
+    const fact = (host === undefined ? undefined : own.get(host)) ?? readLeaseFact(value);
+    return fact === null ? [] : [{ owner, ageMs, fact }];
+  });
+}
+
+/** Returns the leases of an environment that this host is not in. */
+export function reportedLeases(node: NodeApi): PlanningLeases {
+  const grants = new GrantCache();
+  const voters = (): readonly HostId[] => {
+    const reported = node
+      .facts(leaseTopic)
+      .map(({ value }) => readChosen(readLeaseFact(value)?.chosen));
+    return newestChosen(null, reported, node.env)?.config.voters ?? [];
+  };
+  return {
+    ...noLeases,
+    voters,
+    holders: () => holdersOf(leaseFactsOf(node)),
+    grants: () => grants.look(node, voters()),
+  };
+}

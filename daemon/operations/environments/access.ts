@@ -1,0 +1,34 @@
+/** Decides in which environments a host may act: its own, and those before it in the chain. */
+import { clusterDoc, isBefore, storedChain } from '../../../crdt/environments.ts';
+import { ClusterError } from '../../errors.ts';
+import type { NodeApi } from '../../node-api.ts';
+
+export function assertExists(node: NodeApi, env: string): void {
+  if (node.environments().includes(env)) return;
+  throw new ClusterError('INVALID', {
+    reason: `there is no environment ${env.slice(0, 63)}; this host is in ${node.homeEnv}; run \`trellis env ls\` to list all environments`,
+  });
+}
+
+export function canActIn(node: NodeApi, env: string): boolean {
+  return env === node.homeEnv || isBefore(node.chain(), env, node.homeEnv);
+}
+
+export function assertCanActIn(node: NodeApi, env: string): void {
+  assertExists(node, env);
+  if (canActIn(node, env)) return;
+  const home = node.homeEnv;
+  const reason = isBefore(node.chain(), home, env)
+    ? `${env} comes later in the chain`
+    : 'the two are not in one chain (see `trellis help env chain`)';
+  throw new ClusterError('WRONG_ENVIRONMENT', { home, action: `act in ${env}`, reason, env });
+}
+
+/** Throws unless this host is in the last environment of the chain that has hosts, so that no other can get ahead of it. */
+export function assertLatest(node: NodeApi, action: string): void {
+  const inhabited = new Set(node.allHosts().map(({ env }) => env));
+  const env = storedChain(node.reader(clusterDoc)).findLast((name) => inhabited.has(name));
+  if (env === undefined || env === node.homeEnv) return;
+  const reason = 'only the last environment of the chain may do that';
+  throw new ClusterError('WRONG_ENVIRONMENT', { home: node.homeEnv, action, reason, env });
+}
