@@ -38,6 +38,20 @@ export function buildEnvView(env: string, reader: LeafSource): EnvView {
   return new EnvViewCache(env).update(reader, 'all');
 }
 
+/** The cache that built each view. */
+const builders = new WeakMap<EnvView, EnvViewCache>();
+
+/** Builds the view of `reader`, which differs from the configuration behind `view` only in the `touched` parts. */
+export function changedView(
+  view: EnvView,
+  reader: LeafSource,
+  touched: Iterable<LeafOwner>,
+): EnvView {
+  return (
+    builders.get(view)?.forkAt(view)?.update(reader, touched) ?? buildEnvView(view.env, reader)
+  );
+}
+
 /**
  * A parsed configuration object, or the error that makes it unusable. `shape` summarizes the fields that can affect
  * other objects.
@@ -79,7 +93,17 @@ export class EnvViewCache {
       isReshaped || this.#view === null
         ? this.#assemble(reader)
         : this.#refresh(this.#view, owners);
+    builders.set(this.#view, this);
     return this.#view;
+  }
+
+  /** Returns an independent copy of the cache, or null if it has been updated since it built `view`. */
+  forkAt(view: EnvView): EnvViewCache | null {
+    if (view !== this.#view) return null;
+    const fork = new EnvViewCache(this.#env);
+    for (const [id, object] of this.#objects) fork.#objects.set(id, object);
+    [fork.#settings, fork.#view] = [this.#settings, view];
+    return fork;
   }
 
   #everything(reader: LeafSource): LeafOwner[] {

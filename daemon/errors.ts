@@ -185,6 +185,16 @@ export const errorTable = {
     http: 409,
     text: 'the change was saved but awaits approval; {who} review it with `trellis plan` and run `trellis plan approve {id}`',
   },
+  PROMOTION_REFUSED: {
+    exit: 3,
+    http: 409,
+    text: 'nothing was changed in {env}; resolve these first:{reasons}',
+  },
+  UNTESTED_CHANGE: {
+    exit: 3,
+    http: 409,
+    text: 'nothing was changed, because {warning}; test it in {previous} and promote it, or confirm both warnings with --yes --confirm-env {env}',
+  },
   OVERRIDE_NEEDED: {
     exit: 3,
     http: 403,

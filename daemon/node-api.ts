@@ -320,6 +320,8 @@ export interface NodeApi {
   events(): readonly EventEntry[];
   emit(event: Omit<EventEntry, 'host' | 'seq' | 'atWallMs'>): void;
   damages(): readonly Damage[];
+  /** Signs with this host's key. The bytes must start with text that names their purpose. */
+  signAsHost(bytes: Uint8Array): Uint8Array;
 
   /**
    * Registers a listener that is called, at most once per tick, when any of the node's state may have changed. Returns

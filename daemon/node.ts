@@ -205,6 +205,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
     this.#eventLog.emit(event);
     if (event.kind === bypassKind) this.#access.noteBypass(event, this.#nowMs());
   };
+  signAsHost: NodeApi['signAsHost'] = (bytes) => this.#options.keys.sign(bytes);
   damages: NodeApi['damages'] = () => this.replica.journal.damages();
   onChange: NodeApi['onChange'] = (handle) => this.#turns.onChange(handle);
 

@@ -49,5 +49,6 @@ export class OtherEnvNode extends EnvNode implements NodeApi {
   onChange: NodeApi['onChange'] = (handle) => this.#home.onChange(handle);
   // These are problems of this host, which its own environment reports.
   returned: NodeApi['returned'] = () => [];
+  signAsHost: NodeApi['signAsHost'] = (bytes) => this.at(this.homeEnv).signAsHost(bytes);
   damages: NodeApi['damages'] = () => [];
 }

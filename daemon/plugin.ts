@@ -9,10 +9,13 @@ import type { Clock, Log } from './ports.ts';
 import type { Store } from './store/open-store.ts';
 import type { Paths } from './paths.ts';
 import type { MachineControl } from './member/machine-control.ts';
+import type { NodeApi } from './node-api.ts';
 
 export interface DaemonPlugin {
   /** Implements the commands in the plugin's `commands.ts`. */
   operations?(tools: HostTools): readonly Operation[];
+  /** Returns files and image manifests that the configuration needs, so that they are not garbage-collected. */
+  neededBlobs?(node: NodeApi): readonly string[];
   /** Runs each time the daemon starts, whether or not this host is in a cluster. */
   onStart?(paths: Paths, log: Log): void;
   /** Runs in place of `host` while this machine is quarantined. Returns a function that stops the work. */
@@ -67,8 +70,6 @@ export interface HostPart {
   wrap?(running: RunningPlugin, part: HostPart): RunningPlugin;
   /** Services that are available even while the plugin is not running, by their keys. */
   readonly services?: Readonly<Record<string, object>>;
-  /** Returns the blobs that the plugin needs, so that they are not garbage-collected. */
-  neededBlobs?(): readonly string[];
   /** Work that does not depend on the desired state. It starts after all plugins and stops before them. */
   readonly background?: {
     start?(): void;

@@ -184,7 +184,7 @@ export class Workload {
     this.#reconciler.request();
     this.#copies.start();
     this.#stopCollecting = collectBlobs(member.node, blobs, { clock, log }, () =>
-      this.#parts.flatMap((part) => part.neededBlobs?.() ?? []),
+      daemonPlugins.flatMap((plugin) => plugin.neededBlobs?.(member.node) ?? []),
     );
     this.load.start();
     for (const { background } of this.#parts) background?.start?.();

@@ -12,4 +12,5 @@ export const plugins: readonly string[] = [
   'backups', // Backups of storage with restic
   'cluster-backup', // Backup and restore of the configuration, operators and secrets
   'upgrade', // Rolling upgrades of Trellis itself
+  'promotion', // Changes, and their promotion between environments
 ];

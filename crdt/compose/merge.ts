@@ -142,7 +142,8 @@ function mapOf(
 }
 
 function scalar(at: FileNode, text: string): FileNode {
-  return { kind: 'scalar', value: text, text, ...placeOf(at) };
+  const substitutions = at.kind === 'scalar' ? (at.substitutions ?? 0) : 0;
+  return { kind: 'scalar', value: text, text, substitutions, ...placeOf(at) };
 }
 
 function nothing(at: FileNode): FileNode {

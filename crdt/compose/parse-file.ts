@@ -99,7 +99,9 @@ export function withVariables(tree: FileNode, loading: Loading): FileNode {
         '',
         `the variables of this project expand to more than ${textBytesMax >> 20} MiB; move the data to a file`,
       );
-    return { ...node, value: text, text, isPlain: false };
+    const names = written.replaceAll('$$', '').match(/(?<=\$\{?)\w+/g) ?? [];
+    const substitutions = names.filter((name) => Object.hasOwn(variables, name)).length;
+    return { ...node, value: text, text, isPlain: false, substitutions };
   };
   const replaceIn = (node: MapNode, hasNames: boolean): FileNode =>
     mapEntries(node, ({ key, value }) =>

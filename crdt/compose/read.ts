@@ -38,6 +38,7 @@ import {
 import type { SecretOptions, SecretValues } from './secrets/project-secrets.ts';
 import { withReferences } from './secrets/references.ts';
 import { withExternalSecrets } from './secrets/uses.ts';
+import { localVariablesOf } from './local-variables.ts';
 
 export interface ComposeInput extends ComposeText {
   /** Override files, merged over the first file in order. */
@@ -97,6 +98,8 @@ export interface ComposeProject {
   readonly unset: readonly string[];
   /** Variables that should be passed through to containers but are not set. */
   readonly unpassed: readonly string[];
+  /** The variables of each service whose values come from outside the Compose file. */
+  readonly localVariables: Readonly<Record<string, readonly string[]>>;
   readonly images: {
     /** The images to build, in build order. */
     readonly builds: readonly ImageBuild[];
@@ -190,6 +193,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
       isNamed: explicitName(input, top.get('name')) !== undefined,
       unset: [...loading.unset],
       unpassed: [...project.unpassed],
+      localVariables: localVariablesOf(active, services, 'ok' in parsed ? parsed.ok.services : []),
       checkedImages: [...project.checkedImages],
       bound: [...project.bound],
       missing: [...project.missing],

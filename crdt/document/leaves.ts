@@ -37,6 +37,8 @@ export interface Edit {
    * change.
    */
   readonly picks?: readonly string[];
+  /** Set to write a large edit in one part where possible, so that a crash cannot leave half of it. */
+  readonly isAtomic?: true;
   /** Set if the edit requests, approves or withdraws a plan. */
   readonly approval?: ApprovalMark;
 }

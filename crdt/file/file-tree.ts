@@ -51,6 +51,8 @@ export interface ScalarNode extends Tagged {
   readonly text: string;
   /** Set for a string without quotes, which other YAML parsers may read as a number or a date. */
   readonly isPlain?: boolean;
+  /** In a Compose file, how many times the value of a variable was inserted. */
+  readonly substitutions?: number;
 }
 export interface ListNode extends Tagged {
   readonly kind: 'list';

@@ -35,3 +35,8 @@ export function namesIn(value: LeafValue): readonly string[] {
   const all: readonly unknown[] = Array.isArray(value) ? value : [];
   return all.filter((name) => typeof name === 'string');
 }
+
+/** The setting that lists the variables of a service whose values came from `.env`, `env_file` or the shell. */
+export function variablesPointer(service: string): string {
+  return `/changes/variables/${service}`;
+}

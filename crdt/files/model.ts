@@ -13,6 +13,7 @@ export interface ConfigValue extends Declared {
   readonly default?: string;
   /** Whether the value must be set. By default it is required unless it has a default. */
   readonly isRequired?: boolean;
+  readonly isPerEnvironment?: true;
   readonly description?: string;
   /** Set only while a file is parsed, which turns such a value into a secret. */
   readonly isSecret?: true;

@@ -67,9 +67,19 @@ export type Parts = Readonly<Record<string, Part>>;
 /** The subset of field declarations that is needed for documentation. */
 export type Described = Readonly<Record<string, Omit<Part, 'form'> & { readonly form: Shape }>>;
 
+/**
+ * What `trellis promote` does with a field.
+ * - `travels`: every change of it is promoted.
+ * - `initial`: it is copied only with a new object.
+ * - `local`: the target must set it too, but to a value of its own.
+ * - `stays`: it is never promoted. An object whose fields all stay is not promoted either.
+ */
+export type Promotion = 'travels' | 'initial' | 'local' | 'stays';
+
 export interface Field<Value = unknown, Spec = Value> extends Part<Value, Spec> {
   /** A short name for the field, used to explain a planned change, as in 'changed: number of instances'. */
   readonly title: string;
+  readonly promotion: Promotion | ((leaf: unknown) => Promotion);
   /** How changing the field affects running containers. If omitted, the planner decides. */
   readonly change?: 'nothing' | 'restart';
 }

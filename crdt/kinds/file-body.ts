@@ -76,6 +76,7 @@ const blob: Form<Hash> = oneLeaf<Hash>({
 export const bodyParts = {
   template: {
     title: 'template',
+    promotion: 'travels',
     about:
       'A Liquid template, rendered on each host with the variables `config`, `services` and `host`. At most 64 kB.',
     example: "'money = {{ config.shop.currency }}'",
@@ -85,6 +86,7 @@ export const bodyParts = {
   },
   content: {
     title: 'content',
+    promotion: 'travels',
     about:
       'The literal contents of the file. With `{ from: FILE }`, they can be any data up to 32 MB.',
     example: "'User-agent: *'",
@@ -98,6 +100,7 @@ export const bodyParts = {
   },
   blob: {
     title: 'content',
+    promotion: 'travels',
     inFile: 'content',
     about: 'Large or binary contents, referenced by hash.',
     form: blob,

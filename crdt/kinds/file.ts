@@ -56,6 +56,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     ...bodyParts,
     variants: {
       title: 'variants',
+      promotion: 'travels',
       about:
         "Alternative contents for hosts with specific metadata. The first matching variant is used, or else the file's default contents.",
       example: "[{ when: { dc: west }, content: 'west' }]",
@@ -65,6 +66,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     },
     onChange: {
       title: 'action on change',
+      promotion: 'travels',
       about:
         "How new contents reach the instances, one at a time. `restart`: the container is recreated. `reload`: the file is updated in the running container, which is then notified as set in the service's `reload`. `none`: the file is updated without notification.",
       example: 'reload',
@@ -74,6 +76,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     },
     mode: {
       title: 'mode',
+      promotion: 'travels',
       about: "The file's permissions.",
       example: '0600',
       form: mode,
@@ -82,6 +85,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     },
     owner: {
       title: 'owner',
+      promotion: 'travels',
       about:
         "The file's owner and optional group. Names other than root are resolved on the host and cannot be used for containers.",
       example: "'1000:1000'",
@@ -91,6 +95,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     },
     drift: {
       title: 'drift policy',
+      promotion: 'travels',
       about:
         'How manual changes to the file are handled. `restore`: they are reverted and reported. `keep`: they are kept until the file gets new contents, and containers may write to the file.',
       example: 'keep',
@@ -100,6 +105,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     },
     path: {
       title: 'path on hosts',
+      promotion: 'travels',
       about:
         'The path of the file on the hosts of `role`. If omitted, the file is only available in containers.',
       example: '/etc/motd.d/shop',
@@ -109,6 +115,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     },
     role: {
       title: 'role',
+      promotion: 'travels',
       about: 'The role whose hosts get the file at `path`.',
       example: 'web',
       form: nameOf('role'),

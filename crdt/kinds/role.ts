@@ -14,6 +14,7 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
   fields: {
     minHosts: {
       title: 'minimum number of hosts',
+      promotion: 'initial',
       about: 'The minimum number of hosts with this role. Plans warn if there are fewer.',
       example: '2',
       form: whole({ min: 0, max: minHostsMax }),
@@ -23,6 +24,7 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
     },
     isDedicated: {
       title: 'dedicated hosts',
+      promotion: 'initial',
       inFile: 'dedicated',
       about: 'Prevents hosts with this role from having any other role.',
       example: 'true',

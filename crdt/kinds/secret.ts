@@ -34,6 +34,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
   fields: {
     generate: {
       title: 'generated length',
+      promotion: 'travels',
       about:
         'If the secret has no value, `apply` generates one from this many random letters and digits. `trellis secret renew` generates another.',
       example: '32',
@@ -43,6 +44,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
     },
     isPerHost: {
       title: 'value per host',
+      promotion: 'travels',
       inFile: 'perHost',
       about: 'Generates a different value for each host.',
       example: 'false',
@@ -51,6 +53,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
     },
     isVolatile: {
       title: 'volatility',
+      promotion: 'travels',
       inFile: 'volatile',
       about:
         'Hosts keep the value only in memory, and must fetch it from the vault after a reboot. It can only be used in files that are mounted into containers.',
@@ -60,6 +63,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
     },
     isConfig: {
       title: 'use as a configuration value',
+      promotion: 'travels',
       inFile: 'config',
       about:
         'Templates may also use the secret as `{{config.NAME}}`. A value under `config` with `secret: true` is stored this way.',
@@ -74,6 +78,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
     },
     version: {
       title: 'value',
+      promotion: 'stays',
       inFile: null,
       about: 'Identifies the current value. Set by `trellis secret put`.',
       form: version,
@@ -81,6 +86,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
     },
     previous: {
       title: 'previous value',
+      promotion: 'stays',
       inFile: null,
       about: 'Identifies the value that `trellis secret rollback` restores.',
       form: version,
@@ -197,6 +203,7 @@ const mountsForm: Form<readonly SecretMount[]> = {
 
 export const secretsField: Field<readonly SecretMount[]> = {
   title: 'secrets',
+  promotion: 'travels',
   about:
     "Secrets to mount in the service's containers as read-only files, by default at /run/secrets/NAME.",
   example: '[db-password]',

@@ -45,6 +45,7 @@ import { givenForm, mountsForm, reloadForm } from './service-files.ts';
 import { updateForm } from './update.ts';
 import { windowForm } from './window.ts';
 import { secretsField } from './secret.ts';
+import { isHostAddress } from '../addresses/host-address.ts';
 
 /** A service as the user defined it. Omitted fields have their defaults. A complete `Service` is also a valid spec. */
 export interface ServiceSpec
@@ -279,6 +280,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
   fields: {
     role: {
       title: 'role',
+      promotion: 'travels',
       about: 'The role whose hosts run the service.',
       example: 'web',
       form: nameOf('role'),
@@ -287,6 +289,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     image: {
       title: 'image',
+      promotion: 'travels',
       about: 'The container image, from a registry or uploaded with `trellis image push`.',
       example: 'demo/site:1',
       form: image,
@@ -296,6 +299,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     command: {
       title: 'command',
+      promotion: 'travels',
       about:
         "Arguments for the image's entrypoint. Defaults to the image's command. Templates such as `{{services.db.host}}` are expanded.",
       example: '[httpd, -f]',
@@ -307,6 +311,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     count: {
       title: 'number of instances',
+      promotion: 'initial',
       about: 'The number of instances to run.',
       example: '{ perHost: 1 }',
       form: countForm,
@@ -315,6 +320,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     ports: {
       title: 'ports',
+      promotion: 'travels',
       about: 'The ports that the container listens on, and how they are published.',
       example: '[{ name: http, container: 80, host: 8080 }]',
       form: portsForm,
@@ -324,6 +330,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     publish: {
       title: 'port publishing',
+      promotion: (reach) => (isHostAddress(reach) ? 'local' : 'travels'),
       inFile: 'ports',
       about: 'The hosts on which each published port is open.',
       form: publishForm,
@@ -333,6 +340,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     env: {
       title: 'environment variables',
+      promotion: 'travels',
       about:
         'Environment variables for the container. Templates such as `{{services.db.host}}` are expanded.',
       example: '{ DB: "{{services.db.host}}" }',
@@ -344,6 +352,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     resources: {
       title: 'CPU and memory',
+      promotion: 'initial',
       about: 'CPU and memory limits, which are also reserved on the host.',
       example: '{ cpu: 0.5, memory: 128Mi }',
       form: group(resources, {
@@ -358,6 +367,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     health: {
       title: 'health check',
+      promotion: 'travels',
       about:
         "The health check for each instance. An unhealthy instance gets no site traffic, and no other traffic while a healthy instance exists. Defaults to the image's health check.",
       example: '{ http: /healthz, interval: 2s }',
@@ -367,6 +377,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     dependsOn: {
       title: 'dependencies',
+      promotion: 'travels',
       about: 'Services that are started before this one when they run on the same host.',
       example: '[db]',
       form: dependsOn,
@@ -375,6 +386,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     relocatable: {
       title: 'relocation policy',
+      promotion: 'travels',
       about:
         'When the service may move to another host. By default it moves when its host fails or is drained, and with `trellis plan spread` or `trellis plan make-room`. `careful`: the same, but a ready instance waits for its maintenance window. `yes`: it also moves automatically, to free capacity or balance load. `no`: it never moves, even if its host fails.',
       example: 'no',
@@ -383,6 +395,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     placement: {
       title: 'placement',
+      promotion: 'initial',
       about: "Which of the role's hosts are preferred.",
       example: '{ where: { dc: east } }',
       form: placementForm,
@@ -391,6 +404,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     isExclusive: {
       title: 'exclusivity',
+      promotion: 'travels',
       inFile: 'exclusive',
       about:
         'Uses a lease to ensure that at most one instance runs, even during a network partition.',
@@ -406,6 +420,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     follows: {
       title: 'storage',
+      promotion: 'travels',
       about:
         'The storage that the service uses. The service runs on the host where the storage is active.',
       example: 'data',
@@ -415,6 +430,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     lease: {
       title: 'lease settings',
+      promotion: 'travels',
       about:
         "The service's lease settings. Requires `exclusive: true`, or `follows` with exclusive storage.",
       example: '{ profile: wan }',
@@ -424,6 +440,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     ...settingFields,
     update: {
       title: 'update policy',
+      promotion: 'travels',
       about: 'How instances are replaced during a rollout.',
       example: '{ order: stop-first }',
       form: updateForm,
@@ -433,6 +450,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     window: {
       title: 'maintenance window',
+      promotion: 'initial',
       about:
         'The maintenance window for steps that cause downtime; other steps run at any time. Times are UTC unless a zone is given. Defaults to the window set with `trellis env set window`.',
       example: 'Sun 02:00-05:00 Europe/Berlin',
@@ -443,6 +461,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     run: {
       title: 'job schedule',
+      promotion: 'travels',
       about:
         'Makes the service a job, which runs on one host at a time. Use `once` to run it after each change, or a crontab schedule: minute, hour, day of month, month, day of week. By default the service runs continuously.',
       example: "'0 3 * * *'",
@@ -452,6 +471,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     timeZone: {
       title: 'schedule time zone',
+      promotion: 'travels',
       about: 'The time zone of the `run` schedule. Defaults to UTC.',
       example: 'Europe/Berlin',
       form: timeZoneForm,
@@ -461,6 +481,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     runSince: {
       title: 'next run',
+      promotion: 'stays',
       inFile: null,
       about:
         "The time of the last edit that changed the job's schedule or what it runs. Set automatically.",
@@ -471,6 +492,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     runAsked: {
       title: 'manual run',
+      promotion: 'stays',
       inFile: null,
       about: 'The time of the last manual run request. Set by `trellis job run`.',
       form: whole({ min: 0, max: secondsMax }),
@@ -480,6 +502,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     allow: {
       title: 'allowed networks',
+      promotion: 'initial',
       about:
         "The networks that may connect to the service's published ports, in addition to the cluster's hosts. By default, each port's `expose` setting decides.",
       example: '[192.0.2.0/24]',
@@ -490,6 +513,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     files: {
       title: 'files',
+      promotion: 'travels',
       about: "Configuration files from the `files` section to mount in the service's containers.",
       example: '[{ file: shop.ini, mount: /etc/shop.ini }]',
       form: mountsForm,
@@ -500,6 +524,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     secrets: secretsField,
     reload: {
       title: 'reload method',
+      promotion: 'travels',
       about:
         'How to notify the process when a file with `onChange: reload` changes: a signal, or a command to run in the container. Defaults to HUP.',
       example: '[nginx, -s, reload]',
@@ -511,6 +536,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     given: {
       title: 'configuration values and files',
+      promotion: 'stays',
       inFile: null,
       about: 'The values and files that the service uses. Set by the planner.',
       form: givenForm,
@@ -520,6 +546,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     onIsolation: {
       title: 'behavior when isolated',
+      promotion: 'travels',
       about:
         'Whether to keep or stop the service when its host has had no contact with any other host for 3 s.',
       example: 'stop',
@@ -530,6 +557,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     stopGraceMs: {
       title: 'stop grace period',
+      promotion: 'travels',
       inFile: 'stopGrace',
       about: 'How long to wait for the process to exit before killing it.',
       example: '30s',
@@ -540,6 +568,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     isEnabled: {
       title: 'stopped or started',
+      promotion: 'stays',
       inFile: null,
       about: 'Set by `trellis service stop` and `start`. A stopped service keeps its placements.',
       form: flag,
@@ -548,6 +577,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     },
     restarts: {
       title: 'restart',
+      promotion: 'stays',
       inFile: null,
       about: 'A counter that `trellis service restart` increments.',
       form: whole({ min: 0, max: Number.MAX_SAFE_INTEGER }),

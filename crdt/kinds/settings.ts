@@ -87,9 +87,9 @@ function unlessEmpty(map: object): object | undefined {
 
 export const settingFields = Object.fromEntries(
   settingNames.map((name): [string, Field] => {
-    const { title, about, example, level, change, isFreeText, privilege }: Setting =
+    const { title, about, example, level, change, isFreeText, privilege, promotion }: Setting =
       containerSettings[name];
-    const more = { privilege, ...(isFreeText && { isFreeText }) };
+    const more = { privilege, promotion, ...(isFreeText && { isFreeText }) };
     const form = settingForm(name);
     return [name, { title, about, example, level, change: change ?? 'restart', form, ...more }];
   }),

@@ -92,6 +92,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
   fields: {
     role: {
       title: 'role',
+      promotion: 'travels',
       about: 'The role whose hosts store the directory.',
       example: 'db',
       form: nameOf('role'),
@@ -100,6 +101,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     driver: {
       title: 'driver',
+      promotion: 'travels',
       about:
         "Whether the files are replicated. `local`: the files stay on one host, and so do the services that follow the storage. `sync`: the role's other hosts keep replicas, and the most recent one takes over on failure; requires `exclusive: true`.",
       example: 'sync',
@@ -109,6 +111,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     path: {
       title: 'path',
+      promotion: 'initial',
       about: 'The path of the directory on the hosts. Trellis creates it for new storage.',
       example: '/srv/shop',
       form: directory,
@@ -122,6 +125,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     isShared: {
       title: 'shared file system',
+      promotion: 'travels',
       inFile: 'shared',
       about:
         'Declares that all hosts see the same files at the path, as on a network file system. By default each host has its own directory.',
@@ -132,6 +136,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     isExclusive: {
       title: 'exclusivity',
+      promotion: 'travels',
       inFile: 'exclusive',
       about:
         'Uses a lease to keep the storage, and all services that follow it, active on one host at a time.',
@@ -142,6 +147,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     lease: {
       title: 'lease settings',
+      promotion: 'initial',
       about: "The storage's lease settings. Requires `exclusive: true`.",
       example: '{ profile: wan }',
       form: leaseForm,
@@ -149,6 +155,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     placement: {
       title: 'placement',
+      promotion: 'initial',
       about: "Which of the role's hosts are preferred. Requires `exclusive: true`.",
       example: '{ where: { dc: east } }',
       form: placementForm,
@@ -157,6 +164,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     replication: {
       title: 'replication method',
+      promotion: 'initial',
       about:
         "The replication method for new storage with `driver: sync`. `snapshots`: btrfs snapshots, if all of the role's hosts support them. `rsync`: a plain directory. Use `trellis storage convert` to change the method of existing storage. Defaults to `snapshots`.",
       example: 'rsync',
@@ -166,6 +174,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     intervalMs: {
       title: 'replication interval',
+      promotion: 'initial',
       inFile: 'interval',
       about:
         'How often changes are replicated. A longer interval makes writes faster, but a failover loses more of them. Defaults to 1s.',
@@ -176,6 +185,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     keepHourly: {
       title: 'number of hourly snapshots',
+      promotion: 'initial',
       about: 'The number of hourly snapshots that each host keeps. Defaults to 24.',
       example: '6',
       form: whole({ min: 0, max: 168 }),
@@ -184,6 +194,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     keepDaily: {
       title: 'number of daily snapshots',
+      promotion: 'initial',
       about: 'The number of daily snapshots that each host keeps. Defaults to 7.',
       example: '30',
       form: whole({ min: 0, max: 90 }),
@@ -192,6 +203,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     backup: {
       title: 'backup settings',
+      promotion: 'stays',
       about: 'Backs the storage up to a repository on a schedule.',
       example: '{ repository: offsite }',
       form: backupForm,
@@ -201,6 +213,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
     begin: {
       title: 'host with the initial files',
+      promotion: 'stays',
       inFile: null,
       about: 'The host whose files initialize the storage. Set by `trellis storage init`.',
       form: begin,

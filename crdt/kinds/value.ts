@@ -1,11 +1,13 @@
 /** Declares configuration values. A file declares them for all environments, and each environment can set its own. */
 import { scalarText, textMax } from '../file/field-reader.ts';
-import { filesLevel, type ConfigValue } from '../files/model.ts';
+import { filesLevel, type ConfigValue, effectiveValue } from '../files/model.ts';
 import { valueNameError } from '../files/names.ts';
 import type { Form, Kind, Named, ObjectSpec } from './field.ts';
 import { flag, isText, mark, oneLeaf } from './forms.ts';
 
-export interface ValueSpec extends ObjectSpec, Omit<ConfigValue, keyof Named | 'isSecret'> {
+export interface ValueSpec
+  extends ObjectSpec, Omit<ConfigValue, keyof Named | 'isSecret' | 'isPerEnvironment'> {
+  readonly isPerEnvironment?: boolean;
   readonly isSecret?: boolean;
 }
 
@@ -44,6 +46,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
   fields: {
     default: {
       title: 'default',
+      promotion: 'travels',
       about: 'The value to use in environments that do not set one.',
       example: 'EUR',
       form: text,
@@ -52,6 +55,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
     },
     isRequired: {
       title: 'required flag',
+      promotion: 'travels',
       inFile: 'required',
       about:
         'If `false`, a value without a default may stay unset and is treated as empty. By default, `apply` prompts for it.',
@@ -60,8 +64,20 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       change: 'nothing',
       privilege: 'none',
     },
+    isPerEnvironment: {
+      title: 'per-environment flag',
+      promotion: 'travels',
+      inFile: 'perEnvironment',
+      about: 'Requires every environment to set its own value, and forbids a default.',
+      example: 'true',
+      form: mark,
+      level: 7,
+      change: 'nothing',
+      privilege: 'none',
+    },
     description: {
       title: 'description',
+      promotion: 'travels',
       about: 'A description that is shown when prompting for the value.',
       example: 'sender address for order emails',
       form: text,
@@ -70,6 +86,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
     },
     isSecret: {
       title: 'secret flag',
+      promotion: 'travels',
       inFile: 'secret',
       about:
         'Makes the value a secret, which `trellis secret put` sets. Every host and every viewer can read other values.',
@@ -80,6 +97,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
     },
     own: {
       title: 'value',
+      promotion: 'stays',
       inFile: null,
       about: 'The value for this environment. Set by `trellis config set`.',
       form: text,
@@ -87,7 +105,14 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       privilege: 'none',
     },
   },
-  check: ({ isSecret }, { fields, path, errors }) => {
+  check: ({ isSecret, isPerEnvironment, ...value }, { fields, path, errors }) => {
+    const flagged = isPerEnvironment === true ? fields.get('perEnvironment')?.at : undefined;
+    if (flagged !== undefined && effectiveValue(value) !== undefined)
+      errors.add(
+        flagged,
+        `${path}.perEnvironment`,
+        `${path} has perEnvironment, so it cannot have a default or be optional`,
+      );
     const at = isSecret === true ? fields.get('default')?.at : undefined;
     if (at !== undefined)
       errors.add(

@@ -20,6 +20,7 @@ export interface Parsed {
     readonly isConfirmed: boolean;
     readonly isHelp: boolean;
     readonly socket: string | null;
+    readonly confirmedEnv?: string | undefined;
   };
 }
 
@@ -54,6 +55,7 @@ export function parseArgs(table: readonly Command[], argv: readonly string[]): P
     isConfirmed: scan.values.get('yes') === true,
     isHelp: scan.values.get('help') === true,
     socket: (scan.values.get('socket') as string | undefined) ?? null,
+    confirmedEnv: scan.values.get('confirm-env') as string | undefined,
   };
   const params: Record<string, unknown> = {};
   for (const flag of [...globalFlags, ...(command.flags ?? [])]) {

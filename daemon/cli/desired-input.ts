@@ -103,7 +103,7 @@ interface FileText {
   readonly isPipe: boolean;
 }
 
-async function readFileText(run: Run, found: string): Promise<FileText> {
+export async function readFileText(run: Run, found: string): Promise<FileText> {
   // Shell process substitution (`<(…)`) yields a pipe whose path differs on every run, so the path cannot identify the
   // file in later applies.
   const isPipe = found === '-' || /^\/(dev|proc\/(self|\d+))\/fd\/\d+$/.test(found);

@@ -78,6 +78,29 @@ export const maxFlag = {
   default: 50,
 } as const satisfies Flag;
 
+export const changeNamePattern = [
+  /^[A-Za-z0-9][\w./-]{0,79}$/,
+  'must be at most 80 letters, digits, dots, slashes, dashes or underscores',
+] as const;
+
+/** Flags of the commands whose edits can be promoted to another environment. */
+export const labelFlags = [
+  {
+    name: 'change',
+    kind: 'string',
+    value: 'NAME',
+    summary: 'Label the edit, so that it can be promoted separately',
+    pattern: changeNamePattern,
+  },
+  {
+    name: 'draft',
+    kind: 'string',
+    value: 'NAME',
+    summary: 'Add the edit to a draft instead of applying it',
+    pattern: changeNamePattern,
+  },
+] as const;
+
 /** Flags shared by commands that change the cluster's configuration. */
 export const editFlags = [dryRunFlag, ...waitFlags, expectedPlanParam] as const;
 

@@ -12,6 +12,7 @@ import type { Run } from './spec.ts';
 import { rejectReservedCommand } from './reserved-commands.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
+import { withChainWarnings } from './chain-warnings.ts';
 
 /**
  * Runs the CLI and returns the exit code: 0 success, 1 failure, 2 usage error, 3 rejected, 4 not found, 5 timeout, 130
@@ -80,7 +81,7 @@ async function dispatch(
     params,
     options,
     terminal,
-    client: connect(options.socket),
+    client: withChainWarnings(connect(options.socket), terminal, globals),
   };
   try {
     return command.handler === undefined

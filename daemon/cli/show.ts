@@ -47,6 +47,13 @@ export function show(run: Run, data: unknown, ownView = run.command.view): void 
     terminal.out(`${JSON.stringify(data ?? null)}\n`);
     return;
   }
+  const { draft } = run.params;
+  if (typeof draft === 'string' && run.params['dryRun'] !== true) {
+    terminal.out(
+      `added to draft ${draft}, and not applied; review it with \`trellis change show ${draft}\` and deploy it with \`trellis promote ${draft}\`\n`,
+    );
+    return;
+  }
   const flag = command.flags?.find(
     ({ name, param, view }) => view !== undefined && run.params[param ?? camelCase(name)] === true,
   );

@@ -198,6 +198,12 @@ export const globalFlags: readonly Flag[] = [
     summary: "Environment to use (default: this host's environment)",
   },
   {
+    name: 'confirm-env',
+    kind: 'string',
+    value: 'ENV',
+    summary: 'With --yes, confirm an edit that the previous environment has not tested',
+  },
+  {
     name: 'socket',
     kind: 'string',
     value: 'PATH',

@@ -44,6 +44,7 @@ import { changedChoices, secretNotes, secretOptions, secretsParam } from './proj
 import { readAllVariables } from '../../crdt/compose/env-text.ts';
 import type { SecretOptions } from '../../crdt/compose/secrets/project-secrets.ts';
 import type { DiffAnswer } from '../operations/desired/desired-answers.ts';
+import { environmentsLevel } from '../../crdt/environments.ts';
 
 /** The name of the role that is created and assigned to every host if no roles exist yet. */
 const firstRole = 'main';
@@ -121,6 +122,7 @@ export async function readProject(
       fileName: file.fileName,
       text: bound === null ? begun.text : pinToHost(begun.text, name, bound.host),
       ...secretsParam(made),
+      ...((info.level ?? 0) >= environmentsLevel && { localVariables: made.localVariables }),
       ...startParams(info, role, first),
     },
     images: { ...made.images, ...file },

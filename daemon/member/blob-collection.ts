@@ -24,7 +24,12 @@ export function collectBlobs(
   neededByPlugins: () => readonly string[],
 ): () => void {
   return every(clock, collectIntervalMs, () => {
-    const needed = new Set([...blobsToKeep(node, blobs), ...neededByPlugins()]);
+    const roots = neededByPlugins() as readonly Hash[];
+    const needed = new Set([
+      ...blobsToKeep(node, blobs),
+      ...roots,
+      ...referencedBlobs(blobs, roots),
+    ]);
     blobs
       .collect((hash) => needed.has(hash), graceMs)
       .then(

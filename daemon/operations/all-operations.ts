@@ -43,6 +43,7 @@ import { volumeOperations } from './images/volume.ts';
 import { daemonPlugins } from '../../plugins/generated/daemon.ts';
 import { approvalOperations } from './planning/approval-commands.ts';
 import { registryOperations } from './environments/registry.ts';
+import { withEditOptions } from './edit-options.ts';
 
 export interface OperationsDeps extends InviteDeps, OperatorDeps, DisplayDeps {
   readonly tools: HostTools;
@@ -88,5 +89,5 @@ export function allOperations(deps: OperationsDeps): readonly Operation[] {
     ...alertOperations,
     ...removeOperations,
     ...daemonPlugins.flatMap((plugin) => plugin.operations?.(deps.tools) ?? []),
-  ];
+  ].map(withEditOptions);
 }

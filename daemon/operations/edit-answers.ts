@@ -14,6 +14,8 @@ export interface EditAnswer {
   /** The hash that identifies the configuration change, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
+  /** With `draft`, the draft that the edit was added to. The response then has no other optional fields. */
+  readonly draft?: string;
   /** With `wait`, the names of the online members that have received the change. */
   readonly seenBy?: readonly string[];
   /** With `dryRun`, one line for each action that would be taken. */

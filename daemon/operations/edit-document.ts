@@ -6,16 +6,30 @@ import type { OperationContext } from './operation.ts';
 import { nodeOf, sessionOf, envDoc } from './member-access.ts';
 import { envMembers } from '../exclusive/members.ts';
 
+/** Ends a command whose edit was added to a draft, because there is nothing to plan or wait for. */
+export class DraftSaved extends Error {
+  readonly receipt: EditReceipt;
+
+  constructor(receipt: EditReceipt) {
+    super('the edit was added to a draft');
+    this.receipt = receipt;
+  }
+}
+
 /**
  * Writes a configuration change. A large change is split into parts (see `splitIntoParts`), and the returned `hash` is
  * that of the last part. Fails with the error from `NodeApi.edit`, or with CONFLICT if some parts were already written.
  */
 export async function editDocument(
   context: OperationContext,
-  edit: Edit,
+  wanted: Edit,
   doc?: DocName,
 ): Promise<EditReceipt> {
-  const pieces = splitIntoParts(edit.puts);
+  const editing =
+    doc === undefined || doc === envDoc(nodeOf(context)) ? context.editing : undefined;
+  const edit = editing?.review(wanted) ?? wanted;
+  const isWhole = edit.isAtomic === true && edit.puts.length <= atomicPutsMax;
+  const pieces = isWhole ? [edit.puts] : splitIntoParts(edit.puts);
   let done: EditReceipt = { hash: null, changed: 0 };
   for (const [index, puts] of pieces.entries()) {
     const part = pieces.length === 1 ? '' : ` (part ${index + 1} of ${pieces.length})`;
@@ -31,6 +45,7 @@ export async function editDocument(
   }
   const unheard = done.hash === null ? null : unreplicatedWarning(nodeOf(context));
   if (unheard !== null) context.progress(unheard);
+  if (editing?.draft !== undefined) throw new DraftSaved(done);
   return done;
 }
 
@@ -68,6 +83,7 @@ export const putsPerPiece = 1_000;
  * real object has this many.
  */
 const putsPerPieceMax = 2 * putsPerPiece;
+const atomicPutsMax = 10 * putsPerPiece;
 
 /**
  * Splits a large edit into parts, because creating or applying an edit blocks the daemon, both here and on every other

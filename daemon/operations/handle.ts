@@ -113,6 +113,20 @@ const envSchema = z
   .optional()
   .describe("Environment to use (default: this host's environment)");
 
+/** Every command that can change what runs accepts the answers to the error UNTESTED_CHANGE. */
+const overrideShape = {
+  overrideTicket: z
+    .string()
+    .max(300)
+    .optional()
+    .describe('The ticket from the last UNTESTED_CHANGE error'),
+  overrideEnv: z
+    .string()
+    .max(63)
+    .optional()
+    .describe("With the second ticket, the environment's name"),
+};
+
 function shapeOf({ positionals = [], flags = [], withoutEnv }: AnySpec, more: Shape = {}): Shape {
   const shape: Record<string, ZodType> = { ...(withoutEnv ? {} : { env: envSchema }), ...more };
   for (const one of [...positionals, ...flags]) {
@@ -121,7 +135,7 @@ function shapeOf({ positionals = [], flags = [], withoutEnv }: AnySpec, more: Sh
     const schema = more[name] ?? schemaOf(one);
     shape[name] = 'summary' in one ? schema.describe(one.summary) : schema;
   }
-  return shape;
+  return 'seenPlan' in shape || 'expect' in shape ? { ...shape, ...overrideShape } : shape;
 }
 
 function schemaOf(arg: Flag | Positional): ZodType {

@@ -10,7 +10,7 @@ import type { EditAnswer } from './edit-answers.ts';
 import type { LeaseWorld } from './leases/lease-view.ts';
 import type { OperationContext } from './operation.ts';
 import type { EditOptions } from './planning/planning.ts';
-import type { LeafPut } from '../../crdt/document/leaves.ts';
+import type { LeafPut, Edit } from '../../crdt/document/leaves.ts';
 import type { NamedCheck } from '../health/doctor/check-result.ts';
 import type { Control, InitRequest } from './cluster/lifecycle.ts';
 import type { HostNote } from './hosts/host-answers.ts';
@@ -68,6 +68,8 @@ export interface OperationHooks {
     readonly secrets?: readonly { readonly name: string; readonly isChanged: boolean }[];
     write(): Promise<unknown>;
   } | null>;
+  /** Extends or replaces a command's edit of the environment before it is written, or throws to reject it. */
+  beforeEdit?(context: OperationContext, edit: Edit): Edit;
   /** Rejects to stop `apply` before it writes anything. */
   validate?(context: OperationContext, after: PlanInputs, fileName: string): Promise<void>;
   /** Waits until the plugin's objects in an applied file are working. */
@@ -103,6 +105,8 @@ export interface ApplyValues {
   readonly set?: Readonly<Record<string, string>> | undefined;
   /** The values of secrets in base64, by name. */
   readonly secrets?: Readonly<Record<string, string>> | undefined;
+  /** The variables of each Compose service whose values came from outside its file. */
+  readonly localVariables?: Readonly<Record<string, readonly string[]>> | undefined;
   readonly dryRun: boolean;
 }
 

@@ -11,6 +11,7 @@ import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import type { Display } from '../trust/displays.ts';
 import type { PlanRows } from './wire.ts';
+import type { Edit } from '../../crdt/document/leaves.ts';
 
 export interface Call {
   readonly group: string;
@@ -74,6 +75,18 @@ export interface StreamIo {
   readonly input: AsyncIterable<unknown>;
 }
 
+/** How the caller wants a command's edit to be recorded; see `edit-options.ts`. */
+export interface Editing {
+  /** The operation, as '<group>/<command>'. */
+  readonly call: string;
+  readonly change?: string | undefined;
+  readonly draft?: string | undefined;
+  readonly overrideTicket?: string | undefined;
+  readonly overrideEnv?: string | undefined;
+  /** Lets plugins reject or extend an edit of the environment. */
+  review(edit: Edit): Edit;
+}
+
 export interface OperationContext {
   /** The node of the environment that the call is for, or null until this host has created or joined a cluster. */
   readonly node: NodeApi | null;
@@ -85,6 +98,7 @@ export interface OperationContext {
   at(env: string): OperationContext;
   /** Whether the caller is logged in and has the permission in the environment. */
   may(right: 'viewer' | 'operator' | 'admin', env: string): boolean;
+  readonly editing?: Editing;
   readonly clock: Clock;
   readonly log: Log;
   /** Aborted when the caller disconnects or the daemon stops. */

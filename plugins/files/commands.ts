@@ -6,6 +6,7 @@ import {
   reads,
   waitTimeLimitMs,
   rolloutFlags,
+  labelFlags,
 } from '../../daemon/cli/flags.ts';
 import { edited } from '../../daemon/cli/views/edits.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
@@ -85,7 +86,7 @@ export default section('desired state', {
     summary: 'Remove a configuration file that was created with `trellis file put`',
     ...changes,
     positionals: [fileName],
-    flags: editFlags,
+    flags: [...editFlags, ...labelFlags],
     examples: ['trellis file rm nginx.conf'],
     answer: typed<EditAnswer>(),
     view: edited,
@@ -120,6 +121,7 @@ export default section('desired state', {
         only: 'api',
       },
       ...rolloutFlags,
+      ...labelFlags,
     ],
     examples: [
       'trellis file put nginx.conf ./nginx.conf --wait',

@@ -11,6 +11,7 @@ import accounts from '../accounts/commands.ts';
 import backups from '../backups/commands.ts';
 import clusterBackup from '../cluster-backup/commands.ts';
 import upgrade from '../upgrade/commands.ts';
+import promotion from '../promotion/commands.ts';
 
 export const pluginCommands = [
   names,
@@ -25,4 +26,5 @@ export const pluginCommands = [
   backups,
   clusterBackup,
   upgrade,
+  promotion,
 ] as const;

@@ -11,6 +11,7 @@ import accounts from '../accounts/daemon.ts';
 import backups from '../backups/daemon.ts';
 import clusterBackup from '../cluster-backup/daemon.ts';
 import upgrade from '../upgrade/daemon.ts';
+import promotion from '../promotion/daemon.ts';
 
 export const daemonPlugins = [
   names,
@@ -25,4 +26,5 @@ export const daemonPlugins = [
   backups,
   clusterBackup,
   upgrade,
+  promotion,
 ] as const;

@@ -10,6 +10,7 @@ import accounts from '../accounts/hooks.ts';
 import backups from '../backups/hooks.ts';
 import clusterBackup from '../cluster-backup/hooks.ts';
 import upgrade from '../upgrade/hooks.ts';
+import promotion from '../promotion/hooks.ts';
 
 export const operationHooks = [
   sites,
@@ -23,4 +24,5 @@ export const operationHooks = [
   backups,
   clusterBackup,
   upgrade,
+  promotion,
 ] as const;

@@ -7,6 +7,7 @@ import accounts from '../accounts/schema.ts';
 import backups from '../backups/schema.ts';
 import clusterBackup from '../cluster-backup/schema.ts';
 import upgrade from '../upgrade/schema.ts';
+import promotion from '../promotion/schema.ts';
 
 export const pluginSchemas = [
   sites,
@@ -17,4 +18,5 @@ export const pluginSchemas = [
   backups,
   clusterBackup,
   upgrade,
+  promotion,
 ] as const;

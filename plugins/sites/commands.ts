@@ -10,6 +10,7 @@ import {
   timeoutFlag,
   waitFlag,
   waitTimeLimitMs,
+  labelFlags,
 } from '../../daemon/cli/flags.ts';
 import type { Command } from '../../daemon/cli/spec.ts';
 import { edited } from '../../daemon/cli/views/edits.ts';
@@ -190,7 +191,7 @@ export default section('sites', {
       'flags are changed. You can set the same fields in a file: see `trellis help file sites`.',
     ...changes,
     positionals: [{ ...site, isOptional: true }],
-    flags: addFlags,
+    flags: [...addFlags, ...labelFlags],
     examples: [
       'trellis site add --domain shop.example.com --image demo/shop:3',
       'trellis site add example.com/api --service api --tls off',
@@ -236,7 +237,7 @@ export default section('sites', {
       "The site's certificate is kept until it expires. Run `trellis history undo` to restore the site, or `trellis service rm` to remove its service.",
     ...changes,
     positionals: [site],
-    flags: editFlags,
+    flags: [...editFlags, ...labelFlags],
     examples: ['trellis site rm shop.example.com'],
     answer: typed<EditAnswer>(),
     view: edited,

@@ -7,8 +7,8 @@ import { bundlesInUse } from './status.ts';
 
 export default definePlugin({
   operations: upgradeOperations,
+  neededBlobs: bundlesInUse,
   host: (context) => ({
-    neededBlobs: () => bundlesInUse(context.member.node),
     plugin: {
       name: upgradeTopic,
       start: (own) => {

@@ -34,6 +34,7 @@ export const fullOnly: readonly string[] = [
   'test/property/file-templates.test.ts',
   'test/property/plan/apply.test.ts',
   'test/property/plan/capacity.test.ts',
+  'test/property/promotion.test.ts',
   'test/property/template-cost.test.ts',
   'test/sim/failover.test.ts',
   'test/sim/lease/scenarios/schedules.test.ts',

@@ -1,5 +1,6 @@
 /** Types that describe a container setting: its documentation, value type and validation. */
 import type { Privilege } from '../../privileges/privilege.ts';
+import type { Promotion } from '../../kinds/field.ts';
 
 /** The value types of settings. `pairs` is a map of strings, and `lists` is a map of string lists. */
 export interface SettingValues {
@@ -15,6 +16,7 @@ export interface SettingValues {
 export interface Setting {
   /** A short name for the setting, used to explain why a container is replaced, as in 'changed: entrypoint'. */
   readonly title: string;
+  readonly promotion: Promotion;
   /** One or two sentences for the file format reference. */
   readonly about: string;
   /** An example value, as one line of YAML. */

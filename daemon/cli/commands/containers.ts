@@ -19,7 +19,15 @@ import type {
   OutputText,
 } from '../../operations/wire.ts';
 import { command, section, typed } from '../command.ts';
-import { dryRunFlag, editFlags, reads, mutation, confirmDryRun, followFlag } from '../flags.ts';
+import {
+  dryRunFlag,
+  editFlags,
+  reads,
+  mutation,
+  confirmDryRun,
+  followFlag,
+  labelFlags,
+} from '../flags.ts';
 import { imageLs, imagePush, volumeLs } from '../views/services.ts';
 import { anyServiceArg, onlyHostFlag, projectFlag } from './services.ts';
 
@@ -254,7 +262,7 @@ export const containerCommands = section('services', {
     ...mutation('operator'),
     timeLimitMs: transferTimeLimitMs,
     positionals: [imageArg],
-    flags: editFlags,
+    flags: [...editFlags, ...labelFlags],
     examples: ['trellis image push demo/site:7.1'],
     answer: typed<ImageRow & EditAnswer>(),
     view: imagePush,

@@ -14,6 +14,7 @@ import {
   changes,
   nowFlag,
   maxFlag,
+  labelFlags,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import {
@@ -207,6 +208,7 @@ export const desiredCommands = section('desired state', {
       watchFlag,
       timeoutFlag,
       expectedPlanParam,
+      ...labelFlags,
     ],
     examples: [
       'trellis apply -f site.yaml',

@@ -11,6 +11,7 @@ import {
   mutation,
   changes,
   confirmDryRun,
+  labelFlags,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import { edited } from '../views/edits.ts';
@@ -326,6 +327,7 @@ export const hostCommands = section('hosts', {
         isOptional: true,
       },
       ...editFlags,
+      ...labelFlags,
     ],
     examples: ['trellis role create web --min-hosts 2'],
     answer: typed<EditAnswer>(),
@@ -335,7 +337,7 @@ export const hostCommands = section('hosts', {
     summary: 'Delete a role that no service uses',
     ...changes,
     positionals: [roleArg],
-    flags: editFlags,
+    flags: [...editFlags, ...labelFlags],
     examples: ['trellis role delete web --yes'],
     answer: typed<EditAnswer>(),
     view: edited,

@@ -22,6 +22,7 @@ import {
   changes,
   confirmDryRun,
   nowFlag,
+  labelFlags,
 } from '../flags.ts';
 import { edited } from '../views/edits.ts';
 import {
@@ -171,7 +172,7 @@ export const serviceCommands = section('services', {
       'Use this for services such as those created by `trellis site add --image`. If a file defines the service, delete it from the file and run `trellis apply --prune`.',
     ...changes,
     positionals: [serviceArg],
-    flags: editFlags,
+    flags: [...editFlags, ...labelFlags],
     examples: ['trellis service rm shop'],
     answer: typed<EditAnswer>(),
     view: edited,
@@ -215,6 +216,7 @@ export const serviceCommands = section('services', {
       nowFlag,
       { ...dryRunFlag, view: applyReport },
       ...waitForServicesFlags,
+      ...labelFlags,
     ],
     examples: [
       'trellis service update site --image demo/site:7.2 --wait',

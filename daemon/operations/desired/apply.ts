@@ -58,6 +58,10 @@ const fileShape = {
   text: textParam,
   fileName: z.string().min(1).max(200).default('file'),
   sent: sentParam,
+  localVariables: z
+    .record(nameSchema, z.array(z.string().max(256)).max(512))
+    .optional()
+    .describe('The variables of each service that are not promoted to other environments.'),
   secrets: z
     .record(z.string().max(200), z.base64())
     .optional()

@@ -43,7 +43,7 @@ import { usersIn } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { changesOf, foreignFields, namesOf, applyNotes } from './apply-notes.ts';
 import type { ApplyResult } from '../../../crdt/file/apply-result.ts';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import type { LeafPut, Edit } from '../../../crdt/document/leaves.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { rememberedNumbers } from '../../exclusive/storage-facts.ts';
@@ -77,12 +77,39 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   if (!given.dryRun) sessionOf(context, 'apply');
   const file = await parse(context, node, given);
   const was = await parseOriginalText(context, node, given);
+  return await applyParsed(context, given, { file, was });
+}
+
+interface ParsedFile {
+  readonly file: DesiredFile;
+  readonly was: DesiredFile | undefined;
+  /** Set if `extraPuts` has the images, so that none is taken from this host's engine or from a registry. */
+  readonly hasImages?: true;
+  /** Runs after all validation, and returns the edit to write. */
+  readonly beforeWrite?: (edit: Edit) => Promise<Edit>;
+}
+
+const noImages: ImagesOfFile = {
+  here: [],
+  due: [],
+  far: [],
+  unseen: [],
+  platforms: new Map(),
+  isLookedFor: false,
+};
+
+export async function applyParsed(
+  context: OperationContext,
+  given: ApplyParams,
+  { file, was, hasImages, beforeWrite }: ParsedFile,
+): Promise<ApplyAnswer> {
+  const node = nodeOf(context);
   const before = node.envView();
   const { params, write, report } = await prepare(context, file, given);
   const compared = compare(context, params, file, was);
   const { result } = compared;
   await yieldToEventLoop();
-  const found = await imagesOf(context, node, file, given);
+  const found = hasImages ? noImages : await imagesOf(context, node, file, given);
   const images = given.noPush ? [] : found.here;
   const views = appliedTo(node, file, result);
   const first = await planInitialization(context, node, views, given.beginOn);
@@ -108,15 +135,16 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   const brought = given.noPush
     ? { images: [], puts: [], file }
     : await importImages(context, { file, found, edit: wanted });
-  const carried = await withImagePorts(context, brought.puts, file.services);
+  const carried = await withImagePorts(context, brought.puts, hasImages ? [] : file.services);
   // Fetching images can take a long time. If the desired state changed in the meantime, compare the file again.
   const isSame = brought.file === file && node.envView() === before;
   const { result: fresh } = isSame ? compared : compare(context, params, brought.file, was);
   const puts = [...withInitialHosts(node, fresh.edit.puts, first), ...carried];
   if (!given.noPlan) reportWarnings(context, filterPlan(proposal.answer));
   const next = given.noPlan ? null : proposal.inputs;
+  const edit = (await beforeWrite?.({ ...fresh.edit, puts })) ?? { ...fresh.edit, puts };
   await write();
-  const { hash, changed } = await editAndRemoveImages(context, { ...fresh.edit, puts }, next);
+  const { hash, changed } = await editAndRemoveImages(context, edit, next);
   const done: ApplyAnswer = {
     ...answer,
     hash,

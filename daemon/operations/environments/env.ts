@@ -24,7 +24,7 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { envMembers } from '../../exclusive/members.ts';
-import { approvalSetting } from '../planning/approval-commands.ts';
+import { approvalSetting } from '../planning/approval-setting.ts';
 import { parseWindowSetting } from './window-setting.ts';
 
 const coreKeys = ['voters', 'frozen', 'auto-apply', 'level', 'window'] as const;

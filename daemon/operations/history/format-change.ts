@@ -121,6 +121,7 @@ const fileFieldNames: Readonly<
   isRequired: ['required'],
   isSecret: ['secret'],
   isVolatile: ['volatile'],
+  isPerEnvironment: ['perEnvironment'],
   isPerHost: ['perHost'],
   isConfig: ['config'],
   hasCluster: ['cluster'],

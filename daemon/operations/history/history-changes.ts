@@ -78,12 +78,13 @@ export function isVisibleChange({
 }
 
 /**
- * Whether a field is internal bookkeeping: the name index, port numbers, addresses, or the marker of a resolved
- * conflict or of an approval.
+ * Whether a field is internal bookkeeping: the name index, port numbers, addresses, the record of a promotion, or
+ * the marker of a resolved conflict or of an approval.
  */
 export function isInternal(field: Field): boolean {
   const { object, pointer } = field;
-  const isOwn = object === 'settings' && /^\/(numbers|addresses|exposed|approvals)\//.test(pointer);
+  const isOwn =
+    object === 'settings' && /^\/(numbers|addresses|exposed|approvals|changes)\//.test(pointer);
   return object === 'names' || isOwn || isPick(field);
 }
 
@@ -113,7 +114,7 @@ const hidden = '(hidden)';
 /** Matches metadata fields, whose names are chosen by users. */
 const metadata = /^\/(hosts\/[^/]+\/meta|placement\/where)\//;
 const setting =
-  /^\/((hosts|images|exposed|numbers|addresses|acks|seenBy)\/.*|reboots\/(release|window)|approval|autoApply|voters|frozen|needs|window)$/s;
+  /^\/((hosts|images|exposed|numbers|addresses|acks|seenBy)\/.*|reboots\/(release|window)|approval|approvesChanges|direct|autoApply|voters|frozen|needs|window)$/s;
 
 /**
  * Whether the history hides a value. Every viewer of this host can read the history, so like the audit log it hides

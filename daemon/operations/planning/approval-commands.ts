@@ -1,7 +1,4 @@
-/** `trellis plan approve`, `trellis plan withdraw` and `trellis env set approval`. */
-import { approvalPointer } from '../../../crdt/approval.ts';
-import { decidedOf, isSameDecision } from '../../../crdt/decided.ts';
-import { count } from '../../../crdt/listed.ts';
+/** `trellis plan approve` and `trellis plan withdraw`. */
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { approvalCommands as commands } from '../../cli/commands/approval.ts';
 import { ClusterError } from '../../errors.ts';
@@ -15,59 +12,14 @@ import { isInternal, valueChange } from '../history/history-changes.ts';
 import { revertible } from '../history/revertible.ts';
 import { subjectsOf } from '../history/subjects.ts';
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
-import type { EnvSetting } from '../operation-hooks.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import {
-  isApprovalOn,
-  needsApproval,
-  pendingOf,
-  requestApproval,
-  writeMark,
-  type Pending,
-} from './approval.ts';
-import { commitApproved, editAndPlan, isPlanStale, propose } from './planning.ts';
+import { needsApproval, pendingOf, requestApproval, writeMark, type Pending } from './approval.ts';
+import { commitApproved, propose } from './planning.ts';
 
 export const approvalOperations: readonly Operation[] = [
   handle(commands['plan approve'], approve),
   handle(commands['plan withdraw'], withdraw),
 ];
-
-export const approvalSetting: EnvSetting = {
-  set: (context, options, words) => {
-    const node = nodeOf(context, options);
-    const value = words.join(' ');
-    if (value !== 'plans' && value !== 'off') {
-      const reason = `approval must be plans or off, not ${JSON.stringify(value)}`;
-      throw new ClusterError('INVALID', { reason });
-    }
-    const isNew = !isApprovalOn(node) && node.envView().approval === undefined;
-    if (value === 'plans' && isNew) assertMayTurnOn(node);
-    const message = `environment ${node.env}: approval ${value}`;
-    const leaf = value === 'off' ? null : value;
-    const puts = [{ object: 'settings', pointer: approvalPointer, value: leaf } as const];
-    return editAndPlan(context, { ...options, changesPlan: true }, { message, puts });
-  },
-  show: ({ approval }) => approval,
-};
-
-function assertMayTurnOn(node: NodeApi): void {
-  const { operators } = node.approvals();
-  if (operators.length < 2)
-    throw new ClusterError('CONFLICT', {
-      reason: `approval takes two operators who may change environment ${node.env}, but it has ${count(operators.length, 'such operator')}`,
-      todo: 'add one with `trellis operator add NAME`, and have them run `trellis operator enter`',
-    });
-  const active = node.committedPlan()?.inputs;
-  const isApplied =
-    active === undefined
-      ? !isPlanStale(node)
-      : isSameDecision(decidedOf(active), decidedOf(node.planInputs()));
-  if (isApplied) return;
-  throw new ClusterError('CONFLICT', {
-    reason: 'approval cannot be turned on while saved changes have not been applied',
-    todo: 'review them with `trellis plan`, and apply or undo them first',
-  });
-}
 
 /** Returns the pending changes. Throws unless they are exactly those that `id` stands for. */
 function pendingWithId(node: NodeApi, inputs: PlanInputs, id: string): Pending {

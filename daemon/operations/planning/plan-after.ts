@@ -3,7 +3,7 @@ import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafReader, LeafValue } from '../../../crdt/document/leaves.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { buildEnvView } from '../../../crdt/view.ts';
+import { changedView } from '../../../crdt/view.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { envDoc } from '../member-access.ts';
 import { objectKinds, objectsOf } from '../../../crdt/kinds/kinds.ts';
@@ -14,7 +14,11 @@ export function viewAfter(node: NodeApi, puts: readonly LeafPut[]): EnvView {
   if (puts.length === 0) return before;
   const known = views.get(puts);
   if (known?.before === before) return known.after;
-  const after = buildEnvView(node.env, overlay(node.reader(envDoc(node)), before, puts));
+  const after = changedView(
+    before,
+    overlay(node.reader(envDoc(node)), before, puts),
+    new Set(puts.map(({ object }) => object)),
+  );
   views.set(puts, { before, after });
   return after;
 }

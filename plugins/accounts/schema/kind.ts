@@ -67,6 +67,7 @@ export const accountKind: Kind<Account, AccountSpec, 'accounts'> = {
   fields: {
     role: {
       title: 'hosts',
+      promotion: 'stays',
       about: 'Limits the account to the hosts with this role. Defaults to all hosts.',
       example: 'web',
       form: nameOf('role'),
@@ -76,6 +77,7 @@ export const accountKind: Kind<Account, AccountSpec, 'accounts'> = {
     },
     hasSudo: {
       title: 'sudo',
+      promotion: 'stays',
       inFile: 'sudo',
       about: 'Lets the user run any command as root, without a password.',
       example: 'true',
@@ -87,6 +89,7 @@ export const accountKind: Kind<Account, AccountSpec, 'accounts'> = {
     },
     keys: {
       title: 'keys',
+      promotion: 'stays',
       about:
         'The public keys that can log in. A key may start with `authorized_keys` options, such as `from="192.0.2.0/24"`.',
       example:

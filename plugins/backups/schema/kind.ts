@@ -55,6 +55,7 @@ export const repositoryKind: Kind<Repository, RepositorySpec, 'repositories'> = 
   fields: {
     url: {
       title: 'location',
+      promotion: 'stays',
       about:
         'The location: `s3:https://HOST/BUCKET/PATH`, `sftp:USER@HOST:/PATH`, `sftp://USER@HOST:PORT//PATH` or an absolute directory.',
       example: 'sftp:backup@backup.example.com:/srv/restic',
@@ -65,6 +66,7 @@ export const repositoryKind: Kind<Repository, RepositorySpec, 'repositories'> = 
     },
     passwordSecret: {
       title: 'password',
+      promotion: 'stays',
       about: 'The secret with the password that encrypts the repository.',
       example: 'backup-password',
       form: secretName,
@@ -74,6 +76,7 @@ export const repositoryKind: Kind<Repository, RepositorySpec, 'repositories'> = 
     },
     credentialsSecret: {
       title: 'credentials',
+      promotion: 'stays',
       about:
         'The secret with the credentials: `AWS_ACCESS_KEY_ID=…` and `AWS_SECRET_ACCESS_KEY=…` lines for S3, or a private key for SFTP.',
       example: 'backup-key',
@@ -83,6 +86,7 @@ export const repositoryKind: Kind<Repository, RepositorySpec, 'repositories'> = 
     },
     hostKey: {
       title: 'host key',
+      promotion: 'stays',
       about:
         'The public key of the SFTP server. By default, each host trusts the first key that it sees.',
       example: 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8g',
@@ -92,6 +96,7 @@ export const repositoryKind: Kind<Repository, RepositorySpec, 'repositories'> = 
     },
     hasCluster: {
       title: 'cluster backup',
+      promotion: 'stays',
       inFile: 'cluster',
       about: 'Also stores the daily backup of the configuration, operators and secrets there.',
       example: 'true',

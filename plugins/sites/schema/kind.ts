@@ -116,6 +116,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
   fields: {
     service: {
       title: 'service',
+      promotion: 'travels',
       about: "The service that handles the site's traffic.",
       example: 'site',
       form: nameOf('service'),
@@ -125,6 +126,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     port: {
       title: 'port',
+      promotion: 'travels',
       about:
         "The service port to route to. Defaults to the service's only TCP port, or else the one named `http`.",
       example: 'http',
@@ -134,6 +136,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     lb: {
       title: 'balancers',
+      promotion: 'initial',
       about:
         "The role whose hosts serve the site as load balancers. Defaults to `lb` if any host has that role, or else the service's role.",
       example: 'edge',
@@ -143,6 +146,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     tls: {
       title: 'certificate',
+      promotion: 'stays',
       about:
         "The source of the site's certificate: `acme` to obtain and renew it automatically, `off` for plain HTTP, or the name of a certificate uploaded with `trellis cert put`. Defaults to the setting of other sites on the domain, or else `acme`.",
       example: "'off'",
@@ -152,6 +156,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     aliases: {
       title: 'aliases',
+      promotion: 'stays',
       about: 'Additional domains that redirect to this site.',
       example: '[www.example.com]',
       form: listForm({ words: 'a domain', countMax: aliasesMax, read: readAlias }),
@@ -160,6 +165,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     allow: {
       title: 'allowed networks',
+      promotion: 'stays',
       about:
         'The networks that may access the site. Other clients get status 403, or no connection on a TCP site. By default everyone is allowed.',
       example: '[10.0.0.0/8]',
@@ -169,6 +175,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     isSticky: {
       title: 'sticky sessions',
+      promotion: 'travels',
       inFile: 'sticky',
       about:
         "Routes each client to the same host, using a cookie or, on a TCP site, the client's address. The instance within that host is still chosen at random.",
@@ -179,6 +186,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     timeoutMs: {
       title: 'timeout',
+      promotion: 'travels',
       inFile: 'timeout',
       about:
         'How long the service may be idle during a request. Defaults to 60s. WebSocket and TCP connections may be idle for a day, or for this timeout if it is longer.',
@@ -189,6 +197,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     protocol: {
       title: 'backend protocol',
+      promotion: 'travels',
       about:
         'The protocol between the load balancer and the service. `h2c` (or `grpc`): HTTP/2 without TLS. `https` (or `grpcs`): HTTP/1.1 or HTTP/2 over TLS, without verifying the certificate. Defaults to `http`.',
       example: 'h2c',
@@ -199,6 +208,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     basicAuth: {
       title: 'users and passwords',
+      promotion: 'stays',
       about:
         'The users who may log in with HTTP basic authentication, each with a bcrypt or SHA-crypt hash from `trellis site hash-password`. By default no password is required.',
       example: "['ann:$2a$06$Zk0uQ1lS8wq3nV5tY7xB2eJ4hR6mC9pD1fG3kL5oN7sT9vX0zA2cW']",
@@ -210,6 +220,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     isPrefixStripped: {
       title: 'path prefix stripping',
+      promotion: 'travels',
       inFile: 'stripPrefix',
       about:
         "Strips the site's path from each request, so that the service behind `example.com/tool` sees `/tool/a` as `/a`.",
@@ -221,6 +232,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     include: {
       title: 'custom haproxy configuration',
+      promotion: 'travels',
       about: "Custom configuration lines for the site's haproxy backend.",
       example: "'http-response set-header X-Frame-Options DENY'",
       form: include,

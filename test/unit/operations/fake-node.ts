@@ -445,6 +445,10 @@ export class FakeNode implements NodeApi {
     this.changed();
   }
 
+  signAsHost(): never {
+    throw new Error('this node has no key');
+  }
+
   damages(): ReturnType<NodeApi['damages']> {
     return [];
   }

@@ -1,0 +1,79 @@
+/** Runs `promote` and `change revert`: shows a dry run, asks its questions, and asks for confirmation. */
+import type { Params } from '../../../daemon/cli/client.ts';
+import { askForConfirmation } from '../../../daemon/cli/confirm.ts';
+import { readFileText } from '../../../daemon/cli/desired-input.ts';
+import { plainData, plainText } from '../../../daemon/cli/plain-text.ts';
+import { callOperation, show } from '../../../daemon/cli/show.ts';
+import type { Run } from '../../../daemon/cli/spec.ts';
+import { makeStyle } from '../../../daemon/cli/terminal.ts';
+import type { PromoteAnswer, Question } from '../answers.ts';
+import { refusal } from '../refusal.ts';
+import { outcomeLine, previewLines } from './views.ts';
+
+export async function run(run: Run): Promise<number> {
+  const { file, ...given } = run.params;
+  const { text, fileName } = typeof file === 'string' ? await readFileText(run, file) : {};
+  let params: Params = text === undefined ? given : { ...given, text, fileName };
+  const call = (more: Params): Promise<PromoteAnswer> =>
+    callOperation(run, { ...params, ...more }) as Promise<PromoteAnswer>;
+  if (run.options.isConfirmed || params['dryRun'] === true) {
+    const answer = await call({});
+    show(run, answer);
+    return answer.questions.length === 0 ? 0 : 1;
+  }
+  let preview = await call({ dryRun: true });
+  while (preview.questions.length > 0) {
+    const { to, questions } = preview;
+    if (
+      !run.terminal.isInTty ||
+      run.options.isJson ||
+      questions.some(({ kind }) => kind === 'blocker')
+    )
+      throw refusal(to, questions);
+    for (const question of questions) {
+      const answered = await ask(run, question, params);
+      if (answered === null) throw refusal(to, questions);
+      params = answered;
+    }
+    preview = await call({ dryRun: true });
+  }
+  const lines = previewLines(plainData(preview) as PromoteAnswer, {
+    style: makeStyle(false),
+    params,
+  });
+  if (preview.changes.length === 0 && preview.plan === null)
+    show(run, await call({ expect: preview.digest }));
+  else {
+    await askForConfirmation(run, lines);
+    show(run, await call({ expect: preview.digest }), outcomeLine);
+  }
+  return 0;
+}
+
+/** Adds the operator's answer to the parameters. Returns null if the answer is empty or not one of the choices. */
+async function ask(
+  { terminal }: Run,
+  { kind, subject, text }: Question,
+  params: Params,
+): Promise<Params | null> {
+  if (kind === 'conflict' || kind === 'absent') {
+    terminal.note(plainText(text));
+    const take = kind === 'conflict' ? '[t]ake the change, ' : '';
+    const typed = await terminal.ask(
+      `${take}[k]eep it as it is this time, or let it [s]tay permanently? `,
+    );
+    const word = typed.trim().toLowerCase();
+    const choice = [...(take === '' ? [] : ['take']), 'keep', 'stay'].find(
+      (one) => word !== '' && one.startsWith(word),
+    );
+    if (choice === undefined) return null;
+    return { ...params, [choice]: [...((params[choice] ?? []) as readonly string[]), subject] };
+  }
+  const prompt = `${plainText(text)}: `;
+  const value =
+    kind === 'secret' ? await terminal.askSecret(prompt) : (await terminal.ask(prompt)).trim();
+  const flag = kind === 'site' ? 'site' : 'set';
+  return value === ''
+    ? null
+    : { ...params, [flag]: { ...(params[flag] as object), [subject]: value } };
+}

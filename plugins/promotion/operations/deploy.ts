@@ -1,0 +1,180 @@
+/** Merges changes into an environment and deploys the result like `apply`. `promote` and `change revert` both end here. */
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { listed } from '../../../crdt/listed.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import { parse } from '../../../daemon/operations/desired/compare-file.ts';
+import { applyParsed } from '../../../daemon/operations/desired/run-apply.ts';
+import { tryDocument } from '../../../daemon/operations/edit-document.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { withImagePorts } from '../../../daemon/operations/images/image-config.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import type { PromoteAnswer, Question } from '../answers.ts';
+import type commands from '../commands.ts';
+import { digestOf } from '../model/change.ts';
+import { fieldRows, rowsMax } from '../model/display.ts';
+import { snapshotOf, type Fields } from '../model/fields.ts';
+import { ledgerOf } from '../model/ledger.ts';
+import { merge, type Merged } from '../model/merge.ts';
+import { isCovered, ownerOf, travels } from '../model/paths.ts';
+import { settingPut, type Offer } from '../model/records.ts';
+import { refusal } from '../refusal.ts';
+import type { Source } from '../sources.ts';
+import { MergedFile } from './merged-file.ts';
+import { fetchBlobs, obstacleQuestion } from './questions.ts';
+
+export type MergeParams = Omit<ParamsOf<(typeof commands)['change revert']>, 'name'>;
+
+export interface Deployment {
+  readonly source: Source;
+  readonly offers: readonly Offer[];
+  /** The fields to merge, with the names that the target uses. */
+  readonly steps: readonly Fields[];
+  dependencyOf(this: void, path: string): string | undefined;
+  /** Returns the records to write together with the fields, and what else the operator must know or answer. */
+  review(merged: Merged): {
+    readonly puts: readonly LeafPut[];
+    readonly questions?: readonly Question[];
+    readonly warnings?: readonly string[];
+    /** Runs after all validation, right before the write. Returns the message for the history. */
+    start(): Promise<string>;
+  };
+}
+
+export async function deploy(
+  context: OperationContext,
+  given: MergeParams,
+  deployment: Deployment,
+): Promise<PromoteAnswer> {
+  const { source, offers, steps, dependencyOf } = deployment;
+  const node = nodeOf(context);
+  const view = node.envView();
+  const isViewer = context.isViewer === true;
+  const choices = choicesOf(given, ledgerOf(view).stays, steps);
+  const merged = merge({ target: snapshotOf(view), steps, dependencyOf, ...choices });
+  const objects = new MergedFile(view, merged.writes, given.set, objectIds(context, node));
+  const { rows, set, secrets } = objects.values();
+  const review = deployment.review(merged);
+  const questions = [
+    ...(review.questions ?? []),
+    ...merged.obstacles.map((obstacle) => obstacleQuestion(obstacle, node.env, isViewer)),
+    ...objects.questions,
+  ];
+  questions.push(
+    ...(await fetchBlobs(source, merged.writes, given.dryRun || questions.length > 0)),
+  );
+  const changes = offers.map(({ change }) => change.name);
+  const answer: PromoteAnswer = {
+    from: source.name,
+    to: node.env,
+    changes,
+    authors: [...new Set(offers.flatMap(({ authors }) => authors))].toSorted(),
+    ...fieldRows(merged.writes, isViewer),
+    stays: [...merged.kept, ...staying(context, source, objects.owners, merged.writes)].slice(
+      0,
+      rowsMax,
+    ),
+    values: isViewer ? rows.map(({ name, state }) => ({ name, state })) : rows,
+    questions,
+    warnings: review.warnings ?? [],
+    digest: digestOf([...merged.writes]),
+    plan: null,
+    hash: null,
+    dryRun: given.dryRun,
+  };
+  if (questions.length > 0 && given.dryRun) return answer;
+  if (questions.length > 0) throw refusal(node.env, questions);
+  if ((given.expect ?? answer.digest) !== answer.digest)
+    throw new ClusterError('STALE', {
+      what: 'the fields to promote',
+      since: 'they were shown',
+      look: '--dry-run',
+      override: 'the same command again',
+    });
+  const [text, fileName] = [objects.text(), `the result of ${listed(changes)} in ${node.env}`];
+  await parse(context, node, { text, fileName, set });
+  const images = objects.puts.filter(({ pointer }) => pointer.startsWith('/images/'));
+  const extraPuts = [
+    ...objects.puts,
+    ...(await withImagePorts(context, images)),
+    ...choices.puts,
+    ...review.puts,
+  ];
+  const options = {
+    prune: false,
+    overwrite: false,
+    noPlan: false,
+    noPush: true,
+    pull: false,
+    now: false,
+  };
+  const { plan, hash } = await applyParsed(
+    context,
+    { ...given, ...options, text, fileName, set, secrets, extraPuts },
+    {
+      ...objects.files(fileName),
+      hasImages: true,
+      beforeWrite: async (edit) => {
+        tryDocument(context, edit);
+        return { ...edit, isAtomic: true, message: await review.start() };
+      },
+    },
+  );
+  return { ...answer, plan, hash };
+}
+
+/** Combines the operator's choices with those that the environment remembers. `--take` ends an earlier `--stay`. */
+function choicesOf(
+  { take, keep, stay }: MergeParams,
+  stays: ReadonlySet<string>,
+  steps: readonly Fields[],
+): { take: ReadonlySet<string>; keep: ReadonlySet<string>; puts: readonly LeafPut[] } {
+  for (const path of [...take, ...keep, ...stay]) {
+    const prefixes = new Set([path]);
+    if (take.includes(path) && [...keep, ...stay].includes(path))
+      throw new ClusterError('INVALID', { reason: `${path} cannot be both taken and kept` });
+    if (
+      !stays.has(path) &&
+      !steps.some((step) => step.keys().some((one) => isCovered(one, prefixes)))
+    )
+      throw new ClusterError('NOT_FOUND', {
+        kind: 'changed field',
+        name: path,
+        list: 'trellis promote --dry-run',
+      });
+  }
+  const ended = new Set(take).intersection(stays);
+  return {
+    take: new Set(take),
+    keep: new Set([...stays.difference(ended), ...keep, ...stay]),
+    puts: [
+      ...stay.map((path) => settingPut(true, 'stays', path)),
+      ...[...ended].map((path) => settingPut(null, 'stays', path)),
+    ],
+  };
+}
+
+/** Lists the fields of the promoted objects that differ from the source because they are never promoted. */
+function staying(
+  context: OperationContext,
+  source: Source,
+  owners: ReadonlySet<string>,
+  writes: Fields,
+): readonly string[] {
+  if (source.context === undefined) return [];
+  const [here, there] = [
+    snapshotOf(nodeOf(context).envView()),
+    snapshotOf(nodeOf(source.context).envView()),
+  ];
+  const paths = [...here.keys(), ...there.keys()].filter(
+    (path) =>
+      owners.has(ownerOf(path)) &&
+      !travels(path) &&
+      !writes.has(path) &&
+      !path.endsWith('/source') &&
+      !equalLeaves(here.get(path) ?? null, there.get(path) ?? null),
+  );
+  return [...new Set(paths.map((path) => path.split('/', 3).join('/')))];
+}

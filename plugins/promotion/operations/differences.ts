@@ -1,0 +1,95 @@
+/** Compares two environments, for `env diff` and for the notice about hotfixes. */
+import { compareText } from '../../../crdt/codec.ts';
+import type { LeafValue } from '../../../crdt/document/leaves.ts';
+import { equalLeaves, pointerOf } from '../../../crdt/document/pointer.ts';
+import { memoized } from '../../../crdt/memoized.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import type { DifferenceRow } from '../answers.ts';
+import { fieldRow } from '../model/display.ts';
+import {
+  localVariables,
+  renamed,
+  renamedPath,
+  snapshotOf,
+  type Snapshot,
+} from '../model/fields.ts';
+import { baselineOf, hasChange, ledgerOf, siteNames, waitingOf } from '../model/ledger.ts';
+import { imagePrefix, isCovered, objectPath, ownerOf, travels } from '../model/paths.ts';
+
+/** Returns the values that an environment sets itself. */
+function ownValues(view: EnvView): Snapshot {
+  const values = new Map<string, LeafValue>();
+  for (const { name, own } of view.values.values())
+    if (own !== undefined) values.set(`${objectPath('value', name)}/own`, own);
+  for (const { name, env } of view.services.values())
+    for (const variable of localVariables(view, name))
+      if (Object.hasOwn(env, variable))
+        values.set(objectPath('service', name) + pointerOf('env', variable), env[variable]!);
+  return values;
+}
+
+/** Maps the fields that only `view` has changed, by the names that `other` uses, to the reason why `other` lacks them. */
+function causesIn(view: EnvView, other: EnvView): ReadonlyMap<string, string> {
+  const causes = new Map<string, string>();
+  const ledger = ledgerOf(other);
+  for (const { change } of ledgerOf(view).active) {
+    const state = ledger.entries.has(change.id) ? 'was reverted' : 'is pending';
+    for (const path of renamed(change.fields, ledger.sites).keys()) {
+      if (hasChange(ledger, change.id)) causes.delete(path);
+      else causes.set(path, `${change.name} ${state} in ${other.env}`);
+    }
+  }
+  for (const path of renamed(waitingOf(view), siteNames(view, other)).keys())
+    causes.set(path, `not published from ${view.env}`);
+  return causes;
+}
+
+export function differences(
+  first: EnvView,
+  second: EnvView,
+  isViewer: boolean,
+): readonly DifferenceRow[] {
+  const [forth, back] = [siteNames(first, second), siteNames(second, first)];
+  const own = [ownValues(first), ownValues(second)] as const;
+  const a = new Map(
+    [...snapshotOf(first), ...own[0]].map(([path, value]) => [renamedPath(path, forth), value]),
+  );
+  const b = new Map([...snapshotOf(second), ...own[1]]);
+  const causes = [causesIn(first, second), causesIn(second, first)] as const;
+  const stays = ledgerOf(first).stays.union(ledgerOf(second).stays);
+  return [...new Set([...a.keys(), ...b.keys()])]
+    .flatMap((path) => {
+      const owner = ownerOf(path);
+      const values = [a.get(path) ?? null, b.get(path) ?? null] as const;
+      const isListed =
+        (a.has(owner) && b.has(owner)) || (path === owner && !path.startsWith(imagePrefix));
+      if (!isListed || equalLeaves(...values) || path === `${owner}/source`) return [];
+      const found = [
+        causes[0].get(path) ?? [],
+        causes[1].get(renamedPath(path, back)) ?? [],
+      ].flat();
+      let cause = found.join('; ') || 'changes were promoted in a different order';
+      if (isCovered(path, stays)) cause = 'kept with --stay';
+      if (!travels(path) || own.every((one) => one.has(path))) cause = 'set in each environment';
+      return { ...fieldRow(path, values, isViewer), cause };
+    })
+    .toSorted((x, y) => compareText(x.path, y.path));
+}
+
+/** Lists the fields of shared objects that were changed in an environment and that the previous one lacks. */
+export const hotfixesOf = memoized((view: EnvView) =>
+  memoized((previous: EnvView): readonly string[] => {
+    const [here, there, back] = [snapshotOf(view), snapshotOf(previous), siteNames(previous, view)];
+    return [...causesIn(view, previous).keys()].filter((path) => {
+      const own = renamedPath(path, back);
+      const isShared =
+        there.has(ownerOf(path)) && here.has(ownerOf(own)) && baselineOf(view).has(ownerOf(own));
+      return (
+        isShared &&
+        travels(path) &&
+        !isCovered(path, ledgerOf(previous).stays) &&
+        !equalLeaves(here.get(own) ?? null, there.get(path) ?? null)
+      );
+    });
+  }),
+);

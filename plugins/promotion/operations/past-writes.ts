@@ -1,0 +1,57 @@
+/** Reads an environment's history as writes to the paths that changes use. */
+import type { LeafValue } from '../../../crdt/document/leaves.ts';
+import { segmentsOf } from '../../../crdt/document/pointer.ts';
+import { objectKinds } from '../../../crdt/kinds/kinds.ts';
+import type { NodeApi, PastEdit } from '../../../daemon/node-api.ts';
+import { envDoc } from '../../../daemon/operations/member-access.ts';
+import type { Fields } from '../model/fields.ts';
+import { imagePrefix, objectPath, ownerOf } from '../model/paths.ts';
+
+/** How many of the newest edits are searched for authors and for earlier values. */
+const searchedMax = 500;
+
+export function recentEdits(node: NodeApi): readonly PastEdit[] {
+  return node.past
+    .edits()
+    .filter(({ doc }) => doc === envDoc(node))
+    .slice(0, searchedMax);
+}
+
+export function writesOf(node: NodeApi, edit: PastEdit): ReadonlyMap<string, LeafValue> {
+  const reader = node.reader(edit.doc);
+  const writes = new Map<string, LeafValue>();
+  for (const { object, pointer, value } of node.past.writes(edit)) {
+    if (object === 'settings' && pointer.startsWith('/images/'))
+      writes.set(imagePrefix + segmentsOf(pointer)[1], value);
+    const stored = reader.leaf(object, '/kind');
+    const kind = objectKinds.find((one) => one === stored);
+    if (kind === undefined) continue;
+    const owner = objectPath(kind, String(reader.leaf(object, '/name')));
+    if (pointer === '/deleted') writes.set(owner, value === true ? null : true);
+    else if (pointer === '/kind') writes.set(owner, value === null ? null : true);
+    else writes.set(owner + pointer, value);
+  }
+  return writes;
+}
+
+/** Returns the operators who last wrote these fields. */
+export function authorsOf(node: NodeApi, fields: Fields): readonly string[] {
+  const open = Map.groupBy(fields.keys(), ownerOf);
+  const authors = new Set<string>();
+  for (const edit of recentEdits(node)) {
+    if (open.size === 0) break;
+    for (const path of writesOf(node, edit).keys()) {
+      const owner = ownerOf(path);
+      const paths = open.get(owner) ?? [];
+      if (!paths.includes(path)) continue;
+      authors.add(node.past.operatorOf(edit));
+      if (path === owner || paths.length === 1) open.delete(owner);
+      else
+        open.set(
+          owner,
+          paths.filter((one) => one !== path),
+        );
+    }
+  }
+  return [...authors].toSorted();
+}

@@ -1,0 +1,274 @@
+/** `trellis promote`: chooses the changes, publishes what is still waiting, and records both with the merged fields. */
+import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
+import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { firstOf, listed } from '../../../crdt/listed.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import type { PromoteAnswer, Question } from '../answers.ts';
+import type commands from '../commands.ts';
+import { compose, imagePathOf, renamed, snapshotOf, where, type Fields } from '../model/fields.ts';
+import { hasChange, ledgerOf, openEditsOf, waitingOf } from '../model/ledger.ts';
+import type { Merged } from '../model/merge.ts';
+import { imagePrefix, isCovered, ownerOf } from '../model/paths.ts';
+import { entryPut, settingPut, type Offer } from '../model/records.ts';
+import { confirmUntested, untestedIn } from '../rules/untested.ts';
+import { fileSource, localSource, openSource, type Source } from '../sources.ts';
+import { deploy, type Deployment } from './deploy.ts';
+import { newOffer, promotersOf, publish } from './publish.ts';
+import { blocker, sitePairs, siteQuestions, supportQuestions } from './questions.ts';
+import { resume } from './resume.ts';
+import { select, waitingIn } from './select.ts';
+
+type Given = ParamsOf<(typeof commands)['promote']>;
+
+interface Chosen {
+  readonly source: Source;
+  readonly offers: readonly Offer[];
+  readonly warnings: readonly string[];
+  /** More writes for the target. */
+  readonly puts?: readonly LeafPut[];
+  /** Publishes the last of the changes, if it consists of fields that were waiting. */
+  readonly publish?: () => Promise<void>;
+}
+
+export async function promote(
+  context: OperationContext,
+  tools: HostTools,
+  given: Given,
+): Promise<PromoteAnswer> {
+  const node = memberOf(context, given);
+  sessionOf(context, 'promote');
+  const chosen = await choose(context, tools, given);
+  const { source, offers } = chosen;
+  if (offers.length === 0) return await resume(context, given, source.name, chosen.warnings);
+  const names = listed(offers.map(({ change }) => change.name));
+  const forbidden = permissionQuestions(context, offers);
+  if (forbidden[0] !== undefined && !given.dryRun) {
+    await chosen.publish?.();
+    const reason = `${forbidden[0].text}, so ${names} ${offers.length === 1 ? 'is' : 'are'} pending`;
+    throw new ClusterError('CONFLICT', { reason, todo: forbidden[0].todo });
+  }
+  const view = node.envView();
+  const pairs = sitePairs(given.site);
+  const sites = new Map([...ledgerOf(view).sites, ...pairs]);
+  const { steps, dependencyOf } = stepsOf(view, chosen, sites);
+  const review = (merged: Merged): ReturnType<Deployment['review']> => {
+    const untested =
+      source.isPreviousLink === true ? new Map() : untestedIn(node, merged.writes, sites);
+    const warnings = [...chosen.warnings, ...forbidden.map(({ text, todo }) => `${text}; ${todo}`)];
+    if (untested.size > 0)
+      warnings.push(`not tested in the previous environment: ${firstOf([...untested.keys()])}`);
+    const known = source.name === node.env ? merged.writes.keys() : sites.values();
+    return {
+      puts: [
+        ...[...pairs].map(([from, to]) => settingPut(to, 'sites', from)),
+        ...(chosen.puts ?? []),
+        ...entryPuts(view, offers, { steps, sites, merged }),
+      ],
+      questions: [
+        ...supportQuestions(view, offers),
+        ...siteQuestions(view, merged.writes, new Set(known)),
+      ],
+      warnings: [...warnings, ...rebuiltImages(source, merged.writes)],
+      start: async () => {
+        const override = confirmUntested(context, untested);
+        await chosen.publish?.();
+        return `promote ${names} from ${source.name}${override}`;
+      },
+    };
+  };
+  return await deploy(context, given, { source, offers, steps, dependencyOf, review });
+}
+
+async function choose(context: OperationContext, tools: HostTools, given: Given): Promise<Chosen> {
+  const node = nodeOf(context);
+  const { what, from, text } = given;
+  if (text !== undefined) {
+    if (what.length > 0 || from !== undefined)
+      throw new ClusterError('USAGE', {
+        reason: 'a file is promoted as a whole, without --from or names',
+        command: 'promote',
+      });
+    const source = fileSource(context, text, given.fileName);
+    const offers = source.offers.filter(
+      ({ change }) => !hasChange(ledgerOf(node.envView()), change.id),
+    );
+    return { source, offers, warnings: [] };
+  }
+  const drafts = [...openEditsOf(node.envView())].filter(
+    ([name, [edit]]) => edit!.isDraft && what.includes(name),
+  );
+  if (from !== undefined || what.length === 0 || drafts.length < new Set(what).size)
+    return chooseFrom(context, await openSource(context, tools, from), what);
+  const offers = drafts.map(([name, edits]) =>
+    newOffer(context, compose(edits.map(({ fields }) => fields)), {
+      name,
+      authors: edits.map(({ author }) => author),
+    }),
+  );
+  const puts = drafts.flatMap(([, edits]) =>
+    edits.map(({ key }) => settingPut(null, 'edits', key)),
+  );
+  return { source: localSource(context, node.env, offers), offers, warnings: [], puts };
+}
+
+function chooseFrom(context: OperationContext, source: Source, what: readonly string[]): Chosen {
+  const ledger = ledgerOf(nodeOf(context).envView());
+  const there = source.context;
+  const node = nodeOf(there ?? context);
+  const selection = select(node, source.offers, what);
+  const all: Fields = there === undefined ? new Map() : waitingOf(node.envView());
+  const waiting = there === undefined || what.length === 0 ? all : waitingIn(node, selection);
+  const mayPublish = there !== undefined && context.may('operator', source.name);
+  const fresh = mayPublish && waiting.size > 0 ? [newOffer(there, waiting)] : [];
+  const lacking = source.offers.filter(({ change }) => !hasChange(ledger, change.id));
+  const matching = lacking.filter(
+    ({ change }) =>
+      what.length === 0 || change.fields.keys().some((path) => isCovered(path, selection.paths)),
+  );
+  // A change that was reverted here comes back only by name, or together with a later change of one of its objects.
+  const news = [...matching.filter(({ change }) => !ledger.entries.has(change.id)), ...fresh];
+  const owners = new Set(news.flatMap(({ change }) => [...change.fields.keys()].map(ownerOf)));
+  const wanted = matching.filter(
+    (offer) =>
+      news.includes(offer) || offer.change.fields.keys().some((path) => owners.has(ownerOf(path))),
+  );
+  const ids = new Set([
+    ...selection.ids,
+    ...wanted.flatMap(({ change }) => [change.id, ...change.includes]),
+  ]);
+  const published = lacking.filter(({ change }) => ids.has(change.id));
+  const warnings = published
+    .filter(({ change }) => ledger.entries.has(change.id))
+    .map(({ change }) => `${change.name} was reverted here, and is deployed again`);
+  if (waiting.size > 0 && !mayPublish)
+    warnings.push(
+      `${source.name} has unpublished fields, which only one of its operators can publish`,
+    );
+  const isPartial =
+    published.length < lacking.length || (fresh.length > 0 && waiting.size < all.size);
+  if (isPartial && published.length + fresh.length > 0)
+    warnings.push(
+      `${source.name} has other changes too, so this combination may not have run anywhere`,
+    );
+  const [offer] = fresh;
+  return {
+    source,
+    offers: [...published, ...fresh],
+    warnings,
+    ...(there && offer && { publish: () => publish(there, offer) }),
+  };
+}
+
+function permissionQuestions(
+  context: OperationContext,
+  offers: readonly Offer[],
+): readonly Question[] {
+  const node = nodeOf(context);
+  const { operator } = sessionOf(context, 'promote');
+  const authors = offers.flatMap((offer) => offer.authors);
+  const isAuthor = node.envView().approvesChanges === true && authors.includes(operator);
+  if (context.may('operator', node.env) && !isAuthor) return [];
+  const text = isAuthor
+    ? `${operator} is an author, and ${node.env} requires another operator`
+    : `${operator} may not change ${node.env}`;
+  const names = offers.map(({ change }) => change.name).join(' ');
+  const who = firstOf(promotersOf(node, authors)) || 'an operator who is not an author';
+  return [
+    blocker(
+      operator,
+      text,
+      `${who} can finish with \`trellis promote ${names} --env ${node.env}\``,
+    ),
+  ];
+}
+
+/** Leaves out the fields that a later change has already brought, and finds the earlier changes that were left out. */
+function stepsOf(
+  view: EnvView,
+  { source, offers }: Chosen,
+  sites: ReadonlyMap<string, string>,
+): Pick<Deployment, 'steps' | 'dependencyOf'> {
+  const all = [...new Set([...source.offers, ...offers])].map((offer) => ({
+    name: offer.change.name,
+    fields: renamed(offer.change.fields, sites),
+    isChosen: offers.includes(offer),
+    isHere: hasChange(ledgerOf(view), offer.change.id),
+  }));
+  const steps = all.flatMap(({ fields, isChosen }, index) => {
+    if (!isChosen) return [];
+    const later = all.slice(index + 1).filter(({ isHere }) => isHere);
+    return where(fields, (path) => !later.some((one) => one.fields.has(path)));
+  });
+  const dependencyOf = (path: string): string | undefined => {
+    const prefixes = new Set([path]);
+    const first = all.findIndex(
+      ({ isChosen, fields }) =>
+        isChosen && (fields.has(path) || fields.keys().some((one) => isCovered(one, prefixes))),
+    );
+    const writer = all.slice(0, first).findLast(({ fields }) => fields.has(path));
+    return writer?.isHere === false ? writer.name : undefined;
+  };
+  return { steps, dependencyOf };
+}
+
+/** Records each change with the values that it replaces here, so that `change revert` restores exactly those. */
+function entryPuts(
+  view: EnvView,
+  offers: readonly Offer[],
+  {
+    steps,
+    sites,
+    merged,
+  }: { steps: readonly Fields[]; sites: ReadonlyMap<string, string>; merged: Merged },
+): readonly LeafPut[] {
+  const values = new Map(snapshotOf(view));
+  const skipped = new Set(merged.kept);
+  return offers.map((offer, index) => {
+    const step = steps[index]!;
+    const before = new Map<string, LeafValue>();
+    const kept: string[] = [];
+    for (const [path, [from]] of merged.writes)
+      if (step.get(ownerOf(path))?.[1] === null && !step.has(path)) before.set(path, from);
+    for (const [path, [from, to]] of renamed(offer.change.fields, sites)) {
+      const own = values.get(path) ?? null;
+      const image = imagePathOf(path, own);
+      if (!step.has(path) || isCovered(path, skipped)) {
+        kept.push(path);
+        continue;
+      }
+      if (!equalLeaves(own, from)) before.set(path, own);
+      if (image !== null && !step.has(image) && values.has(image))
+        before.set(image, values.get(image)!);
+      values.set(path, to);
+    }
+    const { change, origin, authors, publishedMs } = offer;
+    const seq = ledgerOf(view).nextSeq + index;
+    return entryPut({
+      change,
+      origin,
+      authors,
+      publishedMs,
+      seq,
+      action: 'promoted',
+      before: Object.fromEntries(before),
+      kept,
+    });
+  });
+}
+
+function rebuiltImages({ context, name }: Source, writes: Fields): readonly string[] {
+  const there = context && snapshotOf(nodeOf(context).envView());
+  return [...writes]
+    .filter(
+      ([path, [, to]]) => path.startsWith(imagePrefix) && !equalLeaves(there?.get(path) ?? to, to),
+    )
+    .map(
+      ([path]) =>
+        `${path.slice(imagePrefix.length)} has since been rebuilt in ${name}; the published image is deployed`,
+    );
+}

@@ -1,0 +1,125 @@
+/** Finds and words the questions that must be answered before a promotion writes anything. */
+import { tableOf } from '../../../crdt/kinds/kinds.ts';
+import { firstLevel } from '../../../crdt/levels.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
+import type { Question } from '../answers.ts';
+import { formatValue } from '../cli/views.ts';
+import { fieldRow } from '../model/display.ts';
+import { blobsIn, snapshotOf, type Fields } from '../model/fields.ts';
+import type { Obstacle } from '../model/merge.ts';
+import { imagePrefix, objectPath, placeOf, promotionOf } from '../model/paths.ts';
+import type { Offer } from '../model/records.ts';
+import { promotionLevel } from '../schema.ts';
+import type { Source } from '../sources.ts';
+
+export function blocker(subject: string, text: string, todo: string): Question {
+  return { kind: 'blocker', subject, text, todo };
+}
+
+export function obstacleQuestion(obstacle: Obstacle, env: string, isViewer: boolean): Question {
+  const subject = obstacle.path;
+  const todo = `add --take, --keep or --stay ${subject}`;
+  switch (obstacle.kind) {
+    case 'dependency':
+      return blocker(
+        subject,
+        `${subject} builds on ${obstacle.change}, which ${env} lacks`,
+        `add ${obstacle.change} to the command`,
+      );
+    case 'absent':
+      return {
+        kind: 'absent',
+        subject,
+        text: `the change edits ${subject}, which ${env} does not have`,
+        todo: `create it there, or add --keep or --stay ${subject}`,
+      };
+    case 'changed-before-removal':
+      return {
+        kind: 'conflict',
+        subject,
+        text: `the change removes ${subject}, which was also edited in ${env}`,
+        todo,
+      };
+    case 'conflict': {
+      const { from, to } = fieldRow(subject, obstacle.values, isViewer);
+      const text = `${subject} is ${formatValue(from)} in ${env}, and the change would overwrite it with ${formatValue(to)}`;
+      return { kind: 'conflict', subject, text, todo };
+    }
+  }
+}
+
+/** Reports what the target's release or feature level cannot store. */
+export function supportQuestions(
+  { env, needs = firstLevel }: EnvView,
+  offers: readonly Offer[],
+): readonly Question[] {
+  const unknown = offers.flatMap(({ change }) =>
+    [...change.fields]
+      .filter(
+        ([path, [, to]]) =>
+          promotionOf(path) === 'stays' ||
+          (path.startsWith(imagePrefix) && blobsIn(new Map([[path, [null, to]]])).size === 0),
+      )
+      .map(([path]) =>
+        blocker(
+          path,
+          `${change.name} has ${path}, which this release cannot promote`,
+          'correct the change, or upgrade this cluster',
+        ),
+      ),
+  );
+  if (needs >= promotionLevel) return unknown;
+  const todo = `upgrade its hosts and run \`trellis env set level ${promotionLevel}\``;
+  return [blocker(env, `${env} is at feature level ${needs}`, todo), ...unknown];
+}
+
+/** Parses `--site FROM=TO` into pairs of paths. */
+export function sitePairs(given: Readonly<Record<string, string>>): ReadonlyMap<string, string> {
+  const pathOf = (text: string): string => {
+    const read = tableOf('site').readName!(text);
+    if ('fault' in read)
+      throw new ClusterError('INVALID', { reason: `--site ${text}: the name ${read.fault}` });
+    return objectPath('site', read.name);
+  };
+  return new Map(Object.entries(given).map(([from, to]) => [pathOf(from), pathOf(to)]));
+}
+
+/** Asks for the domain of each new site. `known` has the paths that an operator has chosen. */
+export function siteQuestions(
+  view: EnvView,
+  writes: Fields,
+  known: ReadonlySet<string>,
+): readonly Question[] {
+  return [...writes.keys()].flatMap((path): Question[] => {
+    const place = placeOf(path);
+    if (
+      place?.kind !== 'site' ||
+      place.pointer !== '' ||
+      known.has(path) ||
+      snapshotOf(view).has(path)
+    )
+      return [];
+    const text = `${view.env} has no domain for site ${place.name}`;
+    return [{ kind: 'site', subject: place.name, text, todo: `add --site ${place.name}=DOMAIN` }];
+  });
+}
+
+/** Brings the images and files to this host, and reports those that are not available. */
+export async function fetchBlobs(
+  source: Source,
+  writes: Fields,
+  isDryRun: boolean,
+): Promise<readonly Question[]> {
+  const questions: Question[] = [];
+  for (const [blob, path] of blobsIn(writes)) {
+    try {
+      await source.fetch(blob, isDryRun);
+    } catch (error) {
+      if (asClusterError(error).code !== 'BLOB_UNAVAILABLE') throw error;
+      const todo = 'bring a host that has it back online, or upload it to this cluster';
+      questions.push(blocker(path, `no reachable host has the content of ${path}`, todo));
+    }
+  }
+  return questions;
+}

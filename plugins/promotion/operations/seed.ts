@@ -1,0 +1,88 @@
+/** Copies an environment's definitions to a new one, for `env create --before`. */
+import { applyEdits } from '../../../crdt/file/apply-file.ts';
+import { count, firstOf } from '../../../crdt/listed.ts';
+import { withImagePorts } from '../../../daemon/operations/images/image-config.ts';
+import { envDoc, nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
+import { difference, isLocal, snapshotOf, where } from '../model/fields.ts';
+import { ledgerOf } from '../model/ledger.ts';
+import { merge } from '../model/merge.ts';
+import { ownerOf } from '../model/paths.ts';
+import { entryPut } from '../model/records.ts';
+import { MergedFile } from './merged-file.ts';
+import { newOffer, publish } from './publish.ts';
+
+/** Missing values do not stop the copy, because the new environment has no hosts yet. Returns notes for the operator. */
+export async function seedEnvironment(
+  context: OperationContext,
+  from: string,
+): Promise<readonly string[]> {
+  const [node, there] = [nodeOf(context), context.at(from)];
+  const [view, original] = [node.envView(), nodeOf(there).envView()];
+  const snapshot = snapshotOf(original);
+  // A project cannot start without its own variables, nor a site without its own domain.
+  const unitOf = (path: string): string => {
+    const source = String(snapshot.get(`${ownerOf(path)}/source`));
+    return original.storage.has(source) ? `project ${source}` : ownerOf(path);
+  };
+  const left = new Set(
+    [...snapshot].flatMap(([path, value]) =>
+      isLocal(value) ? unitOf(path) : path.startsWith('sites/') ? ownerOf(path) : [],
+    ),
+  );
+  const isCopied = (path: string): boolean => !left.has(unitOf(path)) && !left.has(ownerOf(path));
+  const steps = [where(difference(new Map(), snapshot), isCopied)];
+  const { writes } = merge({
+    target: snapshotOf(view),
+    steps,
+    take: new Set(),
+    keep: new Set(),
+    dependencyOf: () => undefined,
+  });
+  const notes =
+    left.size === 0
+      ? []
+      : [
+          `not copied, because they need their own domain or variables: ${firstOf([...left], 10)}; apply them with --env ${node.env}`,
+        ];
+  if (writes.size === 0) return notes;
+  const newId = objectIds(context, node);
+  const objects = new MergedFile(view, writes, {}, newId);
+  const files = objects.files(from);
+  const current = { view, reader: node.reader(envDoc(node)) };
+  const { edit } = applyEdits({
+    ...files,
+    source: from,
+    current,
+    lastApplied: null,
+    options: { prune: false, overwrite: false },
+    newId,
+  });
+  const offer = newOffer(there, writes, { authors: [sessionOf(context, 'env create').operator] });
+  await publish(there, offer);
+  const images = objects.puts.filter(({ pointer }) => pointer.startsWith('/images/'));
+  const entry = entryPut({ ...offer, seq: ledgerOf(view).nextSeq, action: 'promoted' });
+  const puts = [...edit.puts, ...objects.puts, ...(await withImagePorts(context, images)), entry];
+  await editAndPlan(
+    context,
+    { wait: false, timeoutMs: 0 },
+    { message: `copy definitions from ${from}`, puts },
+  );
+  const missing = objects
+    .values()
+    .rows.filter(({ state }) => state === 'missing' || state === 'generated');
+  return [
+    `copied ${count(files.file.services.length, 'service')} from ${from}`,
+    ...notes,
+    ...(missing.length === 0
+      ? []
+      : [
+          `${node.env} has no value for ${firstOf(
+            missing.map(({ name }) => name),
+            10,
+          )}; set them with \`trellis config set\` or \`trellis secret put\`, or apply their file`,
+        ]),
+  ];
+}

@@ -1,0 +1,137 @@
+/** Derives the state of an environment's changes from its configuration and its active plan. */
+import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { listedIn, objectKinds, tableOf, type ObjectLists } from '../../../crdt/kinds/kinds.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { activeRollouts } from '../../../daemon/operations/services/rollout-progress.ts';
+import type { ChangeState } from '../answers.ts';
+import {
+  renamed,
+  snapshotOf,
+  where,
+  type Fields,
+  type Snapshot,
+  difference,
+} from '../model/fields.ts';
+import { ledgerOf } from '../model/ledger.ts';
+import { imagePrefix, objectPath, ownerOf } from '../model/paths.ts';
+import type { ImageEntry, Service } from '../../../crdt/objects.ts';
+
+/** From worst to best. A change has the worst state of its parts. */
+const ranking: readonly ChangeState[] = ['reverted', 'failed', 'saved', 'deploying', 'deployed'];
+
+function worst(states: readonly (ChangeState | undefined)[]): ChangeState {
+  return ranking.find((state) => states.includes(state)) ?? 'deployed';
+}
+
+/** Returns the paths that make up a service's containers: the service, its image and its files. */
+function partsOf({ name, image, files = [] }: Service): readonly string[] {
+  return [
+    objectPath('service', name),
+    imagePrefix + image,
+    ...files.map(({ file }) => objectPath('file', file)),
+  ];
+}
+
+export function servicesOf(view: EnvView, fields: Fields): readonly string[] {
+  const owners = new Set(fields.keys().map(ownerOf));
+  return [...view.services.values()].flatMap((service) =>
+    partsOf(service).some((path) => owners.has(path)) ? service.name : [],
+  );
+}
+
+/** Returns the fields that rollouts are bringing to their services, or failed to. */
+export function rolloutFields(node: NodeApi): ReadonlyMap<string, 'failed' | 'deploying'> {
+  const view = node.envView();
+  const found = new Map<string, 'failed' | 'deploying'>();
+  const rollouts = new Map(node.committedPlan()?.inputs.changes?.map((one) => [one.service, one]));
+  for (const [name, { state }] of activeRollouts(node)) {
+    const service = view.services.get(name);
+    const rollout = service && rollouts.get(service.id);
+    if (service === undefined || rollout === undefined || state === 'done') continue;
+    const { former, formerImage, isFirst } = rollout;
+    const files = (service.files ?? []).flatMap(({ file }) => view.configFiles.get(file) ?? []);
+    const formerFiles = files.flatMap((file) =>
+      (former.given?.files ?? [])
+        .filter((one) => one.name === file.name)
+        .map((one) => ({ ...file, ...one })),
+    );
+    const before = isFirst
+      ? new Map()
+      : snapshotOfLists(
+          view,
+          { services: [former], configFiles: formerFiles },
+          formerImage === null ? [] : [formerImage],
+        );
+    const after = snapshotOfLists(
+      view,
+      { services: [service], configFiles: files },
+      [view.images.get(service.image) ?? []].flat(),
+    );
+    for (const path of difference(before, after).keys())
+      found.set(path, state === 'back' || state === 'halted' ? 'failed' : 'deploying');
+  }
+  return found;
+}
+
+function snapshotOfLists(
+  view: EnvView,
+  lists: Partial<ObjectLists>,
+  images: readonly ImageEntry[] = [],
+): Snapshot {
+  const sections = objectKinds.map(
+    (kind) =>
+      [
+        tableOf(kind).section,
+        new Map(listedIn(lists, kind).map((one) => [one.name, one])),
+      ] as const,
+  );
+  return snapshotOf({
+    ...view,
+    ...Object.fromEntries(sections),
+    images: new Map(images.map((one) => [one.reference, one])),
+  });
+}
+
+/** Returns a function that gives the state of fields that have been written in an environment. */
+export function stateFinder(node: NodeApi): (fields: Fields) => ChangeState {
+  const view = node.envView();
+  const rolling = rolloutFields(node);
+  const [active, wanted] = [node.committedPlan()?.inputs, node.planInputs()];
+  const [planned, next] = [
+    snapshotOfLists(view, active ?? {}, active?.images),
+    snapshotOfLists(view, wanted, wanted.images),
+  ];
+  return (fields) => {
+    const current = where(fields, (path, [, to]) =>
+      equalLeaves(snapshotOf(view).get(path) ?? null, to),
+    );
+    return worst(
+      [...current.keys()].map((path) =>
+        equalLeaves(planned.get(path) ?? null, next.get(path) ?? null)
+          ? rolling.get(path)
+          : 'saved',
+      ),
+    );
+  };
+}
+
+/** Returns the state of each change that an environment has, by its ID. */
+export function statesIn(
+  node: NodeApi,
+  stateOf = stateFinder(node),
+): ReadonlyMap<string, ChangeState> {
+  const { entries, sites } = ledgerOf(node.envView());
+  const own = new Map(
+    [...entries].map(([id, { action, change }]) => [
+      id,
+      action === 'reverted' ? action : stateOf(renamed(change.fields, sites)),
+    ]),
+  );
+  return new Map(
+    [...entries].map(([id, { change }]) => [
+      id,
+      worst([id, ...change.includes].map((one) => own.get(one))),
+    ]),
+  );
+}

@@ -1,0 +1,15 @@
+import { withMore } from '../../crdt/listed.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import type { Question } from './answers.ts';
+
+const namedMax = 100;
+
+/** Builds the error for a promotion that has open questions. */
+export function refusal(env: string, questions: readonly Question[]): ClusterError {
+  const lines = withMore(
+    questions.map(({ text, todo }) => `${text}; ${todo}`),
+    namedMax,
+  );
+  const reasons = lines.map((line) => `\n  ${line}`).join('');
+  return new ClusterError('PROMOTION_REFUSED', { env, reasons, questions });
+}

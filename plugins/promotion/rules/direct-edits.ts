@@ -1,0 +1,92 @@
+/** Applies an environment's rules to every edit that is not a promotion, and records labels and drafts. */
+import type { Edit } from '../../../crdt/document/leaves.ts';
+import { firstOf } from '../../../crdt/listed.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
+import { warningMark } from '../../../daemon/operations/wire.ts';
+import { previousName } from '../chain.ts';
+import { difference, snapshotOf, where, type Fields } from '../model/fields.ts';
+import { ledgerOf, openEditsOf } from '../model/ledger.ts';
+import { isCovered, ownerOf } from '../model/paths.ts';
+import { labeledPut } from '../model/records.ts';
+import { refuseTakenName } from '../operations/publish.ts';
+import { confirmUntested, untestedIn } from './untested.ts';
+import { approvesChangesPointer, directPointer } from '../schema.ts';
+
+/** These commands check the rules themselves, or return to what ran before, which must work in an emergency. */
+const exemptCalls = new Set(['cluster/promote', 'change/revert', 'service/rollback']);
+
+export function beforeEdit(context: OperationContext, edit: Edit): Edit {
+  const node = nodeOf(context);
+  const view = node.envView();
+  const { call, change, draft } = context.editing ?? {};
+  // Members reject a rule that anybody else sets. This also covers removing one, for example with `history undo`.
+  const isRule = edit.puts.some(
+    ({ object, pointer }) =>
+      object === 'settings' && [directPointer, approvesChangesPointer].includes(pointer),
+  );
+  if (isRule && context.isAdmin !== true)
+    throw new ClusterError('FORBIDDEN', {
+      operator: sessionOf(context, 'changing a rule').operator,
+      action: `change the rules of ${node.env}`,
+    });
+  const hasRules = view.direct !== undefined || previousName(node) !== null;
+  if (call === undefined || exemptCalls.has(call) || (!hasRules && (change ?? draft) === undefined))
+    return edit;
+  const all = difference(snapshotOf(view), snapshotOf(viewAfter(node, edit.puts)));
+  const fields = where(all, (path) => !isCovered(path, ledgerOf(view).stays));
+  if (draft !== undefined) {
+    if (change !== undefined)
+      throw new ClusterError('INVALID', { reason: '--change and --draft cannot be combined' });
+    if (fields.size === 0)
+      throw new ClusterError('CONFLICT', {
+        reason: 'the command changes no field that can be promoted, so there is nothing to draft',
+        todo: 'run it without --draft',
+      });
+    return {
+      message: `draft ${draft}: ${edit.message}`,
+      puts: [label(context, draft, true, fields)],
+    };
+  }
+  // Setting a value or secret, or giving a host a role, also declares it. Operators do that before they promote.
+  const ruled = where(
+    fields,
+    (path) => !/^(config|secrets|roles)\//.test(path) || fields.get(ownerOf(path))?.[0] !== null,
+  );
+  if (
+    ruled.size > 0 &&
+    (view.direct === 'no' || (view.direct === 'admin' && context.isAdmin !== true))
+  )
+    throw new ClusterError('CONFLICT', {
+      reason: `${node.env} accepts no direct edits${view.direct === 'admin' ? ' except from admins' : ''}, and this one changes ${firstOf([...ruled.keys()])}`,
+      todo: 'promote it from the previous environment, or add --draft NAME and run `trellis promote NAME`',
+    });
+  const labels =
+    change === undefined || fields.size === 0 ? [] : [label(context, change, false, fields)];
+  if (change !== undefined && labels.length === 0)
+    context.progress(
+      `${warningMark}nothing is added to ${change}, because the command changes no field that can be promoted`,
+    );
+  const override = confirmUntested(context, untestedIn(node, ruled));
+  return { ...edit, message: edit.message + override, puts: [...edit.puts, ...labels] };
+}
+
+function label(
+  context: OperationContext,
+  name: string,
+  isDraft: boolean,
+  fields: Fields,
+): Edit['puts'][number] {
+  const node = nodeOf(context);
+  const view = node.envView();
+  refuseTakenName(node, name);
+  if (openEditsOf(view).get(name)?.[0]?.isDraft === !isDraft)
+    throw new ClusterError('CONFLICT', {
+      reason: `${name} is a ${isDraft ? 'label of applied edits' : 'draft'}`,
+      todo: `use ${isDraft ? '--change' : '--draft'} ${name}, or choose another name`,
+    });
+  const author = sessionOf(context, 'changing the configuration').operator;
+  return labeledPut({ seq: ledgerOf(view).nextSeq, name, isDraft, author, fields });
+}

@@ -1,0 +1,75 @@
+/** Opens the place that changes are promoted from: an environment of this cluster, a link or a file. */
+import type { Hash } from '../../crdt/ids.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import { ensureBlob } from '../../daemon/member/blob-replicas.ts';
+import { nodeOf, sessionOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
+import { previousName, previousOf } from './chain.ts';
+import { parseChangeFile } from './model/change-file.ts';
+import { ledgerOf } from './model/ledger.ts';
+import type { Offer } from './model/records.ts';
+import { assertCanActIn } from '../../daemon/operations/environments/access.ts';
+
+export interface Source {
+  readonly name: string;
+  /** The published changes, oldest first. */
+  readonly offers: readonly Offer[];
+  /** The caller's context in the source, if it is an environment of this cluster. */
+  readonly context?: OperationContext;
+  /** Set for a link that is the previous environment in the chain. */
+  readonly isPreviousLink?: boolean;
+  /** Brings an image or file to this host. A dry run only has to check that it is available. */
+  fetch(blob: string, isDryRun: boolean): Promise<unknown>;
+}
+
+export async function openSource(
+  context: OperationContext,
+  _tools: HostTools,
+  from: string | undefined,
+): Promise<Source> {
+  const node = nodeOf(context);
+  const name = from ?? previousName(node);
+  if (name === null || name === node.env)
+    throw new ClusterError('CONFLICT', {
+      reason: `there is no earlier environment from which to promote to ${node.env}`,
+      todo: 'run `trellis promote` on a host of the environment that should receive the changes; `trellis env ls` shows the order',
+    });
+  assertCanActIn(node, name);
+  const source = context.at(name);
+  return {
+    ...localSource(context, name, ledgerOf(nodeOf(source).envView()).active),
+    context: source,
+  };
+}
+
+export function fileSource(context: OperationContext, text: string, fileName: string): Source {
+  const previous = previousOf(nodeOf(context));
+  const known = previous === null ? null : ledgerOf(previous.envView()).entries;
+  // Anybody can write a file, so the operator who brings it counts as the author of an unknown change.
+  const authors = [sessionOf(context, 'promote').operator];
+  const offers = parseChangeFile(text, fileName).map(
+    (change) =>
+      known?.get(change.id) ?? {
+        change,
+        origin: fileName,
+        authors,
+        publishedMs: context.clock.wallMs(),
+      },
+  );
+  return localSource(context, fileName, offers);
+}
+
+/** Returns a source whose images and files are in this cluster. */
+export function localSource(
+  context: OperationContext,
+  name: string,
+  offers: readonly Offer[],
+): Source {
+  const { signal } = context;
+  const fetch: Source['fetch'] = (blob, isDryRun) =>
+    isDryRun
+      ? context.blobs.fetch(blob as Hash, { signal })
+      : ensureBlob(context.blobs, blob as Hash, signal);
+  return { name, offers, fetch };
+}
