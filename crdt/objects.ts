@@ -256,6 +256,10 @@ export interface Role {
   readonly minHosts: number;
   /** Whether a host with this role is barred from having other roles. */
   readonly isDedicated: boolean;
+  /** Set if nothing is deployed to the role while it has fewer than `minHosts` hosts. */
+  readonly isStrict?: true;
+  /** Set if nothing is deployed to the role while the hardware of its hosts differs. */
+  readonly isIdentical?: true;
 }
 
 /** An image that is stored in the cluster. */

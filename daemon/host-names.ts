@@ -12,11 +12,11 @@ export function withHostNames(text: string, names: ReadonlyMap<string, string>):
   return text.replaceAll(hostId, (id) => names.get(id) ?? id);
 }
 
-/** Returns display names by host ID, including hosts that are no longer members. */
+/** Returns display names by host ID, including hosts of other environments and this one's former members. */
 export function hostNames(
-  node: Pick<NodeApi, 'hosts' | 'formerHosts'>,
+  node: Pick<NodeApi, 'allHosts' | 'formerHosts'>,
 ): ReadonlyMap<string, string> {
-  const hosts = node.hosts();
+  const hosts = node.allHosts();
   const taken = new Set(hosts.map(({ name }) => name));
   const previous = node.formerHosts().map(({ id, name }) => {
     // Append "(removed)" to the name of a removed host if a current host has the same name.

@@ -1,9 +1,12 @@
 /** Declares roles, which group hosts by purpose. Every service and storage belongs to one role. */
 import type { Role } from '../objects.ts';
 import type { Kind, ObjectSpec } from './field.ts';
-import { flag, whole } from './forms.ts';
+import { flag, mark, whole } from './forms.ts';
 
-export interface RoleSpec extends ObjectSpec, Partial<Pick<Role, 'minHosts' | 'isDedicated'>> {}
+export interface RoleSpec extends ObjectSpec, Partial<Pick<Role, 'minHosts' | 'isDedicated'>> {
+  readonly isStrict?: boolean;
+  readonly isIdentical?: boolean;
+}
 
 export const minHostsMax = 10_000;
 
@@ -30,6 +33,29 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
       example: 'true',
       form: flag,
       default: false,
+      privilege: 'none',
+    },
+    isStrict: {
+      title: 'strict minimum',
+      promotion: 'stays',
+      inFile: 'strict',
+      about: "Refuses to deploy the role's services while it has fewer than `minHosts` hosts.",
+      example: 'true',
+      form: mark,
+      level: 7,
+      change: 'nothing',
+      privilege: 'none',
+    },
+    isIdentical: {
+      title: 'identical hosts',
+      promotion: 'stays',
+      inFile: 'identical',
+      about:
+        "Refuses to deploy the role's services while its hosts differ in architecture, number of CPUs, or memory (by over 5%).",
+      example: 'true',
+      form: mark,
+      level: 7,
+      change: 'nothing',
       privilege: 'none',
     },
   },

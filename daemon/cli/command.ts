@@ -26,7 +26,10 @@ export interface CommandSpec<
 >
   extends
     Omit<ClientCommand, 'flags' | 'positionals' | 'examples' | 'view' | 'isFailure'>,
-    Pick<Operation, 'access' | 'isMutation' | 'isSocketOnly' | 'endsLogin' | 'timeLimitMs'> {
+    Pick<
+      Operation,
+      'access' | 'isMutation' | 'isSocketOnly' | 'otherEnv' | 'endsLogin' | 'timeLimitMs'
+    > {
   /**
    * Whether the caller can choose something that a host reads, writes or runs as root. If so, the implementation says
    * for which parameters; see `Operation.privilege`.

@@ -6,6 +6,7 @@ import type { Run, ToConfirm } from './spec.ts';
 import { makeStyle } from './terminal.ts';
 import { undoLines } from './views/history.ts';
 import type { Params } from './client.ts';
+import type { InfoAnswer } from '../operations/cluster/cluster-answers.ts';
 
 /**
  * Lists the consequences and asks for confirmation. Throws REFUSED_UNCONFIRMED if the user declines or standard input
@@ -15,9 +16,18 @@ export async function askForConfirmation(run: Run, losses: readonly string[]): P
   if (losses.length === 0 || run.options.isConfirmed) return;
   const action = `\`trellis ${run.command.words.join(' ')}\``;
   for (const line of losses) run.terminal.note(`  ${plainText(line)}`);
-  const answer = run.terminal.isInTty ? await run.terminal.ask('Continue? [y/N] ') : 'no';
+  const answer = run.terminal.isInTty
+    ? await run.terminal.ask(`Continue${await placeOf(run)}? [y/N] `)
+    : 'no';
   if (!/^y(es)?$/i.test(answer.trim()))
     throw new ClusterError('REFUSED_UNCONFIRMED', { action, plan: losses });
+}
+
+/** Returns ' in ENV' if the command names an environment or the cluster has several. */
+async function placeOf({ params, client }: Run): Promise<string> {
+  if (typeof params['env'] === 'string') return ` in ${params['env']}`;
+  const { env, environments = [] } = (await client.call('cluster/info', {})) as InfoAnswer;
+  return environments.length > 1 ? ` in ${env}` : '';
 }
 
 /**

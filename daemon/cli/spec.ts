@@ -195,6 +195,7 @@ export const globalFlags: readonly Flag[] = [
     name: 'env',
     kind: 'string',
     value: 'ENV',
+    complete: 'env',
     summary: "Environment to use (default: this host's environment)",
   },
   {

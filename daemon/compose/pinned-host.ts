@@ -59,8 +59,12 @@ export function choosePinnedHost(info: ClusterInfo, bound: Bound): BoundHost | n
   const self = hosts.find(({ isSelf }) => isSelf)?.name;
   const host = said ?? (stranded === null ? pinned : info.project?.runsOn) ?? self;
   const found = hosts.find((one) => one.name === host);
-  if (host === undefined) return null;
   const used = parts.join(' and ');
+  if (host === undefined)
+    throw new ClusterError('CONFLICT', {
+      reason: `project ${name} uses ${used} of a host, but this host is in another environment`,
+      todo: 'choose one with `--init-on HOST`',
+    });
   if (found !== undefined && role !== null && !found.roles.includes(role))
     throw new ClusterError('CONFLICT', {
       reason: `project ${name} uses ${used} on ${host}, which does not have role ${role}`,

@@ -8,7 +8,7 @@ import { ClusterError } from '../errors.ts';
 const chunkBytes = 1 << 20;
 
 export async function sendBlob(run: Run, hash: string, bytes: Uint8Array): Promise<void> {
-  const link = await run.client.open('file/put', { hash });
+  const link = await run.client.open('file/put', { hash, env: run.params['env'] });
   try {
     for (let from = 0; from < bytes.length; from += chunkBytes) {
       const piece = Buffer.from(bytes.subarray(from, from + chunkBytes)).toString('base64');

@@ -2,7 +2,7 @@
 import type { HostView } from '../../crdt/model.ts';
 import type { NodeApi } from '../node-api.ts';
 
-/** Returns the hosts of this host's environment, including offline ones but not those that have left. */
-export function envMembers(node: Pick<NodeApi, 'env' | 'hosts'>): HostView[] {
-  return node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+/** Returns the hosts of the environment, including offline ones but not those that have left. */
+export function envMembers(node: Pick<NodeApi, 'hosts'>): HostView[] {
+  return node.hosts().filter(({ liveness }) => liveness !== 'left');
 }

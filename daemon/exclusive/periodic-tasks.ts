@@ -191,10 +191,10 @@ export class JobScheduler {
 
   #rankDelayMs({ id, everyMs }: Job): number {
     const { node } = this.#options;
-    const { env, self } = node;
+    const { self } = node;
     const order = node
       .hosts()
-      .filter((host) => host.env === env && host.liveness === 'alive')
+      .filter((host) => host.liveness === 'alive')
       .map((host) => host.id)
       .toSorted((a, b) => hostOrderKey(id, a) - hostOrderKey(id, b) || compareText(a, b));
     const rank = Math.max(0, order.indexOf(self.host));

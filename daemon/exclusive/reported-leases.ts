@@ -37,15 +37,17 @@ export function leaseFactsByOwner(node: NodeApi): ReturnType<LeaseApi['facts']> 
   });
 }
 
+export function reportedVoters(node: NodeApi): readonly HostId[] {
+  const reported = node
+    .facts(leaseTopic)
+    .map(({ value }) => readChosen(readLeaseFact(value)?.chosen));
+  return newestChosen(null, reported, node.env)?.config.voters ?? [];
+}
+
 /** Returns the leases of an environment that this host is not in. */
 export function reportedLeases(node: NodeApi): PlanningLeases {
   const grants = new GrantCache();
-  const voters = (): readonly HostId[] => {
-    const reported = node
-      .facts(leaseTopic)
-      .map(({ value }) => readChosen(readLeaseFact(value)?.chosen));
-    return newestChosen(null, reported, node.env)?.config.voters ?? [];
-  };
+  const voters = (): readonly HostId[] => reportedVoters(node);
   return {
     ...noLeases,
     voters,

@@ -32,7 +32,7 @@ export function storageFactsOf(
 ): ReadonlyMap<HostId, StorageFact> {
   const hosts = new Map(
     members
-      .filter(({ env, liveness }) => env === node.env && liveness !== 'left')
+      .filter(({ liveness }) => liveness !== 'left')
       .map((host) => [host.node as string, host.id]),
   );
   const filter = storageFactFilter(node);

@@ -56,6 +56,7 @@ import type { HostView } from '../../crdt/model.ts';
 import { backgroundWork, pluginChecks, problemsOf, hostNotes } from './checks.ts';
 import type { ObjectRef, Problem } from './problem.ts';
 import type { BackgroundWork } from '../operations/operation-hooks.ts';
+import { isHome } from '../operations/environments/access.ts';
 
 /**
  * How long an alarm event affects the status. Unlike an alert, an event has no end, so it counts only while it is
@@ -315,6 +316,7 @@ function homesIn(node: NodeApi): ReadonlySet<string> {
 function checkedIn(node: NodeApi, alerts: readonly AlertRow[], nowMs: number): readonly Problem[] {
   const raised = new Set(alerts.map(({ kind }) => kind));
   return pluginChecks()
+    .filter(({ isLocal }) => !isLocal || isHome(node))
     .filter(
       ({ code, severity, isLocal }) => severity === 'notice' || (raised.has(code) && !isLocal),
     )
@@ -335,7 +337,7 @@ function alarmsIn(
   nowWallMs: number,
 ): readonly EventRow[] {
   const { node } = world;
-  const known = node.hosts().filter((host) => host.env === node.env);
+  const known = node.hosts();
   return events.filter(
     (event) =>
       event.severity === 'alarm' &&

@@ -17,6 +17,7 @@ import { evaluateSlot } from '../operations/services/conditions.ts';
 import { isInformational } from '../health/findings/kinds.ts';
 import { findingsIn } from '../health/findings/findings.ts';
 import type { LiveCluster, LiveDrain, LiveHost, LiveRows, LiveService, Topic } from './topics.ts';
+import { isBefore } from '../../crdt/environments.ts';
 
 const eventsMax = 200;
 const marksMax = 200;
@@ -69,13 +70,15 @@ export function instancesIn(
 }
 
 function clusterOf(node: NodeApi, seen: Situation): LiveCluster {
-  const self = node.hosts().find(({ id }) => id === node.self.host);
+  const earlier = node.environments().filter((env) => isBefore(node.chain(), env, node.homeEnv));
+  const self = node.allHosts().find(({ id }) => id === node.self.host);
   const own = self === undefined ? null : hostFactOf(node, self);
   const { hosts, removed, stepsWaiting } = seen;
   const { mode, hasQuorum, survives, ifOneMoreGoes } = seen.quorum;
   return {
     name: seen.cluster,
     env: seen.env,
+    ...(node.environments().length > 1 && { environments: [node.homeEnv, ...earlier] }),
     host: seen.self,
     version: own?.version ?? '',
     hosts: hosts.length,
@@ -91,7 +94,7 @@ function clusterOf(node: NodeApi, seen: Situation): LiveCluster {
 /** Lists other hosts that serve the web UI, so that the browser can switch to one if this host fails. */
 function peersOf(node: NodeApi): LiveCluster['peers'] {
   return node
-    .hosts()
+    .allHosts()
     .filter(({ id, liveness }) => id !== node.self.host && liveness === 'alive')
     .flatMap((host) => {
       const fact = hostFactOf(node, host);

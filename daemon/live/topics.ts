@@ -13,6 +13,8 @@ import type { LeaseRow } from '../operations/leases/lease-answers.ts';
 export interface LiveCluster {
   readonly name: string;
   readonly env: string;
+  /** The environments that this host can show, starting with its own. Omitted if the cluster has only one. */
+  readonly environments?: readonly string[];
   /** The name of the host that sends this stream. */
   readonly host: string;
   readonly version: string;

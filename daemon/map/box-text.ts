@@ -72,8 +72,7 @@ export class BoxTexts {
   constructor(known: MapInput, measure: Measure) {
     this.#known = known;
     this.#measure = measure;
-    const own = known.hosts.filter(({ env }) => env === known.env);
-    const byRole = [...indexed(own, ({ roles }) => roles)];
+    const byRole = [...indexed(known.hosts, ({ roles }) => roles)];
     this.#roleHosts = new Map(byRole.map(([role, names]) => [role, this.#summarizeHosts(names)]));
     this.#ofRole = indexed(known.services, ({ role }) => [role]);
     this.#onHost = indexed(known.services, ({ on }) => on);
@@ -87,7 +86,7 @@ export class BoxTexts {
         : this.#storage(thing);
     const { name } = thing;
     return {
-      id: boxId(thing, this.#known.env),
+      id: boxId(thing),
       name,
       tone: toneOf(thing),
       title: this.#lines(name, textWidth, nameFont),
@@ -130,7 +129,7 @@ export class BoxTexts {
   }
 
   #host(host: KnownHost) {
-    const { name, env, address, roles, state } = host;
+    const { name, address, roles, state } = host;
     const runsMax = this.#runsMax(roles);
     const running = this.#onHost.get(name) ?? [];
     const idle = state === 'dead' ? 'services unknown' : 'no services';
@@ -141,9 +140,7 @@ export class BoxTexts {
         roles.length === 0
           ? this.#fixed('no roles')
           : this.#fixedList(roles.length === 1 ? 'role ' : 'roles ', roles),
-        env !== this.#known.env
-          ? this.#fixed(`environment ${env}`)
-          : this.#changing('runs ', running, runsMax, idle),
+        this.#changing('runs ', running, runsMax, idle),
       ],
     };
   }

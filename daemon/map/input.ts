@@ -7,7 +7,6 @@ import type { WorkState } from '../operations/services/service-answers.ts';
 
 export interface KnownHost {
   readonly name: string;
-  readonly env: string;
   readonly state: HostState;
   /** When the host went offline, in ISO 8601 format. Null if it is online or has never been seen. */
   readonly silentSince: string | null;
@@ -84,12 +83,9 @@ export function isService(thing: MapItem): thing is KnownService {
   return 'condition' in thing;
 }
 
-/**
- * Returns the ID of the map box for a host, service or storage. The ID of a host outside the map's environment `env`
- * includes the name of that host's environment.
- */
-export function boxId(thing: MapItem, env: string): string {
+/** Returns the ID of the map box for a host, service or storage. */
+export function boxId(thing: MapItem): string {
   const { name } = thing;
-  if (isHost(thing)) return thing.env === env ? `host/${name}` : `host/${thing.env}/${name}`;
+  if (isHost(thing)) return `host/${name}`;
   return isService(thing) ? `service/${name}` : `storage/${name}`;
 }

@@ -2,7 +2,6 @@
  * Computes the position of every box and group on the cluster map. Positions depend only on the member list and the
  * configuration, so they are the same on every host and do not shift when a host fails.
  */
-import { compareText } from '../../crdt/codec.ts';
 import type { MapAnswer, MapLink, MapRelation } from './response.ts';
 import { BoxTexts, type BoxText } from './box-text.ts';
 import { widthInPdf, widthOnScreen, type Measure } from './helvetica.ts';
@@ -112,7 +111,7 @@ function drawingOf(known: MapInput, options: MapOptions, measure: Measure): Draw
     const folded: BoxText[] = [];
     for (const lane of lanes) {
       const { name, members } = lane;
-      const ids = members.map((member) => boxId(member, known.env));
+      const ids = members.map((member) => boxId(member));
       if (isFew || name === options.lane || ids.includes(options.selected ?? '')) {
         for (const id of ids) boxOf.set(id, id);
         blocks.push({ name, titleFor, boxes: members.map((member) => texts.of(member)) });
@@ -138,7 +137,7 @@ function inOrder(known: MapInput): MapInput {
     ...known,
     hosts: known.hosts
       .map((host) => ({ ...host, roles: host.roles.toSorted(compareNames) }))
-      .toSorted((a, b) => byName(a, b) || compareText(a.env, b.env)),
+      .toSorted(byName),
     services: known.services
       .map((service) => ({
         ...service,

@@ -8,6 +8,8 @@ import type { BlobTransfer } from '../net/blob-transfer.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import { every } from '../every.ts';
+import { isBefore } from '../../crdt/environments.ts';
+import { previousVersionsOf } from '../plan/rollout/rollout-records.ts';
 
 const collectIntervalMs = 10 * 60_000;
 /**
@@ -30,8 +32,18 @@ export function collectBlobs(
       ...roots,
       ...referencedBlobs(blobs, roots),
     ]);
+    // This host may have the only copy of what was applied here for another environment. Reading that environment
+    // takes memory, so it waits until there is something to delete.
+    let ofOthers: readonly ReadonlySet<Hash>[] | undefined;
+    const isUsedByOthers = (hash: Hash): boolean => {
+      ofOthers ??= node
+        .environments()
+        .filter((env) => isBefore(node.chain(), env, node.env))
+        .map((env) => blobsToKeep(node.at(env), blobs));
+      return ofOthers.some((used) => used.has(hash));
+    };
     blobs
-      .collect((hash) => needed.has(hash), graceMs)
+      .collect((hash) => needed.has(hash) || isUsedByOthers(hash), graceMs)
       .then(
         ({ removed, freedBytes }) => {
           if (removed > 0) log.info('blobs.collected', { removed, freedBytes });
@@ -49,13 +61,22 @@ function blobsToKeep(node: NodeApi, blobs: BlobTransfer): ReadonlySet<Hash> {
   const view = node.envView();
   const committed = node.committedPlan()?.inputs;
   const images = [...view.images.values(), ...(committed?.images ?? [])];
-  const services = [...view.services.values(), ...(committed?.services ?? [])];
   const previous = committed === undefined ? [] : neededBlobs(committed);
   const manifests = [...images.map((image) => image.manifest), ...previous];
-  return new Set([
-    ...referencedBlobs(blobs, manifests),
-    ...services.flatMap(carriedBlobs),
-    ...blobsOf(view.configFiles.values()),
-    ...previous,
-  ]);
+  return new Set([...referencedBlobs(blobs, manifests), ...usedFiles(node), ...previous]);
+}
+
+/** Returns the hashes of the files that an environment uses, including those of previous versions of its services. */
+export function usedFiles(node: NodeApi): readonly Hash[] {
+  const view = node.envView();
+  const { services = [], configFiles = [], changes = [] } = node.committedPlan()?.inputs ?? {};
+  const former = changes.flatMap(previousVersionsOf).map((version) => version.former);
+  return [
+    ...[...view.services.values(), ...services, ...former].flatMap(carriedBlobs),
+    ...blobsOf([
+      ...view.configFiles.values(),
+      ...configFiles,
+      ...former.flatMap(({ given }) => given?.files ?? []),
+    ]),
+  ];
 }

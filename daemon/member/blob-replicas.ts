@@ -55,13 +55,12 @@ export function neededBlobs(
 /** Returns the hosts that must keep a copy of an image or file, even if they do not use it, in order of preference. */
 export function replicaHostsOf(
   blob: Hash,
-  hosts: readonly Pick<HostView, 'id' | 'liveness' | 'env'>[],
-  env: string,
+  hosts: readonly Pick<HostView, 'id' | 'liveness'>[],
 ): HostId[] {
   const weight = (host: HostId): string =>
     createHash('sha256').update(`${blob} ${host}`).digest('hex');
   return hosts
-    .filter((host) => host.liveness === 'alive' && host.env === env)
+    .filter((host) => host.liveness === 'alive')
     .map(({ id }) => ({ id, weight: weight(id) }))
     .toSorted((a, b) => (a.weight < b.weight ? -1 : 1))
     .slice(0, blobReplicasMin)
@@ -83,7 +82,7 @@ export async function ensureBlob(
 }
 
 export interface BlobReplicasOptions {
-  readonly node: Pick<NodeApi, 'committedPlan' | 'hosts' | 'env' | 'self'>;
+  readonly node: Pick<NodeApi, 'committedPlan' | 'hosts' | 'self'>;
   readonly blobs: Pick<Blobs, 'fetch' | 'has' | 'path'>;
   readonly clock: Clock;
   readonly log: Log;
@@ -129,7 +128,7 @@ export class BlobReplicas {
     if (inputs === undefined) return;
     const hosts = node.hosts();
     for (const blob of neededBlobs(inputs)) {
-      if (!replicaHostsOf(blob, hosts, node.env).includes(node.self.host)) continue;
+      if (!replicaHostsOf(blob, hosts).includes(node.self.host)) continue;
       try {
         await ensureBlob(blobs, blob, this.#stopping.signal);
       } catch (error) {

@@ -5,7 +5,6 @@
  * The constructor creates all parts, and `start` starts them in order. The daemon's Unix socket keeps responding in the
  * meantime.
  */
-import type { NodeId } from '../../crdt/ids.ts';
 import { join } from 'node:path';
 import { AlertWatch } from '../health/alerts/watch.ts';
 import { diskFaults } from '../health/alerts/host-faults.ts';
@@ -29,6 +28,7 @@ import { localAddresses, reachableAt } from '../net/local-addresses.ts';
 import { addressPort } from '../net/format-address.ts';
 import type { MachineControl } from './machine-control.ts';
 import { exitGuard } from '../exclusive/leave.ts';
+import { blobAccess } from './blob-access.ts';
 
 /** The settings with which the daemon was started. */
 export interface DaemonSettings extends MemberSettings {
@@ -144,7 +144,7 @@ export class MemberLifecycle {
   async leave({ isForced }: LeaveRequest, control: Control): Promise<number> {
     const { node, network } = this.member;
     const isOut = node.exclusion() !== null;
-    const others = isOut ? [] : node.members().filter((other) => !other.isSelf);
+    const others = isOut ? [] : node.allMembers().filter((other) => !other.isSelf);
     if (others.length > 0 && network.connected().length === 0 && !isForced) {
       throw new ClusterError('CONFLICT', {
         reason: 'cannot leave the cluster because no other member is reachable',
@@ -245,9 +245,7 @@ function createBlobTransfer(
     chunkBytes: blobChunkBytes,
     log,
   });
-  const { node } = member;
-  const mayRead = (peer: NodeId): boolean =>
-    node.replica.roster.members().get(peer)?.record.env === node.env;
+  const mayRead = blobAccess(member.node, blobs);
   return new BlobTransfer({ store: blobs, peers: member.network.blobs, mayRead, random, log });
 }
 

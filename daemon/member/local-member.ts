@@ -147,7 +147,7 @@ export class LocalMember {
       self: this.node.self.node,
       clock,
       log,
-      members: () => [...this.node.replica.roster.members().keys()],
+      members: () => this.node.members().map(({ node }) => node),
       facts: () => this.node.facts('audit'),
     });
     this.#introductions = new Introductions({
@@ -296,7 +296,7 @@ export class LocalMember {
       listen,
       isMember: (peer) => node.replica.roster.members().has(peer),
       addressesOf: (peer) => this.addresses.of(peer),
-      nameOf: (peer) => node.hosts().find((host) => host.node === peer)?.name ?? null,
+      nameOf: (peer) => node.allHosts().find((host) => host.node === peer)?.name ?? null,
       roster: () => [...node.replica.roster.members().keys()],
       log,
       config: defaultConfig,
@@ -436,7 +436,7 @@ export class LocalMember {
   }
 
   #others(): readonly MemberInfo[] {
-    return this.node.members().filter((member) => !member.isSelf);
+    return this.node.allMembers().filter((member) => !member.isSelf);
   }
 
   #hostFactOf(node: NodeId): HostFact | undefined {

@@ -50,8 +50,11 @@ export class BlobPeers {
   }
 
   /** Starts serving stored images and files. A host that `mayRead` rejects is told that the data does not exist. */
-  serve(source: BlobSource, mayRead: (node: NodeId) => boolean): void {
-    this.#sourceFor = (node) => (mayRead(node) ? source : null);
+  serve(source: BlobSource, mayRead: (node: NodeId, hash: Hash) => boolean): void {
+    this.#sourceFor = (node) => ({
+      size: (hash) => (mayRead(node, hash) ? source.size(hash) : null),
+      read: (hash, offset) => source.read(hash, offset),
+    });
   }
 
   /** Returns the sizes of those blobs (at most `blobHashesMax`) that a node stores. Throws HOST_UNREACHABLE. */

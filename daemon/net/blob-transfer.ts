@@ -29,11 +29,8 @@ const badPairsMax = 1_000;
 export interface BlobTransferOptions {
   readonly store: BlobStore;
   readonly peers: BlobPeers;
-  /**
-   * Whether a host may download stored images and files. Only hosts in this environment may, because the files include
-   * the secrets of Compose projects, and knowing a hash does not prove authorization.
-   */
-  readonly mayRead: (node: NodeId) => boolean;
+  /** Whether a host may download an image or file. */
+  readonly mayRead: (node: NodeId, hash: Hash) => boolean;
   readonly random: Random;
   readonly log: Log;
 }

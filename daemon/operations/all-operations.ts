@@ -44,12 +44,14 @@ import { daemonPlugins } from '../../plugins/generated/daemon.ts';
 import { approvalOperations } from './planning/approval-commands.ts';
 import { registryOperations } from './environments/registry.ts';
 import { withEditOptions } from './edit-options.ts';
+import { ownEnvTools } from './environments/own-tools.ts';
 
 export interface OperationsDeps extends InviteDeps, OperatorDeps, DisplayDeps {
   readonly tools: HostTools;
 }
 
-export function allOperations(deps: OperationsDeps): readonly Operation[] {
+export function allOperations(given: OperationsDeps): readonly Operation[] {
+  const deps = { ...given, tools: ownEnvTools(given.tools) };
   return [
     ...clusterOperations(deps),
     ...operatorOperations(deps),

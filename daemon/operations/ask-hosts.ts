@@ -5,9 +5,9 @@ import type { UnheardHost } from './unreachable-host.ts';
 import type { OperationContext, Call } from './operation.ts';
 import type { NodeApi } from '../node-api.ts';
 
-/** Returns the other members of the cluster, in all environments. */
-export function otherHosts(node: NodeApi): readonly HostView[] {
-  return node.hosts().filter(({ id, liveness }) => id !== node.self.host && liveness !== 'left');
+/** Returns the other members of the environment, or those among `hosts`. */
+export function otherHosts(node: NodeApi, hosts = node.hosts()): readonly HostView[] {
+  return hosts.filter(({ id, liveness }) => id !== node.self.host && liveness !== 'left');
 }
 
 /** A host that takes longer than `waitMs` counts as unreachable. Without `waitMs`, this function sets no timeout. */

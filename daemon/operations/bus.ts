@@ -20,7 +20,9 @@ import { removedError } from './member-access.ts';
 import type { Access, Caller, Operation, OperationContext, StreamIo, Call } from './operation.ts';
 import { valueAt, formatIssue } from './param-errors.ts';
 import type { AuditEntry } from './audit/audit-line.ts';
-import { assertCanActIn, assertExists } from './environments/access.ts';
+import { assertCanActIn, assertExists, assertHome, isHome } from './environments/access.ts';
+import { nearestHost, runOn } from './find-host.ts';
+import { nodeOfCall } from './environments/own-tools.ts';
 
 /** Default timeout for non-streaming operations that do not set their own. */
 const operationTimeLimitMs = 120_000;
@@ -134,7 +136,7 @@ export class Bus {
   ): Promise<unknown> {
     const env = this.#otherEnv(operation, call);
     const isBound = this.#authorize(operation, caller, env);
-    if (env !== undefined) assertCanActIn(this.#options.host.node()!, env);
+    if (env !== undefined) admit(operation, this.#options.host.node()!, env);
     const params = parseParams(operation, call.params);
     const action = operation.privilege === 'none' ? null : operation.privilege.of(params);
     if (action !== null && !this.#hasPermission(caller, 'admin', env))
@@ -161,7 +163,8 @@ export class Bus {
       // Listen for the abort signal before the operation does, so that the caller receives the reason for the abort and
       // not a follow-up error from the operation.
       const aborted = rejectOnAbort(signal);
-      const run = (async () => operation.run(this.context(caller, control, signal, env), params))();
+      const run = (async () =>
+        dispatch(operation, call, this.context(caller, control, signal, env), params))();
       return await Promise.race([aborted, run]);
     } finally {
       this.#running--;
@@ -177,7 +180,7 @@ export class Bus {
   /** Returns the environment that the call names, unless it is this host's own. */
   #otherEnv(operation: Operation, call: Call): string | undefined {
     const env = valueAt(call.params, ['env']);
-    if (typeof env !== 'string' || ['admin', 'public'].includes(operation.access)) return undefined;
+    if (typeof env !== 'string' || operation.access === 'public') return undefined;
     return env === (this.#options.host.node()?.env ?? env) ? undefined : env;
   }
 
@@ -254,7 +257,12 @@ export class Bus {
           progress,
           ...(remoteIo === undefined ? {} : { io: remoteIo }),
         };
-        if (host.node()?.self.host === target) return this.run(call, caller, ownControl);
+        if (host.node()?.self.host === target)
+          return this.run(
+            node === home ? call : { ...call, params: { ...(call.params as object), env } },
+            caller,
+            ownControl,
+          );
         if (caller.session === null)
           throw new ClusterError('LOGIN_REQUIRED', {
             action: 'running an operation on another host',
@@ -333,9 +341,31 @@ export class Bus {
     // A successful dry run changes nothing and is not audited. A rejected one is audited as an attempt. Operations that
     // do not support `dryRun` reject the parameter during validation.
     const isSuccessfulDryRun = outcome === 'ok' && valueAt(call.params, ['dryRun']) === true;
-    if ((operation.isMutation && !isSuccessfulDryRun) || operation.privilege !== 'none')
+    const isSensitive = operation.privilege !== 'none' || outcome === 'WRONG_ENVIRONMENT';
+    if ((operation.isMutation && !isSuccessfulDryRun) || isSensitive)
       audit({ ...entry, params: auditedParams(call.params) });
   }
+}
+
+/** Throws if this host may not run the operation for another environment. */
+function admit({ otherEnv }: Operation, node: NodeApi, env: string): void {
+  if (otherEnv === 'unchecked') return assertExists(node, env);
+  assertCanActIn(node, env);
+  if (otherEnv === 'refuse') assertHome(node.at(env));
+}
+
+/** Runs the operation here, or forwards it to a host of the context's environment. */
+async function dispatch(
+  operation: Operation,
+  call: Call,
+  context: OperationContext,
+  params: unknown,
+): Promise<unknown> {
+  const { node } = context;
+  const isForwarded = operation.otherEnv === 'forward' && valueAt(params, ['host']) === undefined;
+  if (isForwarded && node !== null && !isHome(node))
+    return await runOn(context, nearestHost(node), call);
+  return await nodeOfCall.run(node, () => operation.run(context, params));
 }
 
 /**

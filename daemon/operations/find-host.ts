@@ -4,6 +4,7 @@ import { ClusterError } from '../errors.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { OperationContext, StreamIo, Call } from './operation.ts';
 import { removedError } from './member-access.ts';
+import { assertHome, isHome } from './environments/access.ts';
 
 export const idPrefixCharsMin = 6;
 
@@ -21,13 +22,29 @@ export function findHost(node: NodeApi, name: string): HostView {
   }
   const byId = name.length < idPrefixCharsMin ? [] : hosts.filter(({ id }) => id.startsWith(name));
   if (byId.length === 1 && byId[0] !== undefined) return byId[0];
-  throw new ClusterError('NOT_FOUND', { kind: 'host', name, list: 'trellis host ls' });
+  const { env } = node.allHosts().find((host) => host.name === name) ?? node;
+  if (env === node.homeEnv && isHome(node))
+    throw new ClusterError('NOT_FOUND', { kind: 'host', name, list: 'trellis host ls' });
+  const list = `trellis host ls --env ${env}`;
+  throw new ClusterError('NOT_FOUND', { kind: `host in ${node.env}`, name, list });
 }
 
 export function selfHost(node: NodeApi): HostView {
+  assertHome(node);
   const self = node.hosts().find((host) => host.id === node.self.host);
   if (self !== undefined) return self;
   throw removedError(node) ?? new ClusterError('DAEMON_STARTING');
+}
+
+/** Returns this host or, in another environment, one of its hosts that is online. */
+export function nearestHost(node: NodeApi): HostView {
+  if (isHome(node)) return selfHost(node);
+  const host = node.hosts().find(({ liveness }) => liveness === 'alive');
+  if (host !== undefined) return host;
+  throw new ClusterError('CONFLICT', {
+    reason: `this command needs a host of environment ${node.env}, but none is online`,
+    todo: `start one, or add one with \`trellis invite --env ${node.env}\``,
+  });
 }
 
 /** Like `context.remote`, but a HOST_UNREACHABLE error shows the host's name. */

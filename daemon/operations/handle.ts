@@ -93,6 +93,7 @@ export function handle<Spec extends AnySpec, More extends Shape = Record<never, 
     access,
     isMutation,
     isSocketOnly,
+    otherEnv: spec.otherEnv ?? (isSocketOnly === true ? 'refuse' : undefined),
     endsLogin,
     timeLimitMs,
     isStream: spec.messages !== undefined,
@@ -106,7 +107,6 @@ export function handle<Spec extends AnySpec, More extends Shape = Record<never, 
   } as Operation;
 }
 
-// A host belongs to exactly one environment. `env` lets Trellis report an error when the caller expects another one.
 const envSchema = z
   .string()
   .max(63)

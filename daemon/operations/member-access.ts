@@ -9,8 +9,11 @@ import type { OperationContext } from './operation.ts';
 export function nodeOf(context: OperationContext, given?: { env?: string | undefined }): NodeApi {
   const { node } = context;
   if (node === null) throw new ClusterError('NOT_INITIALISED');
-  assertEnv(node, given?.env);
-  return node;
+  // The bus has selected the node, so a mismatch means that the operation cannot act in another environment.
+  if ((given?.env ?? node.env) === node.env) return node;
+  throw new ClusterError('INVALID', {
+    reason: `this command acts in environment ${node.env}, not ${given?.env}; run it on a host in that environment`,
+  });
 }
 
 /**
@@ -27,17 +30,6 @@ export function memberOf(context: OperationContext, given?: { env?: string | und
 export function refuseRemoved(node: NodeApi): void {
   const removed = removedError(node);
   if (removed !== null) throw removed;
-}
-
-export function assertEnv(node: Pick<NodeApi, 'env' | 'hosts'>, env: string | undefined): void {
-  if (env === undefined || env === node.env) return;
-  if (!node.hosts().some((host) => host.env === env))
-    throw new ClusterError('INVALID', {
-      reason: `environment ${env} has no hosts; this host is in ${node.env}; run \`trellis env ls\` to list all environments`,
-    });
-  throw new ClusterError('INVALID', {
-    reason: `this host is in environment ${node.env}, not ${env}; run the command on a host in that environment`,
-  });
 }
 
 export function sessionOf(context: OperationContext, action: string): EditSession {

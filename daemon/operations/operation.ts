@@ -57,6 +57,14 @@ export interface Operation<Params = unknown, Data = unknown> {
   readonly isStream?: boolean;
   /** Whether the operation is available only on this host's Unix socket, as init and join are. */
   readonly isSocketOnly?: boolean | undefined;
+  /**
+   * What happens if `env` names another environment. By default, the operation runs here with that environment's node,
+   * if the chain allows it.
+   * - `forward`: it runs on a host of that environment, unless the parameter `host` names one.
+   * - `refuse`: it fails. This is the default of socket-only operations.
+   * - `unchecked`: it runs here, and checks the chain itself if necessary.
+   */
+  readonly otherEnv?: 'forward' | 'refuse' | 'unchecked' | undefined;
   /** Whether the operation may revoke the caller's own login and must still return its response. */
   readonly endsLogin?: boolean | undefined;
   /** The timeout of the operation. Defaults to `operationTimeLimitMs`, or to no timeout for streams. */
@@ -109,9 +117,10 @@ export interface OperationContext {
    */
   progress(text: string, plan?: PlanRows): void;
   readonly io: StreamIo | null;
+  /** This host's container engine. In another environment, use it only as a source of images. */
   readonly runtime: ContainerRuntime | null;
   readonly blobs: Blobs;
-  /** Access to the state of the leases and to the guard process that manages them. Null until this host is in a cluster. */
+  /** Access to the state of the leases and to the guard process that manages them. Null outside this host's environment. */
   readonly leases: LeaseApi | null;
   /**
    * Runs an operation on the given host, which may be the local one, using the caller's session. Throws

@@ -34,8 +34,7 @@ export class HostReports {
 
   /** Returns the members of this environment, including dead ones. */
   members(): readonly HostView[] {
-    const env = this.#options.env();
-    return this.#options.hosts().filter((host) => host.env === env && host.liveness !== 'left');
+    return this.#options.hosts().filter((host) => host.liveness !== 'left');
   }
 
   forPlan(): readonly PlanHost[] {
@@ -180,8 +179,7 @@ export class HostReports {
 
   /** Whether the host list in another host's plan matches the hosts known locally. */
   areAsHere(declared: readonly PlanHost[]): boolean {
-    const env = this.#options.env();
-    const here = this.#options.hosts().filter((host) => host.env === env);
+    const here = this.#options.hosts();
     return matchesKnownHosts(
       declared,
       here.map((host) => ({ ...this.#toPlanHost(host), liveness: host.liveness })),

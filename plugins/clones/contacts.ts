@@ -21,7 +21,7 @@ export function contactsFile(store: Pick<Store, 'pluginDir'>): LatestFile {
 export function contactsOf({ node, addresses, caPem }: LocalMember): Contacts {
   const peers = node
     .hosts()
-    .filter(({ id, env }) => id !== node.self.host && env === node.env)
+    .filter(({ id }) => id !== node.self.host)
     .slice(0, peersMax)
     .flatMap((host) => addresses.apiOf(host.node) ?? []);
   return { caPem, peers };

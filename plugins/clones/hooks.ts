@@ -35,13 +35,12 @@ const hostLifetime: EnvSetting = {
 
 export default defineHooks({
   settings: { 'host-lifetime': hostLifetime },
-  hostNotes: (node, host, nowMs) =>
-    host.env === node.env ? kinds.flatMap(({ finder }) => finder(node, host, nowMs) ?? []) : [],
+  hostNotes: (node, host, nowMs) => kinds.flatMap(({ finder }) => finder(node, host, nowMs) ?? []),
   checks: kinds.map(({ finder, ...check }) => ({
     ...check,
     find: (node, nowMs) =>
       node.hosts().flatMap((host) => {
-        const found = host.env === node.env ? finder(node, host, nowMs) : null;
+        const found = finder(node, host, nowMs);
         if (found === null) return [];
         const { text, todo } = found;
         return { subject: host.name, objects: objectRefs('host', [host]), text, todo };

@@ -66,7 +66,7 @@ export class Witness {
   receive(report: Report, signature: string, address: string): ReportAnswer {
     const { member, clock } = this.#context;
     const { node } = member;
-    const host = node.hosts().find(({ id, env }) => id === report.host && env === node.env);
+    const host = node.hosts().find(({ id }) => id === report.host);
     const [key, signed] = [unhex(host?.node ?? ''), unhex(signature)];
     if (!host || !key || !signed || !systemCrypto.verify(key, reportBytes(report), signed)) {
       const reason = 'the report is not from a member of this environment';

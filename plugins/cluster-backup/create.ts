@@ -156,7 +156,7 @@ function omissions(node: NodeApi, hasImages: boolean, lost: readonly string[]): 
     ...line('values that no vault host has', lost, 'set them with `trellis secret put`'),
     ...line(
       'other environments',
-      node.hosts().flatMap(({ env }) => (env === node.env ? [] : env)),
+      node.environments().filter((env) => env !== node.env),
       'back up each on one of its hosts',
     ),
   ];

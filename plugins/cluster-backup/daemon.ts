@@ -7,7 +7,7 @@ import { memberOf } from '../../daemon/operations/member-access.ts';
 import { isPlanStale } from '../../daemon/operations/planning/planning.ts';
 import { warningMark } from '../../daemon/operations/wire.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
-import { vaultKey } from '../secrets/service.ts';
+import { vaultHosts } from '../secrets/service.ts';
 import commands from './commands.ts';
 import { ClusterBackups, clusterBackupsKey } from './daily.ts';
 import { externalTargets, factSchema, factsOf, isOnline } from './status.ts';
@@ -34,7 +34,7 @@ export default definePlugin({
     ),
     handle(commands['backup cluster'], async (context, given) => {
       const node = memberOf(context, given);
-      const hosts = (tools.plugin(vaultKey).hosts() ?? []).filter(isOnline);
+      const hosts = (vaultHosts(node, context.leases) ?? []).filter(isOnline);
       if (hosts.length === 0) {
         const reason = 'no vault host is known to be online';
         const todo = 'run `trellis secret vault`';

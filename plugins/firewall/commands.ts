@@ -40,6 +40,7 @@ export default section('sites', {
       },
     ],
     examples: ['trellis firewall show', 'trellis firewall show --host h2 --as closed'],
+    otherEnv: 'forward',
     answer: typed<FirewallAnswer>(),
     view: firewallReport,
   }),

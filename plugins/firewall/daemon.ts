@@ -71,10 +71,14 @@ function firewallPorts(
       // Include the ports of other members on the same machine, because their traffic passes through the same firewall
       // table.
       const { addresses = [], bootId = '' } = ownFact.published ?? {};
-      const beside = others().filter(
-        ({ node: owner, address }) =>
-          addresses.includes(address ?? '') && factOf(owner)?.bootId === bootId,
-      );
+      const beside = node
+        .allHosts()
+        .filter(
+          ({ node: owner, address }) =>
+            owner !== node.self.node &&
+            addresses.includes(address ?? '') &&
+            factOf(owner)?.bootId === bootId,
+        );
       return [network.port(), ...[node.self, ...beside].flatMap((one) => portsOf(one.node))];
     },
     sharedBridges: () => docker()?.sharedBridges() ?? null,

@@ -11,6 +11,7 @@ export default section('services', {
     ...reads,
     flags: [hostFlag('Host to query (default: this host)')],
     examples: ['trellis names show'],
+    otherEnv: 'forward',
     answer: typed<readonly NameRow[]>(),
     view: (rows, { style }) =>
       (rows.some(({ ownAddress }) => ownAddress !== undefined)

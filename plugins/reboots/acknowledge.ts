@@ -2,7 +2,6 @@
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { isHeld } from '../../crdt/held-hosts.ts';
 import { count } from '../../crdt/listed.ts';
-import { ClusterError } from '../../daemon/errors.ts';
 import { problemId } from '../../daemon/health/problem.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
 import { findHost } from '../../daemon/operations/find-host.ts';
@@ -21,10 +20,6 @@ export async function acknowledgeHost(
 ): Promise<EditAnswer> {
   const node = memberOf(context, given);
   const host = findHost(node, given.host);
-  if (host.env !== node.env)
-    throw new ClusterError('INVALID', {
-      reason: `${host.name} is in environment ${host.env}; run the command on a host in that environment`,
-    });
   const status = bootStatus(node, host);
   const own = actionsFor(status);
   const puts = own.length === 0 ? [] : [ackPut(context, status)];

@@ -4,6 +4,8 @@ import type { PluginKey } from '../api.ts';
 import type { Entry } from './vault/entry.ts';
 import type { Readers } from './vault/readers.ts';
 
+export { vaultHosts } from './vault/needs.ts';
+
 export interface VaultValue extends Entry {
   readonly isVolatile: boolean;
 }

@@ -259,8 +259,17 @@ export default section('sites', {
     access: 'local',
     flags: [onHost],
     examples: ['trellis lb config --host h1'],
+    otherEnv: 'forward',
     answer: typed<BalancerConfig>(),
     view: ({ text }) => text,
+  }),
+  'cert store': command({
+    summary:
+      "Store a certificate's key on this host, for `cert put` on a host of another environment",
+    ...changes,
+    withoutEnv: true,
+    positionals: [{ name: 'NAME', param: 'name', isName: true }],
+    answer: typed<null>(),
   }),
   'lb look': command({
     summary:

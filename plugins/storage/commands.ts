@@ -242,6 +242,7 @@ export default section('leases', {
     privilege: 'depends',
     isMutation: false,
     positionals: [{ name: 'PATH', param: 'path', min: 1, max: 512 }],
+    otherEnv: 'refuse',
     answer: typed<PathContents>(),
   }),
 });

@@ -50,6 +50,7 @@ import type { PageStreams } from './streams.ts';
 import type { PageVault } from './vault.ts';
 import { secretsTopic } from '../../plugins/secrets/vault/status.ts';
 import { leaseFactsByOwner, leaseFactsOf } from '../../daemon/exclusive/reported-leases.ts';
+import type { AuditEntry } from '../../daemon/operations/audit/audit-line.ts';
 
 /** The state that all hosts of a simulated cluster share. */
 export interface Shared {
@@ -81,6 +82,7 @@ export class PageHost implements DaemonComponents {
   readonly tokens: TokenTable;
   readonly leaseApi: LeaseApi;
   readonly #options: PageHostOptions;
+  readonly audited: AuditEntry[] = [];
   /** The quarantined storage data on this host. */
   asides: NonNullable<StorageFact['asides']> = [];
   readonly #leaseListeners = new Set<() => void>();
@@ -286,7 +288,7 @@ class Daemon {
       },
       mayAct: (session, right, env) => mayAct(node, session, right, env),
       watch: (session) => this.ends.watch(session),
-      audit: () => undefined,
+      audit: (entry) => void host.audited.push(entry),
       clock,
       log: silentLog,
     });

@@ -49,7 +49,6 @@ const address = fc.oneof(
 
 const host: fc.Arbitrary<KnownHost> = fc.record({
   name,
-  env: fc.constantFrom('prod', 'prod', 'prod', 'staging'),
   state: hostState,
   silentSince: fc.constantFrom(null, '2026-12-20T14:01:57.000Z', '2026-11-20T14:01:57.000Z'),
   roles: fc.uniqueArray(role),

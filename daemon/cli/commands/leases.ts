@@ -280,7 +280,7 @@ export const leaseCommands = section('leases', {
     answer: typed<LockTicket>(),
   }),
   'env ls': command({
-    summary: "List the cluster's environments",
+    summary: "List the cluster's environments in the order of the chain",
     ...reads,
     examples: ['trellis env ls'],
     answer: typed<readonly EnvRow[]>(),

@@ -35,7 +35,7 @@ export async function run(run: Run): Promise<number> {
 /** Streams a job's output until the run finishes, and returns the result of the run. */
 async function followRun(run: Run, startedRun: RunRow, isOver: Promise<RunRow>): Promise<RunRow> {
   const { client, params, terminal, options } = run;
-  const which = { service: params['job'], host: startedRun.host, text: true };
+  const which = { env: params['env'], service: params['job'], host: startedRun.host, text: true };
   let after = startedRun.started;
   const printLine = (data: unknown): void => {
     const { text, at } = data as Partial<OutputText>;

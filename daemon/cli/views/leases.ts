@@ -62,6 +62,7 @@ export const envTable = listView<EnvRow>('', (row, style) => ({
   HOSTS: `${row.live}/${row.hosts}`,
   VOTERS: row.voters.join(','),
   '': [
+    ...(row.position === undefined ? [] : [`stage ${row.position}`]),
     ...(row.hasQuorum === false && row.voters.length > 0 ? [style.bad('no quorum')] : []),
     ...(row.frozen === true ? ['frozen'] : []),
   ].join(', '),

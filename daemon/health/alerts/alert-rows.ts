@@ -47,7 +47,7 @@ export function alertsNow(
   const fresh = [...problems]
     .filter(([id, { isLasting, service }]) => isLasting && !reported.has(id) && !hushed(service))
     .map(([id, { service, text, todo }]): AlertReport => ({
-      host: selfHost(node),
+      host: selfHost(node.at(node.homeEnv)),
       alert: {
         id,
         kind: serviceAlertKind,

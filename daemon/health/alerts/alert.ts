@@ -52,7 +52,7 @@ export function alertsOfAll(node: NodeApi): readonly AlertReport[] {
   return node.facts(alertsTopic).flatMap(({ owner, value }) => {
     const host = byNode.get(owner);
     const alerts = (value as Partial<AlertsFact> | null)?.alerts;
-    if (host?.env !== node.env || isGone(host) || !Array.isArray(alerts)) return [];
+    if (host === undefined || isGone(host) || !Array.isArray(alerts)) return [];
     return alerts
       .filter(isAlert)
       .slice(0, alertsMax)

@@ -88,27 +88,24 @@ export function alertSnapshot(
   const status = leases.status();
   const facts = new Map(leases.facts().map(({ owner, fact }) => [owner, fact]));
   const members = new Map(node.members().map((member) => [member.host, member]));
-  const hosts = node
-    .hosts()
-    .filter((host) => host.env === node.env)
-    .map((host): AlertHost => {
-      const member = members.get(host.id);
-      const isSelf = host.id === node.self.host;
-      const fact = facts.get(host.node);
-      return {
-        host: host.id,
-        name: host.name,
-        isSelf,
-        liveness: host.liveness,
-        lastSeenMs: member?.lastSeenMs ?? null,
-        isConnected: isSelf || member?.isConnected === true,
-        hasGuard: isSelf ? status !== null : (fact?.leasePort ?? 0) > 0,
-        gateFault: (isSelf ? status?.gateFault : fact?.gateFault) ?? null,
-        held: isGone(host) ? [] : (fact?.held ?? []),
-        unfit: fact?.unfit ?? [],
-        ...(host.level === undefined ? {} : { level: host.level }),
-      };
-    });
+  const hosts = node.hosts().map((host): AlertHost => {
+    const member = members.get(host.id);
+    const isSelf = host.id === node.self.host;
+    const fact = facts.get(host.node);
+    return {
+      host: host.id,
+      name: host.name,
+      isSelf,
+      liveness: host.liveness,
+      lastSeenMs: member?.lastSeenMs ?? null,
+      isConnected: isSelf || member?.isConnected === true,
+      hasGuard: isSelf ? status !== null : (fact?.leasePort ?? 0) > 0,
+      gateFault: (isSelf ? status?.gateFault : fact?.gateFault) ?? null,
+      held: isGone(host) ? [] : (fact?.held ?? []),
+      unfit: fact?.unfit ?? [],
+      ...(host.level === undefined ? {} : { level: host.level }),
+    };
+  });
   const work = facts.size > 0 ? exclusiveWork(node) : [];
   return {
     ...now,

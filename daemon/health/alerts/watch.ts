@@ -139,7 +139,7 @@ export class AlertWatch {
 function serviceReporters(node: NodeApi): (service: string) => HostId | undefined {
   const live = node
     .hosts()
-    .filter((host) => host.env === node.env && host.liveness === 'alive')
+    .filter((host) => host.liveness === 'alive')
     .map(({ id }) => id)
     .toSorted();
   const placed = Map.groupBy(node.committedPlan()?.plan.placements ?? [], (one) => one.serviceName);

@@ -241,7 +241,7 @@ function stateCheck(node: NodeApi): CheckResult {
   const damages = node.damages().filter((damage) => damage.kind !== 'torn-tail');
   if (damages.length === 0) return good('state directory is intact');
   const detail = damages.map((damage) => `${damage.name}: ${damage.detail}`).join('; ');
-  const isAlone = node.members().every((member) => member.isSelf);
+  const isAlone = node.allHosts().every(({ id }) => id === node.self.host);
   return isAlone
     ? warn(
         detail,

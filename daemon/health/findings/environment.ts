@@ -191,9 +191,7 @@ export function privilegeFindings({ world }: Situation): Draft[] {
  * the other host but not of that one. Skipped if an operator has chosen the voters.
  */
 export function twoHostFindings({ world, env }: Situation): Draft[] {
-  const hosts = [...world.hosts.values()].filter(
-    (host) => host.env === env && host.liveness !== 'left',
-  );
+  const hosts = [...world.hosts.values()].filter((host) => host.liveness !== 'left');
   // Skip this finding if one of the hosts has already failed, because another finding reports that.
   const isPair = hosts.length === 2 && hosts.every(({ liveness }) => liveness !== 'dead');
   if (!isPair || world.view.voters !== null) return [];

@@ -18,6 +18,8 @@ export interface InfoAnswer {
   readonly clusterId?: string;
   readonly clusterName?: string;
   readonly env?: string;
+  /** All environments of the cluster. */
+  readonly environments?: readonly string[];
   readonly host?: { readonly id: string; readonly node: string; readonly name: string | null };
   readonly roles?: readonly string[];
   readonly addresses?: readonly string[];

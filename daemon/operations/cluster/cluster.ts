@@ -59,6 +59,7 @@ export function clusterOperations(deps: InviteDeps): readonly Operation[] {
         clusterId: node.clusterId,
         clusterName: node.clusterName,
         env: node.env,
+        environments: node.environments(),
         host: { id: node.self.host, node: node.self.node, name: self?.name ?? null },
         roles: self?.roles ?? [],
         addresses: fact?.addresses ?? [],

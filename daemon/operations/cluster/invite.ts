@@ -34,6 +34,7 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import type { InviteDefaults } from '../operation-hooks.ts';
 import { onlyMatch } from '../only-match.ts';
 import { heldKey, heldLevel } from '../../../crdt/held-hosts.ts';
+import { assertCanActIn, assertLatest, canActIn } from '../environments/access.ts';
 
 /** Maximum number of peers listed in a join command. The new host tries them in order. */
 const commandPeersMax = 5;
@@ -86,6 +87,8 @@ export function inviteOperations(deps: InviteDeps): readonly Operation[] {
       const cluster = clusterOf(lifecycle);
       const { roster } = cluster;
       const invite = findInvite(roster, given.id);
+      const { node } = cluster;
+      if (node.allHosts().some(({ env }) => env === invite.env)) assertCanActIn(node, invite.env);
       if (roster.isRemoved('invite', invite.id) !== null) return { id: invite.id };
       const { session, sign } = signerOf(cluster, context, 'revoking an invitation');
       if (!cluster.mayWrite(session.id, `env/${invite.env}`))
@@ -117,6 +120,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
     run: async (context, given) => {
       const cluster = clusterOf(lifecycle);
       const node = nodeOf(context, given);
+      assertMayInvite(node, given.uses);
       if (given.hostName !== undefined && given.uses > 1) {
         throw new ClusterError('INVALID', {
           reason: 'hostName can only be set for a single-use invitation',
@@ -165,6 +169,16 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       };
     },
   });
+}
+
+/** An environment that this host cannot act in gets only its first host from here, which then invites the others. */
+function assertMayInvite(node: NodeApi, uses: number): void {
+  if (canActIn(node, node.env) || node.hosts().length > 0) return assertCanActIn(node, node.env);
+  assertLatest(node, `invite the first host of ${node.env}`);
+  if (uses > 1)
+    throw new ClusterError('INVALID', {
+      reason: `only the first host of ${node.env} can be invited from ${node.homeEnv}; omit --uses, and invite the others on that host`,
+    });
 }
 
 function refusePrivilegedRoles(node: NodeApi, roles: readonly string[], operator: string): void {
@@ -315,7 +329,10 @@ export function invitedHosts(
   nowWallMs: number,
 ): (invite: string) => readonly InvitedHost[] {
   const attempts = Map.groupBy(
-    reportedAttempts(node.facts(progressTopic), nowWallMs),
+    reportedAttempts(
+      node.environments().flatMap((env) => node.at(env).facts(progressTopic)),
+      nowWallMs,
+    ),
     ({ invite }) => invite,
   );
   const ever = roster.membersEver();

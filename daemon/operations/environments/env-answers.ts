@@ -8,10 +8,9 @@ export interface EnvRow {
   readonly name: string;
   readonly hosts: number;
   readonly live: number;
-  /**
-   * The hosts that vote on leases in the environment. Empty for other environments, because a host knows only the
-   * voters of its own.
-   */
+  /** The position in the chain, where 1 is the earliest. Omitted if the environment is not in the chain. */
+  readonly position?: number;
+  /** The hosts that vote on leases in the environment. */
   readonly voters: readonly string[];
   readonly hasQuorum: boolean | null;
   readonly frozen: boolean | null;

@@ -1,6 +1,5 @@
 /** `trellis env …`: shows and configures environments, their voters and their fault tolerance. */
 import { z } from 'zod';
-import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
@@ -26,6 +25,7 @@ import { handle, type ParamsOf } from '../handle.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { approvalSetting } from '../planning/approval-setting.ts';
 import { parseWindowSetting } from './window-setting.ts';
+import { assertExists, isHome } from './access.ts';
 
 const coreKeys = ['voters', 'frozen', 'auto-apply', 'level', 'window'] as const;
 const otherSettings = new Map([
@@ -47,33 +47,38 @@ const setParams = {
 };
 
 export const envOperations: readonly Operation[] = [
-  handle(commands['env ls'], (context, given) => envRows(leaseWorld(context, given))),
-  handle(commands['env show'], (context, { name, env }) =>
-    envDetails(leaseWorld(context, { env: name ?? env })),
-  ),
+  handle(commands['env ls'], (context, given) => {
+    const node = nodeOf(context, given);
+    const all = node.environments();
+    const names = new Set([...node.chain().filter((name) => all.includes(name)), ...all]);
+    return [...names].map((name) => envRow(leaseWorld(context.at(name), {})));
+  }),
+  handle(commands['env show'], (context, { name, env }) => {
+    const node = nodeOf(context, { env });
+    if (name === undefined || name === node.env) return envDetails(leaseWorld(context, {}));
+    assertExists(node, name);
+    // Calling again lets the bus check the chain and the permission.
+    const call = { group: 'env', command: 'show', params: { env: name } };
+    return context.at(node.homeEnv).remote(node.self.host, call) as Promise<EnvDetails>;
+  }),
   handle(commands['env set'], { params: setParams, run: set }),
   handle(commands['env force-voters'], forceVoters),
 ];
 
-function envRows(world: LeaseWorld): EnvRow[] {
+function envRow(world: LeaseWorld): EnvRow {
   const { node } = world;
-  const names = new Set([node.env, ...node.hosts().map((host) => host.env)]);
-  return [...names].toSorted(compareText).map((name) => envRow(world, name));
-}
-
-function envRow(world: LeaseWorld, name: string): EnvRow {
-  const { node } = world;
-  const hosts = node.hosts().filter((host) => host.env === name && host.liveness !== 'left');
-  const isOwn = name === node.env;
-  const quorum = isOwn ? quorumOf(world) : null;
+  const hosts = envMembers(node);
+  const { voters, hasQuorum } = quorumOf(world);
+  const position = node.chain().indexOf(node.env) + 1;
   return {
-    name,
+    name: node.env,
+    ...(position > 0 && { position }),
     hosts: hosts.length,
     live: hosts.filter((host) => host.liveness === 'alive').length,
-    voters: quorum?.voters.map(({ host }) => host) ?? [],
-    hasQuorum: quorum?.hasQuorum ?? null,
-    frozen: isOwn ? world.view.isFrozen : null,
-    isOwn,
+    voters: voters.map(({ host }) => host),
+    hasQuorum,
+    frozen: world.view.isFrozen,
+    isOwn: isHome(node),
   };
 }
 
@@ -90,7 +95,7 @@ function envDetails(world: LeaseWorld): EnvDetails {
     }),
   );
   return {
-    ...envRow(world, node.env),
+    ...envRow(world),
     votersWanted: view.voters === null ? 'auto' : view.voters.map((id) => hostName(world, id)),
     autoApply: view.autoApply,
     ...(view.window === undefined ? {} : { window: view.window }),

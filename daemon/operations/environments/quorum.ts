@@ -11,6 +11,7 @@ import { count } from '../../../crdt/listed.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { voterCount } from '../../lease/chain/voters.ts';
+import { isHome } from './access.ts';
 
 export function quorumOf(world: LeaseWorld): QuorumAnswer {
   const config = newestConfig(world);
@@ -38,7 +39,7 @@ export function quorumOf(world: LeaseWorld): QuorumAnswer {
     survives,
     ifOneMoreGoes: describeFaultTolerance(mode, survives, names, size),
     note:
-      world.status === null
+      world.status === null && isHome(world.node)
         ? "this host's guard is not responding: the information comes from other hosts"
         : '',
   };
@@ -185,7 +186,7 @@ export function quorumAdvice(world: LeaseWorld): string | null {
  */
 function freshVoters({ node, hosts }: LeaseWorld, without: HostId | null): readonly HostView[] {
   const alive = [...hosts.values()].filter(
-    ({ id, env, liveness }) => id !== without && env === node.env && liveness === 'alive',
+    ({ id, liveness }) => id !== without && liveness === 'alive',
   );
   const willing = alive.filter(({ meta }) => meta['voter'] !== 'never');
   const isOther = ({ id }: HostView): number => Number(id !== node.self.host);

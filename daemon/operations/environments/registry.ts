@@ -128,7 +128,8 @@ async function setChain(
     throw new ClusterError('INVALID', {
       reason: `the chain must include ${node.env}, the environment of this host`,
     });
-  await write(context, `chain ${names.join(', ')}`, [chainPut(names)]);
+  const puts = node.environments().map((env) => environmentPut(env, true));
+  await write(context, `chain ${names.join(', ')}`, [...puts, chainPut(names)]);
   return { chain: node.chain() };
 }
 

@@ -66,7 +66,6 @@ function listed(node: NodeApi, hosts: readonly HostView[]): VoterChoice {
     );
   for (const host of voters) {
     if (host.liveness === 'left') throw invalid(`${host.name} has left the cluster`);
-    if (host.env !== node.env) throw invalid(`${host.name} is in environment ${host.env}`);
   }
   return {
     voters: voters.map(({ id }) => id).toSorted(compareText),

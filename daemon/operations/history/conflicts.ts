@@ -17,6 +17,8 @@ import { handle } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
 import { isSecret, shownValue } from './history-changes.ts';
 import { onlyMatch } from '../only-match.ts';
+import { assertLatest } from '../environments/access.ts';
+import { clusterDoc } from '../../../crdt/environments.ts';
 
 export const conflictsOperations: readonly Operation[] = [
   handle(desiredCommands['conflicts ls'], (context, given) => {
@@ -60,6 +62,7 @@ async function pick(
   const { entry, fields } = findChoice(node, given.id);
   const chosen = chosenSide(entry, given.choice);
   const { object, pointer, subject, doc } = entry;
+  if (doc === clusterDoc) assertLatest(node, 'resolve a conflict of the whole cluster');
   const puts = fields.map((field): LeafPut => {
     const own = field === entry ? chosen : field.values.find(({ hash }) => hash === chosen.hash);
     return { object, pointer: field.pointer, value: own?.value ?? null };

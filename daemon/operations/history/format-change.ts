@@ -116,6 +116,8 @@ const fileFieldNames: Readonly<
   isExclusive: ['exclusive'],
   isShared: ['shared'],
   isDedicated: ['dedicated'],
+  isStrict: ['strict'],
+  isIdentical: ['identical'],
   isSticky: ['sticky'],
   isPrefixStripped: ['stripPrefix'],
   isRequired: ['required'],

@@ -143,7 +143,7 @@ async function undo(
   const node = nodeOf(context, given);
   sessionOf(context, 'history undo');
   const edit = findEdit(node, given.hash);
-  refuseOtherEnvironment(node, edit);
+  refuseClusterEdit(node, edit);
   const subjects = await subjectsOf(node);
   const { puts, kept } = revertEdit(node, await ownChanges(node, allPartsOf(node, edit)));
   const answer = {
@@ -192,11 +192,11 @@ async function ownChanges(
   return all;
 }
 
-function refuseOtherEnvironment(node: NodeApi, { doc, hash }: PastEdit): void {
+function refuseClusterEdit(node: NodeApi, { doc, hash }: PastEdit): void {
   if (doc === envDoc(node)) return;
   throw new ClusterError('CONFLICT', {
-    reason: `edit ${hash.slice(0, hashCharsShown)} was made in ${doc.replace('env/', 'environment ')}, but this host is in ${node.env}`,
-    todo: 'run the command on a host in that environment',
+    reason: `edit ${hash.slice(0, hashCharsShown)} changed the whole cluster, and cannot be undone`,
+    todo: 'change it back with `trellis env` or `trellis link`',
   });
 }
 

@@ -87,11 +87,11 @@ function ownLogin(name: string): ClusterError {
 /** Finds hosts by name or ID prefix, including removed hosts. */
 function hostsNamed(
   roster: ClusterAccess['roster'],
-  node: Pick<NodeApi, 'hosts'>,
+  node: Pick<NodeApi, 'allHosts'>,
   host: string,
 ): ReadonlySet<HostId> {
   const found = [
-    ...node.hosts(),
+    ...node.allHosts(),
     ...roster.membersEver().map(({ record }) => ({ id: record.hostId, name: record.name })),
   ].filter(({ id, name }) => name === host || (host.length >= idCharsMin && id.startsWith(host)));
   if (found.length === 0)

@@ -148,16 +148,14 @@ function refuseLastVoter({ name, liveness }: HostView, lost: LostMajority): neve
 /** Returns warnings about how removing the host affects the voters. */
 function votersAfter(
   world: LeaseWorld,
-  { id, env }: HostView,
+  { id }: HostView,
   lost: LostMajority | null,
 ): readonly string[] {
   if (lost !== null)
     return [
       `quorum will be lost: no exclusive service can start until you run \`${forceCommand({ ...lost, dead: lost.dead.filter((one) => one.id !== id) })}\``,
     ];
-  const left = [...world.hosts.values()].filter(
-    (one) => one.id !== id && one.env === env && one.liveness !== 'left',
-  );
+  const left = [...world.hosts.values()].filter((one) => one.id !== id && one.liveness !== 'left');
   const isChosen = world.view.voters !== null || votersOf(world).length === 0;
   if (left.length !== 2 || isChosen) return [];
   return [

@@ -20,6 +20,7 @@ import type { Operation } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
+import { isHome } from '../environments/access.ts';
 
 export function loadOperations(tools: HostTools): readonly Operation[] {
   return [
@@ -42,7 +43,7 @@ export function loadOperations(tools: HostTools): readonly Operation[] {
       }
       const node = memberOf(context, given);
       const { name: service } = findService(node, typed);
-      const here = instancesHere(tools.load(), node, service);
+      const here = isHome(node) ? instancesHere(tools.load(), node, service) : [];
       const call = { group: 'service', command: 'load', params: { service } };
       const { answers, unheard } = await askHosts(context, othersThatRun(node, service), call);
       const there = (answers as readonly ServiceLoadAnswer[]).flatMap((one) => one.instances);

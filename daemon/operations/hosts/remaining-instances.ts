@@ -192,7 +192,7 @@ export function drainedHosts(node: NodeApi, time: WallTime): readonly DrainedHos
   const settings = node.envView().hosts;
   return node.hosts().flatMap((host) => {
     const { isDrained = false, drain = {} } = settings.get(host.id) ?? {};
-    if (!isDrained || !host.isDrained || host.env !== node.env) return [];
+    if (!isDrained || !host.isDrained) return [];
     const state = hostState(node, host);
     if (state !== 'drained' && state !== 'draining') return [];
     return {

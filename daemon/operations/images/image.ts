@@ -160,7 +160,7 @@ export async function waitForCopies(
   const needed = inputs === undefined ? [] : neededBlobs(inputs, services);
   const hosts = node.hosts();
   const copies = needed.flatMap((blob) =>
-    replicaHostsOf(blob, hosts, node.env).map((host) => ({ host, blob })),
+    replicaHostsOf(blob, hosts).map((host) => ({ host, blob })),
   );
   await Promise.all(
     [...Map.groupBy(copies, ({ host }) => host)].map(async ([host, own]) => {

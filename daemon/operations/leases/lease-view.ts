@@ -22,6 +22,8 @@ import { rememberedNumbers, storageFactsOf } from '../../exclusive/storage-facts
 import type { GuardedServices } from '../hosts/host-rows.ts';
 import { keptDataOf } from '../services/host-bound-services.ts';
 import { envMembers } from '../../exclusive/members.ts';
+import { isHome } from '../environments/access.ts';
+import { leaseFactsByOwner } from '../../exclusive/reported-leases.ts';
 
 /** A lease together with its display name and the objects that it covers. */
 export interface LeaseSubject {
@@ -75,10 +77,10 @@ export interface Holder {
 
 export function worldOf(node: NodeApi, leases: LeaseApi | null): LeaseWorld {
   const byNode = new Map(node.hosts().map((host) => [host.node, host]));
-  const facts = (leases?.facts() ?? []).flatMap(({ owner, ageMs, fact }) => {
+  const reported = isHome(node) ? (leases?.facts() ?? []) : leaseFactsByOwner(node);
+  const facts = reported.flatMap(({ owner, ageMs, fact }) => {
     const host = byNode.get(owner);
-    // Ignore hosts in other environments, which have their own leases and voters.
-    return host?.env === node.env ? [{ host, ageMs, fact }] : [];
+    return host === undefined ? [] : [{ host, ageMs, fact }];
   });
   const claims = facts.flatMap(({ host, fact }) => fact.held.map((held) => ({ ...held, host })));
   const view = node.envView();

@@ -23,7 +23,11 @@ export function loginsOperations(lifecycle: Lifecycle, tokens: TokenIssuer): rea
       const here = rowsHere(cluster);
       if (context.caller.via === 'peer') return { logins: here, unheard: [] };
       const call = { group: 'operator', command: 'logins', params: {} };
-      const { answers, unheard } = await askHosts(context, otherHosts(cluster.node), call);
+      const { answers, unheard } = await askHosts(
+        context,
+        otherHosts(cluster.node, cluster.node.allHosts()),
+        call,
+      );
       const there = (answers as readonly LoginsAnswer[]).flatMap(({ logins }) => logins);
       const signed = rowsOfUnreachable(cluster, unheard, context.clock.wallMs());
       return { logins: [...here, ...there, ...signed], unheard };
@@ -83,7 +87,11 @@ async function revokeLogins(
   if (context.caller.via !== 'peer') {
     const params = id === null ? { all: true } : { login: id };
     const call = { group: 'operator', command: 'logout', params };
-    const { answers, unheard } = await askHosts(context, otherHosts(cluster.node), call);
+    const { answers, unheard } = await askHosts(
+      context,
+      otherHosts(cluster.node, cluster.node.allHosts()),
+      call,
+    );
     notReached = unheard;
     for (const answer of answers as readonly LogoutAnswer[]) {
       for (const one of answer.ended) ended.set(one.session ?? one.login, one);

@@ -1,6 +1,5 @@
 /** Operations that manage operators, their permissions, and the invitation codes for new operators. */
 import { z } from 'zod';
-import { compareText } from '../../../crdt/codec.ts';
 import { hex, type ClusterId, type SessionId } from '../../../crdt/ids.ts';
 import { nameSchema, seal, type OperatorRecord } from '../../../crdt/records.ts';
 import { systemCrypto } from '../../crypto.ts';
@@ -33,6 +32,8 @@ import { count } from '../../../crdt/listed.ts';
 import { ttlParam } from '../cluster/host-params.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { reportBypass, approverWarnings } from '../planning/approval.ts';
+import { isHome } from '../environments/access.ts';
+import type { NodeApi } from '../../node-api.ts';
 
 const rights = ['viewer', 'operator', 'admin'] as const;
 export const passphraseParam = z.string().min(1).max(1_024);
@@ -68,7 +69,6 @@ export function operatorsOperations(lifecycle: Lifecycle): readonly Operation[] 
       params: permissionParams,
       run: async (context, { name, right, env }) => {
         const cluster = clusterOf(lifecycle);
-        assertKnownEnv(cluster, env, context.clock.wallMs());
         const record = operatorNamed(cluster, name);
         const { session, sign } = signerOf(cluster, context, 'granting a permission');
         const more = rightsOf(right, env);
@@ -95,7 +95,6 @@ function add(lifecycle: Lifecycle): Operation {
     params: { ...permissionParams, ttlMs: ttlParam.default(86_400_000) },
     run: async (context, { name, right, env, ttlMs }) => {
       const cluster = clusterOf(lifecycle);
-      assertKnownEnv(cluster, env, context.clock.wallMs());
       if (cluster.roster.operators().some((one) => one.name === name)) {
         throw new ClusterError('CONFLICT', {
           reason: `operator ${name} already exists`,
@@ -159,22 +158,16 @@ function remove(lifecycle: Lifecycle): Operation {
     const held = [...keys].flatMap((key) => roster.rightsOf(key));
     const mayChange = (env: string): boolean =>
       held.some((one) => one.right !== 'viewer' && (one.env ?? env) === env);
-    const warnings = [
-      ...approverWarnings(node, name),
-      ...operationHooks.flatMap(
-        (hooks) => hooks.warnOfOperatorRemoval?.(node, name, mayChange) ?? [],
-      ),
-    ];
-    const remaining = operationHooks.flatMap(
-      (hooks) => hooks.remainingAccess?.(node.envView(), name) ?? [],
-    );
+    const remaining = node
+      .environments()
+      .flatMap((env) => removalNotes(node.at(env), name, mayChange(env)));
     const offers = remaining.flatMap(({ command }) => (command === undefined ? [] : [command]));
     const answer = {
       name,
       wasInvited: keys.size === 0,
       changes: changes.length,
       plan,
-      warnings: [...warnings, ...remaining.map(({ text }) => text)],
+      warnings: remaining.map(({ text }) => text),
       ...(offers.length > 0 && { offers }),
     };
     if (dryRun) return answer;
@@ -366,22 +359,25 @@ function rightsOf(right: string, env: string | undefined): OperatorPermissions {
   return [{ right, ...(env === undefined ? {} : { env }) }];
 }
 
-/**
- * Rejects an unknown environment name, because a permission granted for a misspelled one could not be revoked
- * individually. An environment exists once it has a host or an open invitation.
- */
-function assertKnownEnv(
-  { node, roster }: ClusterAccess,
-  env: string | undefined,
-  nowWallMs: number,
-): void {
-  const invited = roster.invites().filter((one) => inviteState(roster, one, nowWallMs) === 'open');
-  const known = new Set([node.env, ...[...node.hosts(), ...invited].map((one) => one.env)]);
-  if (env === undefined || known.has(env)) return;
-  const names = [...known].toSorted(compareText).join(', ');
-  throw new ClusterError('INVALID', {
-    reason: `environment ${env} does not exist; known environments: ${names}`,
-  });
+/** Lists what is left to do in one environment after an operator has been removed. */
+function removalNotes(
+  node: NodeApi,
+  name: string,
+  mayChange: boolean,
+): readonly { readonly text: string; readonly command?: readonly string[] }[] {
+  const warnings = [
+    ...approverWarnings(node, name),
+    ...(mayChange
+      ? operationHooks.flatMap((hooks) => hooks.warnOfOperatorRemoval?.(node, name) ?? [])
+      : []),
+  ];
+  const notes = [
+    ...warnings.map((text) => ({ text })),
+    ...operationHooks.flatMap((hooks) => hooks.remainingAccess?.(node.envView(), name) ?? []),
+  ];
+  return isHome(node)
+    ? notes
+    : notes.map(({ text }) => ({ text: `in environment ${node.env}: ${text}` }));
 }
 
 function operatorsNamed({ roster }: ClusterAccess, name: string): readonly OperatorRecord[] {

@@ -89,7 +89,7 @@ function validateMapParams(
  */
 function selectedIn(known: MapInput, name: string): string {
   const things = [...known.hosts, ...known.services, ...known.storage];
-  const ids = things.map((thing) => boxId(thing, known.env));
+  const ids = things.map((thing) => boxId(thing));
   if (ids.includes(name)) return name;
   const choices = ids.filter((_, place) => things[place]?.name === name);
   const [id] = choices;
@@ -113,7 +113,7 @@ function knownBy(node: NodeApi, leases: LeaseApi | null, wallMs: number): MapInp
     cluster: node.clusterName,
     env: node.env,
     at: isoOf(wallMs),
-    seenBy: selfHost(node).name,
+    seenBy: selfHost(node.at(node.homeEnv)).name,
     hosts: knownHosts(node, wallMs),
     services: displayedServiceRows(world).flatMap((row) => {
       const service = world.view.services.get(row.name);
@@ -129,9 +129,8 @@ function knownBy(node: NodeApi, leases: LeaseApi | null, wallMs: number): MapInp
 
 function knownHosts(node: NodeApi, wallMs: number): readonly KnownHost[] {
   const addresses = new Map(node.hosts().map(({ id, address }) => [id as string, address]));
-  return hostRows(node).map(({ id, name, env, state, roles, meta, lastSeenMs }) => ({
+  return hostRows(node).map(({ id, name, state, roles, meta, lastSeenMs }) => ({
     name,
-    env,
     state,
     roles,
     meta,

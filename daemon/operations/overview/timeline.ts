@@ -18,6 +18,7 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { rowOf } from '../history/past-edits.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
+import { isHome } from '../environments/access.ts';
 
 const spanMsMax = 400 * 86_400_000;
 const spanMsDefault = 60_000;
@@ -109,7 +110,7 @@ function editsIn(node: NodeApi, span: Span): MomentRow[] {
 }
 
 function localExits(node: NodeApi, runtime: ContainerRuntime | null, span: Span): MomentRow[] {
-  if (runtime === null) return [];
+  if (runtime === null || !isHome(node)) return [];
   const self = selfHost(node);
   return instancesOf(node, self).instances.flatMap(({ instance }) =>
     runtime

@@ -45,6 +45,7 @@ import { inputsAfter, viewAfter } from './plan-after.ts';
 import { stepLines } from './format-steps.ts';
 import { isApprovalOn, isFreeze, needsApproval, requestApproval } from './approval.ts';
 import { decidedOf, isSameDecision } from '../../../crdt/decided.ts';
+import { hasDemands, refuseUnmetRoles, roleNameWarnings } from '../../plan/explain/role-rules.ts';
 
 const planIdChars = 12;
 
@@ -105,6 +106,7 @@ export function propose(
     ...plan.warnings,
     ...pinWarnings(inputs, previous),
     ...twoHostWarnings(inputs, plan.placements),
+    ...roleNameWarnings(inputs, previous, node.environments()),
     ...missingRoleWarnings(inputs, previous),
     ...incompatibleImageWarnings(inputs, previous),
     ...sharedMemoryWarnings(inputs, previous),
@@ -268,6 +270,7 @@ function stepCount(node: NodeApi, inputs: PlanInputs): number {
  * that no command waits for a plan that hosts would not follow.
  */
 export async function commit(context: OperationContext, proposal: Proposal): Promise<string> {
+  refuseUnmetRoles(proposal.inputs, nodeOf(context).committedPlan()?.inputs);
   if (needsApproval(nodeOf(context), proposal.inputs))
     throw await requestApproval(context, proposal.inputs);
   return await commitApproved(context, proposal);
@@ -322,6 +325,7 @@ export function proposeAfter(
   { without, atOnce = [], moves, keepsConfiguration }: ProposalOptions = {},
 ): Proposal {
   const inputs = inputsAfter(node, puts, without, keepsConfiguration);
+  refuseUnmetRoles(inputs, node.committedPlan()?.inputs);
   const whatIf = { view: viewAfter(node, puts), asked: moves?.reason };
   return propose(node, replacedAtOnce(moves?.into(inputs) ?? inputs, atOnce), whatIf);
 }
@@ -430,6 +434,9 @@ export async function editAndPlan(
   const isPlanned = options.noPlan !== true && (doc === undefined || doc === envDoc(node));
   if (isPlanned) refuseUnseen(node, options, edit.puts);
   const how = { ...options, keepsConfiguration: leavesPendingOut(node, options, edit.puts) };
+  // Planning first lets a role refuse the change before it is written.
+  if (isPlanned && [...node.envView().roles.values()].some(hasDemands))
+    proposeAfter(node, edit.puts, how);
   const { hash, changed } = dryRun
     ? tryDocument(context, edit, doc)
     : await editDocument(context, edit, doc);

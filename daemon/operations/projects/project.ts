@@ -30,6 +30,7 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { originRow, projectsFromHere } from './project-origin.ts';
 import { roleRows } from '../hosts/role.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
+import { isHome } from '../environments/access.ts';
 
 /** How long to wait for a newly started guard process to report its capabilities. */
 const guardWaitMs = 5_000;
@@ -43,13 +44,13 @@ export const projectOperations: readonly Operation[] = [
       const faults = gateFaults(context, node);
       const storage = node.envView().storage.get(given.project);
       const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
-      const alive = hosts.filter(({ env, liveness }) => env === node.env && liveness === 'alive');
+      const alive = hosts.filter(({ liveness }) => liveness === 'alive');
       const path = `${projectsDir}/${given.project}`;
       const full = storage === undefined ? await withFiles(context, alive, path) : [];
       const self = full.find(({ id }) => id === node.self.host);
       const begun =
         self === undefined ? null : await inspectPathOn(context, self, `${path}/volumes`);
-      const volumes = storage === undefined ? await volumesHere(context) : null;
+      const volumes = storage === undefined && isHome(node) ? await volumesHere(context) : null;
       const voter =
         storage === undefined && alive.length === 2 ? soleVoterOf(node.planInputs()) : null;
       const { uses = [], images = [] } = given;

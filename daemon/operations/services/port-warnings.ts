@@ -49,7 +49,7 @@ function portReports(
   const ports = sharedPorts(node, services);
   const taken: string[] = [];
   const awaited: string[] = [];
-  const hosts = node.hosts().filter((host) => host.env === node.env && host.liveness === 'alive');
+  const hosts = node.hosts().filter((host) => host.liveness === 'alive');
   for (const host of ports.length === 0 ? [] : hosts) {
     const reported = readNames(node.fact('names', host.node)?.value);
     const own = portsInNetworkOf(node, host);

@@ -44,12 +44,9 @@ const reportedData = memoized(({ volumes }: InstancesFact): DataOfHost | null =>
  * Whether all hosts run a release whose planner keeps services on the hosts where their volumes have data. A host on an
  * older release would reject such plans and compute different ones.
  */
-export function isDataKnown(
-  node: Pick<NodeApi, 'env' | 'fact'>,
-  hosts: readonly HostView[],
-): boolean {
+export function isDataKnown(node: Pick<NodeApi, 'fact'>, hosts: readonly HostView[]): boolean {
   return hosts
-    .filter(({ env, liveness }) => env === node.env && liveness !== 'left')
+    .filter(({ liveness }) => liveness !== 'left')
     .every(({ node: owner }) => {
       const fact = node.fact('host', owner);
       return fact === null || (fact.value as HostFact).plansData === true;

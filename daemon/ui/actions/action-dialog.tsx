@@ -15,6 +15,7 @@ import { MessageText } from '../parts/message-text.tsx';
 import { executeAction, currentLabels } from './execute.ts';
 import { current, notifyFailure, notice, planIn } from './action.ts';
 import type { Action, ActionAnswer, ActionLabels } from './action.ts';
+import { cluster } from '../data/store.ts';
 
 export function ActionDialog() {
   const action = current.value;
@@ -59,8 +60,10 @@ function Confirmation({ action }: { readonly action: Action }) {
     if (isReady) next.current?.focus();
   }, [isReady]);
   const isTyped = action.typed === undefined || typed.value.trim() === action.typed;
+  const known = cluster();
+  const place = known?.environments === undefined ? '' : ` (${known.env})`;
   return (
-    <Dialog title={labeled.title} isWide onClose={() => (current.value = null)}>
+    <Dialog title={labeled.title + place} isWide onClose={() => (current.value = null)}>
       <form onSubmit={(event) => void make(event)}>
         {action.about?.map((line) => (
           <p key={line}>

@@ -4,6 +4,7 @@ import { ApiError, makeApi } from '../client/api.ts';
 import type { Answer, CallOptions, Message, OperationName, Params } from '../client/api.ts';
 import { root } from './base-path.ts';
 import { end, session } from './session.ts';
+import { selectedEnv } from './environment.ts';
 
 export { ApiError };
 
@@ -25,7 +26,9 @@ export function call<Data>(name: string, params?: object, hooks?: Hooks): Promis
 export async function call(name: string, params: object = {}, hooks: Hooks = {}): Promise<unknown> {
   const under = session.peek();
   const { onProgress } = hooks;
-  const messages = api.follow(name as OperationName, params as never, {
+  // Logins belong to the whole cluster.
+  const scope = selectedEnv === null || name.startsWith('operator/') ? {} : { env: selectedEnv };
+  const messages = api.follow(name as OperationName, { ...scope, ...params } as never, {
     ...hooks,
     onProgress: onProgress && ((text) => onProgress(readProgress({ text }).message)),
   });

@@ -4,8 +4,9 @@
  */
 import { effect, signal, type Signal } from '@preact/signals';
 import { saveToStorage as keepText } from './browser-storage.ts';
+import { selectedEnv } from './environment.ts';
 
-const prefix = 'trellis.draft.';
+const prefix = selectedEnv === null ? 'trellis.draft.' : `trellis.draft-${selectedEnv}.`;
 /** The maximum total size of unsaved form input that can be passed to another host's web UI in a URL. */
 const addressCharsMax = 30_000;
 

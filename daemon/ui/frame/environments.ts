@@ -1,13 +1,10 @@
-/**
- * Groups the other hosts of the cluster by environment. A host's web UI shows only the environment that the host
- * belongs to.
- */
+/** Groups the other hosts of the cluster by environment. */
 import type { LiveCluster } from '../../live/topics.ts';
 
 type Peer = LiveCluster['peers'][number];
 type Known = Pick<LiveCluster, 'env' | 'peers'>;
 
-/** Returns the other hosts in this host's environment. Their web UIs show the same data. */
+/** Returns the other hosts of the environment that is shown. Their web UIs show the same data. */
 export function peersInEnvironment({ env, peers }: Known): readonly Peer[] {
   return peers.filter((peer) => peer.env === undefined || peer.env === env);
 }

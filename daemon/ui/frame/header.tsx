@@ -8,6 +8,7 @@ import { Menu } from '../parts/menu.tsx';
 import { at } from '../route.ts';
 import { otherEnvironments } from './environments.ts';
 import { isOpen } from './palette.tsx';
+import { selectedEnv, selectEnv } from '../data/environment.ts';
 
 export function Header() {
   const known = cluster();
@@ -39,18 +40,24 @@ export function Header() {
   );
 }
 
+/** Switches to an environment that this host can show, or else to the web UI of one of its hosts. */
 function Environments() {
   const known = cluster();
-  const others = known === undefined ? [] : [...otherEnvironments(known)];
-  if (others.length === 0) return null;
-  return (
-    <Menu
-      label="Switch environment"
-      word="Switch"
-      entries={others.map(([name, { host, address }]) => ({
+  const here = known?.environments ?? [];
+  const [home = "This host's environment", ...earlier] = here;
+  const entries = [
+    // The way back must not depend on the stream, which fails if the selected environment is forbidden or removed.
+    ...[null, ...earlier]
+      .filter((env) => env !== selectedEnv)
+      .map((env) => ({ word: env ?? home, act: () => selectEnv(env, at([])) })),
+    ...[...(known === undefined ? [] : otherEnvironments(known))]
+      .filter(([name]) => !here.includes(name))
+      .map(([name, { host, address }]) => ({
         word: `${name} (on ${host})`,
         act: () => location.assign(`https://${address}/ui/`),
-      }))}
-    />
+      })),
+  ];
+  return entries.length === 0 ? null : (
+    <Menu label="Switch environment" word="Switch" entries={entries} />
   );
 }

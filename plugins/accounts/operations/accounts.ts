@@ -43,7 +43,7 @@ export const accountOperations: readonly Operation[] = [
   })),
   handle(commands.ssh, (context, given) => {
     const node = nodeOf(context, given);
-    const { name: host, address, roles, env } = findHost(node, given.host);
+    const { name: host, address, roles } = findHost(node, given.host);
     // The host reports its own address, and ssh may pass it to a shell in a ProxyCommand.
     if (address === null || !/^[\w:][\w.:-]*$/.test(address))
       throw new ClusterError('CONFLICT', {
@@ -51,7 +51,7 @@ export const accountOperations: readonly Operation[] = [
         todo: `check the host with \`trellis host show ${host}\``,
       });
     const account = node.envView().accounts.get(context.caller.session?.operator ?? '');
-    const isThere = account !== undefined && env === node.env && isOnHost(account, roles);
+    const isThere = account !== undefined && isOnHost(account, roles);
     return { host, address, user: isThere ? account.name : null };
   }),
 ];

@@ -1,7 +1,7 @@
 /** Finds a host that can use a repository, for operations that any such host can run. */
 import { ClusterError } from '../../../daemon/errors.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
-import { runOn, selfHost } from '../../../daemon/operations/find-host.ts';
+import { runOn, nearestHost } from '../../../daemon/operations/find-host.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { problemOf } from '../restic/errors.ts';
@@ -25,10 +25,10 @@ export async function callWithSecrets<Answer>(
   const node = nodeOf(context);
   const [group = '', command = ''] = operation.split('/');
   const call = { group, command, params: { ...params, here: true } };
-  const self = selfHost(node);
-  const others = envMembers(node).filter((one) => one.liveness === 'alive' && one.id !== self.id);
+  const first = nearestHost(node);
+  const others = envMembers(node).filter((one) => one.liveness === 'alive' && one.id !== first.id);
   let best: unknown;
-  for (const host of [self, ...others]) {
+  for (const host of [first, ...others]) {
     try {
       return (await runOn(context, host, call)) as Answer;
     } catch (error) {

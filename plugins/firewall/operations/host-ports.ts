@@ -15,7 +15,7 @@ import { usualPorts } from '../host/policy.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
-import { findHost, runOn, selfHost } from '../../../daemon/operations/find-host.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type commands from '../commands.ts';
@@ -86,15 +86,11 @@ function scopeOf(
   if (host !== undefined && role !== undefined)
     throw invalid('specify either a host or a role, not both');
   if (host !== undefined) {
-    const { id, name, env } = findHost(node, host);
-    if (env !== node.env)
-      throw invalid(
-        `${name} is in environment ${env}; run the command on a host in that environment`,
-      );
+    const { id, name } = findHost(node, host);
     return { scope: `host ${id}`, words: name, includes: () => false };
   }
   if (role === undefined) return { scope: 'all', words: 'all hosts', includes: () => true };
-  const hosts = node.hosts().filter(({ env, roles }) => env === node.env && roles.includes(role));
+  const hosts = node.hosts().filter(({ roles }) => roles.includes(role));
   if (hosts.length === 0 && !node.envView().roles.has(role))
     throw new ClusterError('NOT_FOUND', { kind: 'role', name: role, list: 'trellis role ls' });
   const includes = (scope: string): boolean => hosts.some(({ id }) => scope === `host ${id}`);
@@ -153,8 +149,11 @@ async function unknownPortWarnings(
   range: PortRange,
 ): Promise<readonly string[]> {
   const node = nodeOf(context);
-  const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
-  if (host.liveness !== 'alive') return [];
+  const host =
+    given.host === undefined
+      ? node.hosts().find(({ id }) => id === node.self.host)
+      : findHost(node, given.host);
+  if (host?.liveness !== 'alive') return [];
   const call = { group: 'firewall', command: 'show', params: {} };
   const answer = (await runOn(context, host, call).catch(() => null)) as FirewallAnswer | null;
   const ranges = (answer?.rows ?? []).flatMap(({ port }) => readPortRange(port) ?? []);

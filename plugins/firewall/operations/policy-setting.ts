@@ -94,7 +94,7 @@ async function consequencesOf(context: OperationContext, policy: FirewallPolicy)
         'anyone who can reach a host can then reach its services, including those with `allow`; sites keep their own allowlists',
       ],
     };
-  const all = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+  const all = node.hosts().filter(({ liveness }) => liveness !== 'left');
   const previews: Preview[] = [];
   for (let at = 0; at < Math.min(all.length, askedMax); at += askedAtOnce) {
     const some = all.slice(at, at + askedAtOnce);

@@ -71,7 +71,7 @@ function ownAddressOf(
 }
 
 /**
- * Lists the cluster's hosts and their addresses for the firewall. Dead hosts are included, because their containers may
+ * Lists the environment's hosts and their addresses. Dead hosts are included, because their containers may
  * still be running.
  */
 function membersOf({ hosts, facts }: FirewallInputs): readonly FirewallMember[] {

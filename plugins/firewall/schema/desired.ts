@@ -6,7 +6,7 @@ export interface DesiredFirewall {
   readonly policy: FirewallPolicy;
   /** The address at which other cluster members reach this host. */
   readonly advertise: string;
-  /** All members of the cluster, including this host, sorted by ID. */
+  /** All hosts of the environment, including this host, sorted by ID. */
   readonly members: readonly FirewallMember[];
   /** Groups of hosts that rules refer to by index. The first group contains all members. */
   readonly groups: readonly (readonly HostId[])[];

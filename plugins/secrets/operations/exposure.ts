@@ -13,7 +13,7 @@ import { envDoc, nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { secretsFor, vaultHosts } from '../vault/needs.ts';
-import { hostStatuses, secretsTopic, hasOnlyCopy } from '../vault/status.ts';
+import { hostStatuses, hasOnlyCopy } from '../vault/status.ts';
 
 function withValues(node: NodeApi): readonly Secret[] {
   const all = [...node.envView().secrets.values()].filter(({ version }) => version !== undefined);
@@ -82,21 +82,6 @@ export function exposureWarnings(
   ];
 }
 
-/** This host does not know the secrets of other environments, only that their hosts report some. */
-function otherEnvWarnings(
-  node: NodeApi,
-  reader: string,
-  mayRead: (env: string) => boolean,
-): readonly string[] {
-  const hosts = node.hosts().filter((host) => node.fact(secretsTopic, host.node) !== null);
-  return [...new Set(hosts.map(({ env }) => env))]
-    .filter((env) => env !== node.env && mayRead(env))
-    .map(
-      (env) =>
-        `${reader} may have read secrets of environment ${env}: run \`trellis secret ls\` on one of its hosts, and change them`,
-    );
-}
-
 const onlyCopy = 'has values of secrets that no other host has stored';
 
 export const exposureHooks: OperationHooks = {
@@ -110,8 +95,6 @@ export const exposureHooks: OperationHooks = {
   beforeHostRemoval: (context, host) => {
     const node = nodeOf(context);
     const { name } = host;
-    if (host.env !== node.env)
-      return { puts: [], warnings: otherEnvWarnings(node, name, (env) => env === host.env) };
     const secrets = readableBy(context, host);
     const lost = hasOnlyCopy(node, host.id)
       ? [`${name} ${onlyCopy}: unless it hands them over first, you must set them again`]
@@ -125,8 +108,5 @@ export const exposureHooks: OperationHooks = {
       warnings: [...lost, ...exposureWarnings(name, secrets, `--seen-by ${name}`)],
     };
   },
-  warnOfOperatorRemoval: (node, name, mayChange) => [
-    ...(mayChange(node.env) ? exposureWarnings(name, withValues(node)) : []),
-    ...otherEnvWarnings(node, name, mayChange),
-  ],
+  warnOfOperatorRemoval: (node, name) => exposureWarnings(name, withValues(node)),
 };

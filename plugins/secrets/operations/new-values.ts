@@ -172,6 +172,11 @@ function unavailable(context: OperationContext, what: string): ClusterError {
   const fail = (reason: string, todo: string): ClusterError =>
     new ClusterError('VAULT_UNAVAILABLE', { what, reason, todo });
   if (hosts === null) return fail(unknownVault, `${startGuardAdvice}; or use another host`);
+  if (hosts.length === 0)
+    return fail(
+      `environment ${node.env} has no hosts`,
+      `add one with \`trellis invite --env ${node.env}\``,
+    );
   if (usableHosts(context).length > 0 && vaultState(hostStatuses(node)) === 'closed')
     return fail('the vault is closed', 'run `trellis login` to open it');
   const names = listed(hosts.map(({ name }) => name));

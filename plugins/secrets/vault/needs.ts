@@ -9,6 +9,8 @@ import type { CommittedPlan, NodeApi } from '../../../daemon/node-api.ts';
 import { secretsByRole, secretsOfHost } from '../../../daemon/plan/files/host-secrets.ts';
 import { entryIdOf } from './entry.ts';
 import { credentialsOfHost } from '../credentials.ts';
+import { isHome } from '../../../daemon/operations/environments/access.ts';
+import { reportedVoters } from '../../../daemon/exclusive/reported-leases.ts';
 
 const vaultHostsMin = 3;
 
@@ -20,7 +22,7 @@ export function vaultHosts(
   node: NodeApi,
   leases: Pick<LeaseApi, 'status' | 'facts'> | null,
 ): readonly HostView[] | null {
-  const voters = leases?.status()?.chosen?.config.voters;
+  const voters = isHome(node) ? leases?.status()?.chosen?.config.voters : reportedVoters(node);
   if (voters === undefined && leases?.facts().some(({ fact }) => fact.chosen !== null)) return null;
   const members = envMembers(node);
   const willing = members.filter(({ meta }) => meta['voter'] !== 'never');

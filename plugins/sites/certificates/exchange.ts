@@ -34,7 +34,7 @@ export function serveKeys(streams: KeyStreams, node: NodeOfSites, store: Certifi
 
 function mayHave(node: NodeOfSites, asker: NodeId, id: string): boolean {
   const host = node.hosts().find((one) => one.node === asker && one.liveness !== 'left');
-  if (host?.env !== node.env) return false;
+  if (host === undefined) return false;
   const needs = needsOf(node.committedPlan()?.inputs);
   const meant =
     id === accountId ? [...needs.values()].filter((one) => isOrdered(one.id)) : [needs.get(id)];

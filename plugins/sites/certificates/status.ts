@@ -70,7 +70,7 @@ export function reportsOf(node: NodeOfSites): readonly Report[] {
   const hosts = new Map(node.hosts().map((host) => [host.node, host]));
   return node.facts(certificatesTopic).flatMap(({ owner, value }) => {
     const host = hosts.get(owner);
-    if (host?.env !== node.env || host.liveness === 'left') return [];
+    if (host === undefined || host.liveness === 'left') return [];
     if (typeof value !== 'object' || value === null) return [];
     const fact = knownFacts.get(value) ?? readCertificatesFact(value);
     knownFacts.set(value, fact);

@@ -12,7 +12,7 @@ import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { editDocument, tryDocument } from '../../../daemon/operations/edit-document.ts';
-import { runOn } from '../../../daemon/operations/find-host.ts';
+import { runOn, nearestHost } from '../../../daemon/operations/find-host.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { editAndPlan, type EditOptions } from '../../../daemon/operations/planning/planning.ts';
@@ -22,6 +22,7 @@ import { until } from '../../../daemon/operations/until.ts';
 import { certificateRows, isSettled } from './certificate-rows.ts';
 import type { CertificatePutAnswer, CertificateRow } from './site-answers.ts';
 import { certificatesKey } from '../certificates/certificates.ts';
+import { isHome } from '../../../daemon/operations/environments/access.ts';
 
 const pem = z.string().max(200_000);
 /** Names that a certificate cannot have, because they have another meaning in a site's `tls` setting. */
@@ -54,6 +55,13 @@ export function certificateOperations(tools: HostTools): readonly Operation[] {
     handle(commands['cert put'], {
       params: { chain: pem, key: pem.default('') },
       run: (context, given) => put(context, tools, given),
+    }),
+    handle(commands['cert store'], {
+      params: { chain: pem, key: pem },
+      run: ({ clock }, { name, chain, key }) => {
+        tools.plugin(certificatesKey).upload(name, usable(`${chain}\n${key}`, clock.wallMs()));
+        return null;
+      },
     }),
     handle(commands['cert rm'], remove),
     handle(commands['cert renew'], (context, given) => renew(context, tools, given)),
@@ -91,7 +99,9 @@ async function put(
     ],
   };
   tryDocument(context, edit);
-  tools.plugin(certificatesKey).upload(name, read);
+  const params = { name, chain: given.chain, key: given.key };
+  if (isHome(node)) tools.plugin(certificatesKey).upload(name, read);
+  else await runOn(context, nearestHost(node), { group: 'cert', command: 'store', params });
   const receipt = await editDocument(context, edit);
   const certificate = await waitUntilActive(context, id, given.timeoutMs);
   const warnings = read.lacksChain

@@ -104,7 +104,7 @@ function portOf(
 }
 
 function roleOf(node: NodeApi, preferred: string | undefined): string {
-  const hosts = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+  const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
   const all = [...new Set(hosts.flatMap(({ roles }) => roles))].toSorted();
   if (all.length === 0 && node.envView().roles.size === 0) return firstRoleName;
   const others = all.filter((role) => role !== balancerRole);

@@ -8,9 +8,7 @@ const holdMs = 30_000;
 
 export function siteProblems(node: NodeApi, nowMs: number): readonly Symptom[] {
   if (node.committedPlan()?.inputs.sites === undefined) return [];
-  const alive = node
-    .hosts()
-    .filter(({ env, liveness }) => env === node.env && liveness === 'alive');
+  const alive = node.hosts().filter(({ liveness }) => liveness === 'alive');
   if (alive.some(({ id }) => id < node.self.host)) return [];
   return siteStatuses(node, nowMs).flatMap(({ one, hosts, row, balancers }) => {
     const isFailing = balancers.some(({ fact }) =>

@@ -74,9 +74,7 @@ export function siteStatuses(node: NodeApi, nowMs: number): readonly SiteStatus[
 /** Returns the load balancer report of every member of the environment, by host ID. */
 export function balancerReports(node: NodeApi): ReadonlyMap<string, BalancerReport> {
   const plan = node.committedPlan()?.pointerHash;
-  const members = node
-    .hosts()
-    .filter(({ liveness, env }) => liveness !== 'left' && env === node.env);
+  const members = node.hosts().filter(({ liveness }) => liveness !== 'left');
   return new Map(
     members.map((host) => {
       const fact = readBalancerFact(node.fact(balancerTopic, host.node)?.value);

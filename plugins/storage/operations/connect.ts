@@ -25,7 +25,7 @@ export function storagePorts(
 ): StoragePorts {
   const { node, network } = member;
   const hostOf = (owner: NodeId): HostId | undefined =>
-    node.hosts().find((host) => host.node === owner && host.env === node.env)?.id;
+    node.hosts().find((host) => host.node === owner)?.id;
   return {
     ...parts,
     mountProblem: mountProblem(),

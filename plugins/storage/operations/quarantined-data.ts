@@ -26,7 +26,7 @@ export function quarantineProblems(node: NodeApi): readonly Symptom[] {
   const groups = new Map<string, Found[]>();
   const lostWrites = allLostWrites(node);
   for (const host of node.hosts()) {
-    if (host.env !== node.env || host.liveness === 'left') continue;
+    if (host.liveness === 'left') continue;
     const fact = storageFactOf(node, host);
     for (const aside of fact?.asides ?? []) {
       const row = fact?.storage.find(({ id }) => id === aside.storage);

@@ -99,7 +99,7 @@ export function storageProgress(node: NodeApi): readonly BackgroundWork[] {
  * cover it.
  */
 export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
-  const hosts = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+  const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
   const copied = [...node.envView().storage.values()].filter(({ driver }) => driver === 'sync');
   if (copied.length === 0) return [];
   const planned = node.committedPlan()?.inputs;

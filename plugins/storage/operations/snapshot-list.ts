@@ -13,6 +13,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { reportsOn } from '../../../daemon/operations/data/replicas.ts';
 import type { SnapshotRow, SnapshotsAnswer } from './storage-answers.ts';
 import { storageKey } from '../host/running-storage.ts';
+import { isHome } from '../../../daemon/operations/environments/access.ts';
 
 const answerWaitMs = 5_000;
 
@@ -30,14 +31,11 @@ export async function listSnapshots(
   isLocal: boolean,
 ): Promise<SnapshotsAnswer> {
   const node = nodeOf(context);
-  const self = selfHost(node);
-  const own = tools
-    .plugin(storageKey)
-    .snapshots(storage.id)
-    .map((one) => snapshotRow(one, self.name));
+  const local = isHome(node) ? tools.plugin(storageKey).snapshots(storage.id) : [];
+  const own = local.map((one) => snapshotRow(one, selfHost(node).name));
   const others = (isLocal ? [] : reportsOn(node, storage))
     .map(({ host }) => host)
-    .filter(({ id }) => id !== self.id);
+    .filter(({ id }) => id !== node.self.host);
   const params = { name: storage.name, all: true, here: true };
   const call = { group: 'storage', command: 'snapshots', params };
   const { answers, unheard } = await askHosts(context, others, call, answerWaitMs);

@@ -78,9 +78,9 @@ async function follow(
 }
 
 /** Returns null while the daemon is restarting. */
-async function currentStatus({ client }: Run): Promise<UpgradeStatus | null> {
+async function currentStatus({ client, params: { env } }: Run): Promise<UpgradeStatus | null> {
   try {
-    return (await client.call('upgrade/status', {}, { timeoutMs: 10_000 })) as UpgradeStatus;
+    return (await client.call('upgrade/status', { env }, { timeoutMs: 10_000 })) as UpgradeStatus;
   } catch (error) {
     // A daemon that stops in the middle of a response causes INTERNAL.
     const restarting = ['DAEMON_UNREACHABLE', 'DAEMON_STARTING', 'INTERNAL'];

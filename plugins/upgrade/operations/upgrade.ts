@@ -4,9 +4,9 @@ import { listed } from '../../../crdt/listed.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { editDocument, tryDocument } from '../../../daemon/operations/edit-document.ts';
-import { findHost } from '../../../daemon/operations/find-host.ts';
+import { findHost, selfHost } from '../../../daemon/operations/find-host.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
-import { assertEnv, memberOf, sessionOf } from '../../../daemon/operations/member-access.ts';
+import { memberOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { isOpen, type UpgradeAnswer } from '../answers.ts';
@@ -23,6 +23,7 @@ import {
   describeSwitch,
   type Choice,
 } from './select.ts';
+import { reportedVoters } from '../../../daemon/exclusive/reported-leases.ts';
 
 export function upgradeOperations(tools: HostTools): readonly Operation[] {
   return [
@@ -35,7 +36,7 @@ export function upgradeOperations(tools: HostTools): readonly Operation[] {
             reason: 'specify either hosts or --all, and name a bundle with --to',
           });
         const members = selected(node, given.hosts).filter(
-          ({ host }) => given.all || given.hosts?.length || host.id === node.self.host,
+          ({ host }) => given.all || given.hosts?.length || host.id === selfHost(node).id,
         );
         const bundles = await bundlesByArch(given.to);
         const builds = new Map([...bundles].map(([arch, { build }]) => [arch, build]));
@@ -61,7 +62,6 @@ export function upgradeOperations(tools: HostTools): readonly Operation[] {
 /** Returns the named hosts, or all hosts of the environment if there are no names. */
 function selected(node: NodeApi, names: readonly string[] = []): readonly Member[] {
   const named = names.map((name) => findHost(node, name));
-  for (const host of named) assertEnv(node, host.env);
   return membersInOrder(node, null).filter(
     ({ host }) => named.length === 0 || named.some(({ id }) => id === host.id),
   );
@@ -140,7 +140,8 @@ async function request(
 
 /** Puts a host that is already switching first, then hosts that do not vote, and this host last. */
 function inTurnOrder(context: OperationContext, members: readonly Member[]): readonly Member[] {
-  const voters = context.leases?.status()?.voters.map(({ host }) => host) ?? [];
+  const voters =
+    context.leases?.status()?.voters.map(({ host }) => host) ?? reportedVoters(memberOf(context));
   const rankOf = ({ host, fact }: Member): number => {
     if (isSwitching(fact?.step)) return 0;
     if (host.id === context.node?.self.host) return 3;

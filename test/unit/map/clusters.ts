@@ -6,7 +6,6 @@ export const madeAt = '2026-12-20T14:02:03.456Z';
 export function hostOf(name: string, changes: Partial<KnownHost> = {}): KnownHost {
   return {
     name,
-    env: 'prod',
     state: 'ready',
     silentSince: null,
     roles: ['web'],

@@ -127,13 +127,6 @@ test("a host's box shows its roles and services, and when it was last seen", () 
   });
 });
 
-test('hosts of other environments are shown, even if their names are the same', () => {
-  const hosts = [hostOf('h1'), hostOf('h1', { env: 'staging' })];
-  const map = layoutMap(knownOf({ hosts, services: [serviceOf('site', { on: ['h1'] })] }));
-  expect(map.boxes.map(({ id }) => id)).toEqual(['host/h1', 'host/staging/h1', 'service/site']);
-  expect(map.boxes[1]?.facts.at(-1)).toEqual(['environment staging']);
-});
-
 test('links show instances, lease holders, failover hosts, storage and dependencies', () => {
   const { links, moreLinks } = layoutMap(clusterOf(12));
   const ofDb = links

@@ -20,17 +20,17 @@ const host = (id: string, liveness: Liveness = 'alive') => ({
 test('all hosts pick the same two replica hosts for a blob, and replace one only when it dies', () => {
   const hosts = ['a', 'b', 'c', 'd', 'e'].map((id) => host(id));
   for (const one of ['1', '2', '3'].map(blob)) {
-    const keepers = replicaHostsOf(one, hosts, 'prod');
+    const keepers = replicaHostsOf(one, hosts);
     expect(new Set(keepers).size).toBe(2);
-    expect(replicaHostsOf(one, hosts.toReversed(), 'prod')).toEqual(keepers);
+    expect(replicaHostsOf(one, hosts.toReversed())).toEqual(keepers);
     const [dead, left] = keepers;
     const after = hosts.map((each) => (each.id === dead ? host(each.id, 'dead') : each));
-    const next = replicaHostsOf(one, after, 'prod');
+    const next = replicaHostsOf(one, after);
     expect(next).toHaveLength(2);
     expect(next).toContain(left);
     expect(next).not.toContain(dead);
   }
-  expect(replicaHostsOf(blob('1'), [host('a'), host('b', 'suspect')], 'prod')).toEqual(['a']);
+  expect(replicaHostsOf(blob('1'), [host('a'), host('b', 'suspect')])).toEqual(['a']);
 });
 
 test('images and files of previous versions are kept for rollbacks', () => {
@@ -66,7 +66,6 @@ test("a replica host fetches an image's manifest and all its referenced blobs ex
   const quiet = (): void => undefined;
   const copies = new BlobReplicas({
     node: {
-      env: 'prod',
       self: { host: 'a' },
       hosts: () => [host('a'), host('b')],
       committedPlan: () => ({
@@ -105,7 +104,6 @@ test('hosts scan for missing replicas soon after each new plan, and rarely other
   let pass = (): void => undefined;
   const copies = new BlobReplicas({
     node: {
-      env: 'prod',
       self: { host: 'a' },
       hosts: () => {
         scans += 1;

@@ -1,0 +1,82 @@
+/** Checks what roles demand of their hosts (`strict` and `identical`), and that they are not named after environments. */
+import type { Role } from '../../../crdt/objects.ts';
+import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
+import { isSameValue } from '../../../crdt/same-value.ts';
+import { ClusterError } from '../../errors.ts';
+
+/** Machines of one model report slightly different amounts of memory. */
+const memoryTolerance = 0.05;
+
+export function hasDemands(role: Role): boolean {
+  return role.isStrict === true || role.isIdentical === true;
+}
+
+/** Throws CONFLICT if the plan deploys something to a role whose demands are not met. Changes of hosts always pass. */
+export function refuseUnmetRoles(inputs: PlanInputs, before: PlanInputs | undefined): void {
+  for (const role of inputs.roles.filter(hasDemands)) {
+    const unmet = unmetDemand(role, inputs);
+    if (unmet !== null && isDeployedTo(role, inputs, before))
+      throw new ClusterError('CONFLICT', unmet);
+  }
+}
+
+/** Offline and drained hosts count, so that an outage never blocks a fix. */
+function unmetDemand(
+  { name, minHosts, isStrict, isIdentical }: Role,
+  inputs: PlanInputs,
+): { readonly reason: string; readonly todo: string } | null {
+  const hosts = inputs.hosts.filter(({ roles }) => roles.includes(name));
+  if (isStrict === true && hosts.length < minHosts)
+    return {
+      reason: `role ${name} requires ${minHosts} hosts, but has ${hosts.length} in ${inputs.env}`,
+      todo: `run \`trellis role add ${name} --host HOST\`, or remove \`strict\` from the role`,
+    };
+  // A host that has not reported its hardware has no CPUs in the plan.
+  const [first, ...others] = isIdentical === true ? hosts.filter(({ cpu }) => cpu > 0) : [];
+  const other = first && others.find((host) => !isSameHardware(first, host));
+  if (first === undefined || other === undefined) return null;
+  return {
+    reason: `role ${name} requires identical hosts, but ${describe(first)} and ${describe(other)}`,
+    todo: `run \`trellis role rm ${name} --host HOST\`, or remove \`identical\` from the role`,
+  };
+}
+
+function isSameHardware(a: PlanHost, b: PlanHost): boolean {
+  const architectures = new Set([a, b].flatMap(({ processors }) => processors?.[0] ?? []));
+  const isSameMemory = Math.abs(a.memoryBytes - b.memoryBytes) <= memoryTolerance * a.memoryBytes;
+  return a.cpu === b.cpu && isSameMemory && architectures.size < 2;
+}
+
+function describe({ name, cpu, memoryBytes, processors = [] }: PlanHost): string {
+  return `${name} has ${[cpu, ...processors.slice(0, 1)].join(' ')} CPUs with ${(memoryBytes / 2 ** 30).toFixed(1)} GiB`;
+}
+
+function isDeployedTo(role: Role, inputs: PlanInputs, before: PlanInputs | undefined): boolean {
+  const isSameRole = before?.roles.some((one) => isSameValue(one, role)) === true;
+  const previous = new Map(before?.services.map((one) => [one.id, one]));
+  const manifestIn = (of: PlanInputs | undefined, image: string): string | undefined =>
+    of?.images?.find(({ reference }) => reference === image)?.manifest;
+  return inputs.services
+    .filter((one) => one.role === role.name && one.isEnabled)
+    .some(
+      (one) =>
+        !isSameRole ||
+        !isSameValue(one, previous.get(one.id)) ||
+        manifestIn(inputs, one.image) !== manifestIn(before, one.image),
+    );
+}
+
+/** Warns about new roles that have the name of an environment, or a name that usually is one. */
+export function roleNameWarnings(
+  inputs: PlanInputs,
+  before: PlanInputs | null,
+  environments: readonly string[],
+): readonly string[] {
+  const names = ['staging', 'production', ...environments.filter((env) => env !== 'default')];
+  return inputs.roles
+    .filter(({ name }) => names.includes(name) && !before?.roles.some((one) => one.name === name))
+    .map(
+      ({ name }) =>
+        `role ${name} is named like an environment: name roles after their purpose, such as web, and separate hosts with \`trellis env create\``,
+    );
+}

@@ -1,0 +1,104 @@
+import { describe, expect, test } from 'vitest';
+import { environmentsMax } from '../../../crdt/environments.ts';
+import { worldWith } from './world.ts';
+
+const text =
+  'apiVersion: trellis/v1\nroles: { web: {} }\nservices: { site: { role: web, image: demo/site:1 } }';
+
+describe('env create', () => {
+  test('puts environments in the chain, and every host lists them in that order', async () => {
+    const world = await worldWith(['prod', 'prod']);
+    await world.call('env/create', { name: 'test', before: 'prod' });
+    await world.call('env/create', { name: 'staging', after: 'test' });
+    await world.call('env/create', { name: 'lab' });
+    world.pass(1_000);
+    expect(await world.call('env/ls', {}, { host: 1 })).toMatchObject([
+      { name: 'test', position: 1, hosts: 0 },
+      { name: 'staging', position: 2 },
+      { name: 'prod', position: 3, hosts: 2, isOwn: true },
+      { name: 'lab' },
+    ]);
+    await expect(world.call('service/ls', { env: 'lab' })).rejects.toThrow('not in one chain');
+    await expect(world.call('service/ls', { env: 'typo' })).rejects.toThrow(
+      'there is no environment typo',
+    );
+    await expect(world.call('env/create', { name: 'lab' })).rejects.toThrow('already exists');
+    await expect(world.call('env/create', { name: 'a', before: 'lab' })).rejects.toThrow(
+      'not in the chain',
+    );
+    await expect(world.call('env/chain', { names: ['lab', 'test'] })).rejects.toThrow(
+      'must include prod',
+    );
+    await expect(world.call('env/chain', { names: ['prod', 'lab', 'prod'] })).rejects.toThrow(
+      'only once',
+    );
+    for (let i = 4; i < environmentsMax; i++) await world.call('env/create', { name: `e${i}` });
+    await expect(world.call('env/create', { name: 'more' })).rejects.toThrow('at most 32');
+  });
+
+  test('is refused while a host has an older release', async () => {
+    const world = await worldWith(['prod', 'prod']);
+    const host = world.host(1);
+    const fact = host.node.fact('host', host.node.self.node)?.value as object;
+    host.publish = () => host.node.publishFact('host', { ...fact, level: 6 });
+    host.publish();
+    world.pass(1_000);
+    await expect(world.call('env/create', { name: 'staging' })).rejects.toThrow(
+      'h2 supports level 6',
+    );
+    expect(world.host(0).node.environments()).toEqual(['prod']);
+  });
+
+  test('lets the earlier environment invite one host of a later one, and nothing else', async () => {
+    const world = await worldWith(['prod']);
+    const env = 'live';
+    await world.call('env/create', { name: env, after: 'prod' });
+    expect(await world.call('invite/create', { env })).toMatchObject({ env });
+    await expect(world.call('invite/create', { env, uses: 2 })).rejects.toThrow(
+      'only the first host',
+    );
+    await expect(world.call('role/create', { env, name: 'a' })).rejects.toThrow('live comes later');
+  });
+});
+
+test('an environment without hosts keeps its plan on a host that was offline, and across a restart', async () => {
+  const world = await worldWith(['prod', 'prod']);
+  const env = 'staging';
+  world.sim.crash(1);
+  await world.call('env/create', { name: env, before: 'prod', empty: true });
+  await world.call('desired/apply', { env, text, noPush: true });
+  await expect(world.call('secret/put', { env, name: 'a', value: 'b' })).rejects.toThrow(
+    'staging has no hosts',
+  );
+  world.sim.restart(1);
+  world.pass(10_000);
+  expect(world.host(1).node.replica.documents.rejected).toBe(0);
+  world.sim.crash(0);
+  world.sim.restart(1);
+  expect(world.host(1).node.at(env).committedPlan()?.inputs.services).toMatchObject([
+    { name: 'site' },
+  ]);
+  expect(world.sim.hostsRunning('site-0')).toEqual([]);
+});
+
+test('env rm needs an environment without hosts, whose configuration returns with its name', async () => {
+  const name = 'staging';
+  const world = await worldWith(['prod', name], [name, 'prod']);
+  await world.call('desired/apply', { env: name, text, noPush: true });
+  await expect(world.call('env/rm', { name })).rejects.toThrow('still has hosts: h2');
+  await world.call('host/remove', { env: name, host: 'h2', force: true, loseMajority: true });
+  expect(await world.call('env/rm', { name })).toEqual({ chain: [] });
+  expect(await world.call('env/ls')).toMatchObject([{ name: 'prod' }]);
+  await expect(world.call('env/create', { name, empty: true })).rejects.toThrow(
+    'still has its configuration',
+  );
+  await world.call('env/create', { name, before: 'prod' });
+  expect(await world.call('service/ls', { env: name })).toMatchObject([{ name: 'site' }]);
+});
+
+test('without a chain, only the environment that was last can set one again', async () => {
+  const world = await worldWith(['prod', 'staging'], ['prod']);
+  await expect(
+    world.call('env/chain', { names: ['prod', 'staging'] }, { host: 1 }),
+  ).rejects.toMatchObject({ code: 'WRONG_ENVIRONMENT' });
+});
