@@ -39,8 +39,8 @@ export interface OperationHooks {
   beforeLeave?(node: NodeApi): void;
   /** Returns lines for the confirmation prompt of `trellis leave`. */
   previewLeave?(node: NodeApi, self: HostView): readonly string[];
-  /** Returns warnings for `operator rm`, for each environment that the operator may change. */
-  warnOfOperatorRemoval?(node: NodeApi, operator: string): readonly string[];
+  /** Returns warnings for `operator rm` in each environment. `mayChange` tells whether the operator may change it. */
+  warnOfOperatorRemoval?(node: NodeApi, operator: string, mayChange: boolean): readonly string[];
   /** Describes conditions of a host for `host ls`, `host show` and the web UI. Must be fast and do no I/O. */
   hostNotes?(node: NodeApi, host: HostView, nowMs: number): readonly HostNote[];
   /** Returns more fields for `alert ack` to write, given the IDs of the acknowledged alerts. */

@@ -31,6 +31,7 @@ import { formatTable } from './table.ts';
 import { upgradeBenches } from './upgrade.ts';
 import { webPageFamily } from './web-page.ts';
 import { secretBenches } from './secrets.ts';
+import { environmentFamily } from './environments.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -40,6 +41,7 @@ const families: readonly BenchGroup[] = [
   leaseFamily,
   lightFamily,
   engineFamily,
+  environmentFamily,
   rollingFamily,
   secretBenches,
   siteFamily,

@@ -167,6 +167,12 @@ export const budgets: readonly Budget[] = [
     budget: '45 MB',
   },
   {
+    id: 'rss-second-env',
+    what: 'memory that a second environment adds to an idle daemon',
+    unit: 'MB',
+    budget: '10 MB',
+  },
+  {
     id: 'cpu-idle',
     what: 'CPU usage of an idle daemon in a 3-host cluster',
     unit: '% of a core',

@@ -38,6 +38,7 @@ const methods: Readonly<Record<string, string>> = {
   ready: 'release bundle, warm compile cache',
   'rss-idle': 'proportional set size, one container per host',
   'rss-idle-guard': 'same as above',
+  'rss-second-env': 'anonymous memory, 50 services in each environment',
   'cpu-idle': 'including child processes',
   'bytes-idle': 'network interface counters',
   status: 'release bundle, from process start to exit',

@@ -88,7 +88,7 @@ const known: fc.Arbitrary<MapInput> = fc
     hosts: fc.uniqueArray(host, {
       minLength: 1,
       maxLength: 80,
-      selector: (one) => `${one.env} ${one.name}`,
+      selector: (one) => one.name,
     }),
     services: fc.uniqueArray(
       fc.record({
@@ -128,7 +128,7 @@ const known: fc.Arbitrary<MapInput> = fc
   });
 
 function namesOf(hosts: readonly KnownHost[]): string[] {
-  return hosts.filter(({ env }) => env === 'prod').map((one) => one.name);
+  return hosts.map((one) => one.name);
 }
 
 function shuffled<T>(items: readonly T[]): fc.Arbitrary<T[]> {

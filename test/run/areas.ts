@@ -37,6 +37,7 @@ const compose = [
   'compose-ports',
   'compose-projects',
   'compose-secrets',
+  'environments',
   'guides',
 ];
 const commands = [

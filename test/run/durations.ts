@@ -109,6 +109,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'guard-supervisors': 150,
   ports: 150,
   clones: 180,
+  environments: 150,
   firewall: 140,
   'exclusive-changes': 140,
   'lost-holders': 130,

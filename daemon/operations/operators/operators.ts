@@ -367,9 +367,9 @@ function removalNotes(
 ): readonly { readonly text: string; readonly command?: readonly string[] }[] {
   const warnings = [
     ...approverWarnings(node, name),
-    ...(mayChange
-      ? operationHooks.flatMap((hooks) => hooks.warnOfOperatorRemoval?.(node, name) ?? [])
-      : []),
+    ...operationHooks.flatMap(
+      (hooks) => hooks.warnOfOperatorRemoval?.(node, name, mayChange) ?? [],
+    ),
   ];
   const notes = [
     ...warnings.map((text) => ({ text })),

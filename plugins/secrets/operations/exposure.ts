@@ -108,5 +108,6 @@ export const exposureHooks: OperationHooks = {
       warnings: [...lost, ...exposureWarnings(name, secrets, `--seen-by ${name}`)],
     };
   },
-  warnOfOperatorRemoval: (node, name) => exposureWarnings(name, withValues(node)),
+  warnOfOperatorRemoval: (node, name, mayChange) =>
+    mayChange ? exposureWarnings(name, withValues(node)) : [],
 };

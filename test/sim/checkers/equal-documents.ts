@@ -31,9 +31,11 @@ export function documentsDifference(nodes: readonly Named[]): string | null {
       return `rosters of ${first.name} and ${other.name} differ`;
     if (a.facts.digest() !== b.facts.digest())
       return `facts of ${first.name} and ${other.name} differ`;
-    const plans = [first, other].map(({ node }) => node.committedPlan()?.pointerHash ?? null);
-    if (plans[0] !== plans[1] && ![first, other].some(({ node }) => waitsForApply(node)))
-      return `plans of ${first.name} and ${other.name} differ`;
+    for (const env of first.node.environments()) {
+      const plans = [first, other].map(({ node }) => node.replica.plans.current(env)?.hash);
+      if (plans[0] !== plans[1] && ![first, other].some(({ node }) => waitsForApply(node)))
+        return `plans of ${first.name} and ${other.name} differ`;
+    }
     const docs = [...new Set([...a.documents.names(), ...b.documents.names()])].toSorted();
     for (const doc of docs) {
       if (!equalBytes(documentBytes(first.node, doc), documentBytes(other.node, doc)))

@@ -25,8 +25,8 @@ beforeAll(async () => {
     roles: ['web'],
     startWallMs: Date.now(),
   });
-  await world.call('env/chain', { names: [env, 'prod'] });
   await world.call('desired/apply', { text: fileOf('live'), noPush: true, wait: true });
+  await world.call('env/chain', { names: [env, 'prod'] });
   await world.call('desired/apply', { text: fileOf('next'), noPush: true, wait: true, env });
 }, 120_000);
 
@@ -178,7 +178,9 @@ describe('a staging host', () => {
 
 test('production neither waits for staging nor reports its loss', async () => {
   for (const index of [1, 2]) world.sim.crash(index, 'power');
-  expect(await world.call('role/create', { name: 'b', wait: true, timeoutMs: 500 })).toMatchObject({
+  expect(
+    await world.call('host/set', { host: 'h1', pairs: ['rack=1'], wait: true, timeoutMs: 500 }),
+  ).toMatchObject({
     seenBy: ['h1'],
   });
   world.pass(60_000);

@@ -176,11 +176,11 @@ services:
   });
 
   test('an operator could read all of them, and a viewer none', () => {
-    expect(hooks.warnOfOperatorRemoval?.(node, 'ben', () => true)).toEqual([
+    expect(hooks.warnOfOperatorRemoval?.(node, 'ben', true)).toEqual([
       'ben could read secrets db and session: run `trellis secret renew db session`',
       expect.stringContaining('`trellis secret put key`'),
     ]);
-    expect(hooks.warnOfOperatorRemoval?.(node, 'ben', () => false)).toEqual([]);
+    expect(hooks.warnOfOperatorRemoval?.(node, 'ben', false)).toEqual([]);
   });
 
   test('only a host with a volatile secret checks its memory', async () => {
