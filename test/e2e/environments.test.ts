@@ -97,7 +97,7 @@ describe('staging next to production', { timeout: 300_000 }, () => {
       await cluster.mustApply(0, wholeFile(env), [
         ...wait,
         ...flags,
-        ...(env === 'prod' ? ['--confirm', env, '--yes'] : []),
+        ...(env === 'prod' ? ['--confirm-env', env, '--yes'] : []),
       ]);
     }
     for (const env of ['staging', 'prod'] as const) {

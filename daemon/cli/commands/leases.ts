@@ -310,7 +310,7 @@ export const leaseCommands = section('leases', {
       'windows with `;`, and remove them with `window off`.\n\n' +
       '`reboots TIMES` makes clean reboots in that window expected, so that they raise no alert. `release once` gives a host its secrets only once per boot, ' +
       '`release ask` also waits for `trellis host ack` after every reboot, and `release auto` acts like `once` while there is a volatile secret.\n\n' +
-      '`firewall own` restricts the ports that Trellis opens for cluster traffic to cluster hosts. `firewall declared` also restricts each service ' +
+      '`firewall own` restricts the ports that Trellis opens for cluster traffic to hosts of the environment. `firewall declared` also restricts each service ' +
       'to its load balancers and the services that list it in `dependsOn`. `firewall closed` also closes all other host ports, ' +
       'except those that are currently listening. `firewall off` disables the firewall. Add `potential` to allow all hosts that may run a service, or ' +
       '`actual` to allow only those that currently do.\n\n' +

@@ -144,7 +144,7 @@ function Port({ host, row }: { readonly host: string; readonly row: FirewallRow 
 }
 
 const policies: Readonly<Record<FirewallAnswer['policy'], string>> = {
-  own: 'Ports that Trellis opens for cluster members are closed to everyone else. Ports of other programs are not affected.',
+  own: 'Ports that Trellis opens for the hosts of this environment are closed to everyone else. Ports of other programs are not affected.',
   declared:
     'Each service accepts connections only from its load balancers and from services that depend on it. Ports of other programs are not affected.',
   closed:
