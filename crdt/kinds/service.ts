@@ -5,7 +5,6 @@ import { cpuMin, memoryBytesMin } from '../resource-minimums.ts';
 import {
   checkTemplate,
   choice,
-  listOf,
   scalarText,
   texts,
   valueOf,
@@ -15,10 +14,9 @@ import {
 import { join, type FileErrors, type FileNode } from '../file/file-tree.ts';
 import { filesLevel } from '../files/model.ts';
 import { imageNameError } from '../containers/image-name.ts';
-import type { Dependency, Service } from '../objects.ts';
+import type { Service } from '../objects.ts';
 import { serviceNames } from '../file/other-names.ts';
-import { pointerOf } from '../document/pointer.ts';
-import { longDependencies, longPairs } from '../file/short-forms.ts';
+import { longPairs } from '../file/short-forms.ts';
 import { countForm, type CountSpec } from './count.ts';
 import type { Form, Kind, Named, PartsOf, ObjectSpec } from './field.ts';
 import {
@@ -33,7 +31,7 @@ import {
   time,
   whole,
 } from './forms.ts';
-import { findParts, fitsParts, group, printParts, storeParts } from './group.ts';
+import { group } from './group.ts';
 import { healthForm, type HealthSpec } from './health.ts';
 import { leaseForm, type LeaseSpec } from './lease.ts';
 import { networksForm } from './lists.ts';
@@ -46,6 +44,7 @@ import { updateForm } from './update.ts';
 import { windowForm } from './window.ts';
 import { secretsField } from './secret.ts';
 import { isHostAddress } from '../addresses/host-address.ts';
+import { dependsOn, type DependencySpec } from './depends-on.ts';
 
 /** A service as the user defined it. Omitted fields have their defaults. A complete `Service` is also a valid spec. */
 export interface ServiceSpec
@@ -65,15 +64,12 @@ interface PartialFields {
   readonly lease?: LeaseSpec;
 }
 
-type DependencySpec = Pick<Dependency, 'service'> & Partial<Dependency>;
-
 /**
  * The largest accepted timestamp for a job run, in seconds. Lease numbers are derived from these timestamps and must
  * not overflow; see `daemon/jobs/`.
  */
 const secondsMax = 2 ** 39;
 const variablesMax = 512;
-const dependenciesMax = 128;
 const imageCharsShown = 100;
 
 const image: Form<string> = {
@@ -156,77 +152,6 @@ const resources: PartsOf<Service['resources']> = {
     }),
     privilege: 'none',
   },
-};
-
-const dependency: PartsOf<Omit<Dependency, 'service'>> = {
-  port: {
-    about: 'A port that the other service must have.',
-    example: 'sql',
-    form: nameOf('port'),
-    privilege: 'none',
-  },
-  onChange: {
-    about:
-      'Whether to restart this service when a value that it uses from the other service changes, such as its address.',
-    example: 'none',
-    form: oneOf(['restart', 'none']),
-    default: 'restart',
-    privilege: 'none',
-  },
-};
-
-const dependencyInFile = group<Dependency, DependencySpec>({
-  service: {
-    about: 'The name of the service that this one depends on.',
-    example: 'db',
-    form: nameOf('service'),
-    isRequired: true,
-    privilege: 'none',
-  },
-  ...dependency,
-});
-
-/** The `dependsOn` field. A dependency counts only if `true` is stored under the other service's name. */
-const dependsOn: Form<Service['dependsOn'], readonly DependencySpec[]> = {
-  type: `a list of at most ${dependenciesMax} names or maps`,
-  schema: {
-    type: ['array', 'string'],
-    items: { anyOf: [{ type: 'string' }, dependencyInFile.schema] },
-  },
-  parts: dependencyInFile.parts!,
-  isList: true,
-  leaves: '/[^/]+(/(port|onChange))?',
-  read: (node, path, errors) => {
-    const list = listOf(longDependencies(node), path, errors, dependenciesMax);
-    const seen = new Set<string>();
-    return list?.items.flatMap((item, i) => {
-      const at = `${path}[${i}]`;
-      const one = dependencyInFile.read(item, at, errors);
-      if (one === undefined) return [];
-      if (seen.has(one.service))
-        errors.add(item, at, `${at}: ${one.service} is listed twice; list each service once`);
-      seen.add(one.service);
-      return [one];
-    });
-  },
-  store: (leaves, at, spec) => {
-    for (const one of spec) {
-      leaves.set(at + pointerOf(one.service), true);
-      storeParts(dependency, leaves, at + pointerOf(one.service), one);
-    }
-  },
-  find: (leaves, at) =>
-    leaves.named(at.slice(1)).flatMap((service) => {
-      const own = at + pointerOf(service);
-      if (leaves.flag(own) !== true) return [];
-      return [{ service, ...findParts(dependency, leaves, own) } as Dependency];
-    }),
-  print: (all) => all.map((one) => ({ service: one.service, ...printParts(dependency, one) })),
-  fits: (value) =>
-    Array.isArray(value) &&
-    value.every(
-      (one) => isText((one as Partial<Dependency> | null)?.service) && fitsParts(dependency, one),
-    ),
 };
 
 /** The `relocatable` field. It also accepts booleans, because YAML 1.1 tools and JSON write `yes` as true. */

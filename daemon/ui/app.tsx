@@ -22,6 +22,7 @@ import { Overview } from './views/overview.tsx';
 import { Services } from './views/services.tsx';
 import { pluginPages } from '../../plugins/generated/ui.ts';
 import { Problem } from './parts/problem.tsx';
+import { ChainWarningDialog } from './actions/chain-warning.tsx';
 
 /** The views, keyed by the first segment of the URL path. */
 const views: Readonly<Record<string, ComponentType>> = {
@@ -59,6 +60,7 @@ export function App() {
         <NoticeBar />
       </div>
       <ActionDialog />
+      <ChainWarningDialog />
       <Palette />
       <KeyList />
       {hasEnded.value && <Login />}

@@ -7,6 +7,7 @@ import secrets from '../secrets/ui.ts';
 import accounts from '../accounts/ui.ts';
 import backups from '../backups/ui.ts';
 import upgrade from '../upgrade/ui.ts';
+import promotion from '../promotion/ui.ts';
 
 export const pluginPages = [
   sites,
@@ -17,4 +18,5 @@ export const pluginPages = [
   accounts,
   backups,
   upgrade,
+  promotion,
 ] as const;

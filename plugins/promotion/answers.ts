@@ -74,6 +74,9 @@ export interface ListedChange {
 }
 
 export interface ChangeList {
+  readonly env: string;
+  /** Changes with every edit of one of the environments. */
+  readonly revision: string;
   /** The environments that the caller may see, earliest first. */
   readonly environments: readonly string[];
   /** The environment or link that `promote` pulls from by default. */

@@ -161,7 +161,14 @@ export default section('desired state', {
       'WHAT names labels, published changes, projects, services, fields or edits from `trellis history`. It defaults to the label NAME if there is one, and otherwise to everything that has not been published. A published change cannot be modified, and is promoted as a whole.',
     ...mutation('operator'),
     positionals: [nameArg, whatArg],
-    flags: [dryRunFlag],
+    flags: [
+      dryRunFlag,
+      {
+        name: 'if-changed',
+        kind: 'boolean',
+        summary: 'Succeed without publishing if nothing has changed',
+      },
+    ],
     examples: ['trellis change publish v14', 'trellis change publish 1.3 login search'],
     answer: typed<PublishAnswer>(),
     view: publishReport,

@@ -32,6 +32,7 @@ import { upgradeBenches } from './upgrade.ts';
 import { webPageFamily } from './web-page.ts';
 import { secretBenches } from './secrets.ts';
 import { environmentFamily } from './environments.ts';
+import { promotionBenches } from './promotion.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -51,6 +52,7 @@ const families: readonly BenchGroup[] = [
   storageLargeFamily,
   backupBenches,
   upgradeBenches,
+  promotionBenches,
   webPageFamily,
 ];
 

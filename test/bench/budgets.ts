@@ -113,6 +113,12 @@ export const budgets: readonly Budget[] = [
     budget: '2 s more than without one',
   },
   {
+    id: 'promote-50',
+    what: 'Promoting 50 fields among 10,000 services',
+    unit: 's',
+    budget: '2 s',
+  },
+  {
     id: 'upgrade-3',
     what: '`trellis upgrade --all` of three hosts, without the observation period',
     unit: 's',

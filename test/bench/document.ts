@@ -50,7 +50,7 @@ function fileText(file: number): string {
   return `apiVersion: trellis/v1\nservices:\n${lines.join('\n')}\n`;
 }
 
-async function fill(cluster: BundleCluster): Promise<void> {
+export async function fill(cluster: BundleCluster): Promise<void> {
   for (let file = 0; file < files; file++) {
     const result = await call<{ changed: number }>(cluster.socket(0), 'desired/apply', {
       text: fileText(file),

@@ -2,6 +2,7 @@
 import { ClusterError } from '../../daemon/errors.ts';
 import type { ChangeList, PromoteAnswer } from '../../plugins/promotion/answers.ts';
 import { PageWorld, type Actor } from './world.ts';
+import { hostile } from './small.ts';
 
 export const shop = { role: 'web', image: 'demo/shop:1' };
 
@@ -78,4 +79,24 @@ export class Chained {
 export function fileOf(sections: object): object {
   const text = JSON.stringify({ apiVersion: 'trellis/v1', ...sections });
   return { text, source: 'shop.yaml', noPush: true, overwrite: true };
+}
+
+/** Returns a chain in which the label `mail` waits in staging, with a conflict and a missing value. */
+export async function promotingChain(): Promise<Chained> {
+  const chain = await Chained.make();
+  await chain.apply('staging', { services: { shop } });
+  await chain.promote();
+  await chain.apply('prod', { services: { shop: { ...shop, image: 'demo/shop:fix' } } });
+  const next = {
+    ...shop,
+    image: 'demo/shop:2',
+    env: { GREETING: hostile, FROM: '{{config.sender}}' },
+  };
+  await chain.apply(
+    'staging',
+    { services: { shop: next }, config: { sender: {} } },
+    { change: 'mail', set: { sender: 'test' } },
+  );
+  chain.world.pass(30_000);
+  return chain;
 }

@@ -9,10 +9,11 @@ import { launch, pageOf, settled } from './browser.ts';
 import { changingWorld } from './changing.ts';
 import { emptyWorld } from './empty.ts';
 import { smallWorld } from './small.ts';
-import { changingViews, failureViews, views, approvingViews } from './views.ts';
+import { changingViews, failureViews, views, approvingViews, promotingViews } from './views.ts';
 import type { View } from './views.ts';
 import type { PageWorld } from './world.ts';
 import { approvingWorld } from './approving.ts';
+import { promotingChain } from './chained.ts';
 
 const dir = path.join(import.meta.dirname, '../../dist/shots');
 const variants = [
@@ -55,6 +56,7 @@ try {
   ].map((view) => ({ name: `first-day-${view === '' ? 'overview' : view}`, path: view }));
   await shootAll(changingWorld, changingViews);
   await shootAll(approvingWorld, approvingViews);
+  await shootAll(async () => (await promotingChain()).world, promotingViews);
   await shootAll(emptyWorld, first);
 } finally {
   await browser.close();

@@ -123,6 +123,7 @@ export const views: readonly View[] = [
   { name: 'secrets-none', path: 'secrets' },
   { name: 'secret-new', path: 'secrets', open: press('Add secret') },
   { name: 'backups-none', path: 'backups' },
+  { name: 'promotion-none', path: 'promotion' },
   { name: 'upgrade', path: 'upgrade' },
   { name: 'upgrade-start', path: 'upgrade', open: press('Upgrade hosts') },
   { name: 'accounts-none', path: 'accounts' },
@@ -193,6 +194,11 @@ export const changingViews: readonly View[] = [
   { name: 'host-rebooted', path: 'hosts/h2' },
   { name: 'job', path: 'services/backup' },
   { name: 'secrets', path: 'secrets' },
+];
+
+export const promotingViews: readonly View[] = [
+  { name: 'promotion', path: 'promotion', isHostile: true },
+  { name: 'promotion-questions', path: 'promotion', open: press('Promote from staging') },
 ];
 
 export const approvingViews: readonly View[] = [

@@ -27,6 +27,8 @@ import { parseCredentials } from '../../plugins/backups/credentials.ts';
 import { parseLocation } from '../../plugins/backups/schema/location.ts';
 import { parseRequest } from '../../plugins/upgrade/request.ts';
 import { sampleKey } from '../unit/accounts/sample-key.ts';
+import { parseChangeFile } from '../../plugins/promotion/model/change-file.ts';
+import { ClusterError } from '../../daemon/errors.ts';
 
 const frameBytesMax = 4 << 20;
 const leaseFrameBytesMax = 512 << 10;
@@ -130,6 +132,32 @@ const parsers: Readonly<Record<string, Parser>> = {
     pieces: ['AWS_ACCESS_KEY_ID', 'export ', '=', '"', "'", 'a', ' ', '\n', '#'],
     charsMax: 64 << 10,
     parse: (input) => faultsOf(parseCredentials('s3', input)),
+  },
+  'change files': {
+    pieces: [
+      'change: a\n',
+      'fields:\n',
+      'includes:\n',
+      '  a/b: ',
+      '  - ',
+      '[',
+      ']',
+      ',',
+      'null',
+      '&x ',
+      '*x',
+      '\n',
+    ],
+    charsMax: 64 << 10,
+    parse: (input) => {
+      try {
+        parseChangeFile(input, 'f');
+        return [];
+      } catch (error) {
+        if (error instanceof ClusterError) return [error.message];
+        throw error;
+      }
+    },
   },
   'upgrade requests': {
     pieces: ['{"builds":[', '],"hosts":[', ']}', '{}', '["h",0]', '[', ']', ',', 'null', '"a"'],

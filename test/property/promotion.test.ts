@@ -70,7 +70,11 @@ async function publish(chain: Chained, env: string, name: string): Promise<boole
 function check(run: (chain: Chained, all: Step[]) => Promise<void>): Promise<void> {
   const property = fc.asyncProperty(steps, async (all) => {
     const chain = await Chained.make(envs.toReversed());
-    await run(chain, all).finally(() => chain.world.stop());
+    try {
+      await run(chain, all);
+    } finally {
+      await chain.world.stop();
+    }
   });
   return fc.assert(property, { numRuns: testSize({ quick: 2, full: 25 }), endOnFailure: true });
 }

@@ -87,6 +87,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'plugins/accounts': ['accounts'],
   'plugins/backups': backups,
   'plugins/cluster-backup': ['cluster-backup', 'disaster'],
+  'plugins/promotion': ['promotion'],
   'plugins/upgrade': upgrades,
   'plugins/clones': ['clones'],
   'plugins/reboots': ['reboot-alerts', 'reboot', 'secrets', 'secrets-systemd', ...journeys],

@@ -80,6 +80,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   releases: 420,
   systemd: 420,
   jobs: 380,
+  promotion: 200,
   secrets: 240,
   'reboot-alerts': 150,
   'secrets-systemd': 160,

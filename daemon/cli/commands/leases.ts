@@ -304,6 +304,7 @@ export const leaseCommands = section('leases', {
       '`auto-apply off`, they wait for `trellis plan apply` or the next command that applies a plan, such as `host drain`.\n\n' +
       '`approval plans` deploys changes only after a second operator has run `trellis plan approve`. Turning it on, or off with `approval off`, ' +
       'needs that approval too.\n\n' +
+      '`approval changes` forbids authors to promote their own changes. `direct yes|admin|no` says who may edit the environment without promoting a change.\n\n' +
       '`level N` raises the feature level, which enables the fields added by a new release. Every host, including offline ones, must have that release, ' +
       'and none can be downgraded afterwards.\n\n' +
       '`window TIMES` postpones steps that cause downtime to a maintenance window, such as `Sat,Sun 22:00-06:00 Europe/Berlin`. Separate several ' +

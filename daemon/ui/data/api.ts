@@ -5,6 +5,7 @@ import type { Answer, CallOptions, Message, OperationName, Params } from '../cli
 import { root } from './base-path.ts';
 import { end, session } from './session.ts';
 import { selectedEnv } from './environment.ts';
+import { confirmChainWarning } from './chain-warnings.ts';
 
 export { ApiError };
 
@@ -43,7 +44,9 @@ export async function call(name: string, params: object = {}, hooks: Hooks = {})
     // Only LOGIN_REQUIRED ends the session. Other authentication errors, such as a wrong passphrase or an already used
     // login link, leave the current session intact.
     if (error instanceof ApiError && error.code === 'LOGIN_REQUIRED') end(under);
-    throw error;
+    const confirmation = await confirmChainWarning(error);
+    if (confirmation === null) throw error;
+    return await call(name, { ...params, ...confirmation }, hooks);
   } finally {
     // Always close the stream, even if `onData` threw, so that the host stops sending.
     await messages.return(undefined as never);

@@ -9,6 +9,7 @@ import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import { refusal } from '../refusal.ts';
 import { outcomeLine, previewLines } from './views.ts';
+import { choicesFor, withAnswer } from '../format.ts';
 
 export async function run(run: Run): Promise<number> {
   const { file, ...given } = run.params;
@@ -31,9 +32,9 @@ export async function run(run: Run): Promise<number> {
     )
       throw refusal(to, questions);
     for (const question of questions) {
-      const answered = await ask(run, question, params);
-      if (answered === null) throw refusal(to, questions);
-      params = answered;
+      const answer = await ask(run, question);
+      if (answer === '') throw refusal(to, questions);
+      params = withAnswer(params, question, answer);
     }
     preview = await call({ dryRun: true });
   }
@@ -50,30 +51,17 @@ export async function run(run: Run): Promise<number> {
   return 0;
 }
 
-/** Adds the operator's answer to the parameters. Returns null if the answer is empty or not one of the choices. */
-async function ask(
-  { terminal }: Run,
-  { kind, subject, text }: Question,
-  params: Params,
-): Promise<Params | null> {
-  if (kind === 'conflict' || kind === 'absent') {
-    terminal.note(plainText(text));
-    const take = kind === 'conflict' ? '[t]ake the change, ' : '';
-    const typed = await terminal.ask(
-      `${take}[k]eep it as it is this time, or let it [s]tay permanently? `,
-    );
-    const word = typed.trim().toLowerCase();
-    const choice = [...(take === '' ? [] : ['take']), 'keep', 'stay'].find(
-      (one) => word !== '' && one.startsWith(word),
-    );
-    if (choice === undefined) return null;
-    return { ...params, [choice]: [...((params[choice] ?? []) as readonly string[]), subject] };
-  }
-  const prompt = `${plainText(text)}: `;
-  const value =
-    kind === 'secret' ? await terminal.askSecret(prompt) : (await terminal.ask(prompt)).trim();
-  const flag = kind === 'site' ? 'site' : 'set';
-  return value === ''
-    ? null
-    : { ...params, [flag]: { ...(params[flag] as object), [subject]: value } };
+/** Returns the operator's answer, or '' if it is empty or not one of the choices. */
+async function ask({ terminal }: Run, question: Question): Promise<string> {
+  const text = plainText(question.text);
+  const choices = choicesFor(question);
+  if (question.kind === 'secret') return await terminal.askSecret(`${text}: `);
+  if (choices.length === 0) return (await terminal.ask(`${text}: `)).trim();
+  terminal.note(text);
+  const take = choices.includes('take') ? '[t]ake the change, ' : '';
+  const typed = await terminal.ask(
+    `${take}[k]eep it as it is this time, or let it [s]tay permanently? `,
+  );
+  const word = typed.trim().toLowerCase();
+  return choices.find((one) => word !== '' && one.startsWith(word)) ?? '';
 }

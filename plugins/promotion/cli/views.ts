@@ -6,22 +6,10 @@ import type {
   ChangeDetails,
   ChangeList,
   DifferenceRow,
-  FieldRow,
   PromoteAnswer,
   PublishAnswer,
 } from '../answers.ts';
-
-export function formatValue(value: FieldRow['to']): string {
-  if (value === null) return '(not set)';
-  return typeof value === 'string' && /^\S(.*\S)?$/.test(value) ? value : JSON.stringify(value);
-}
-
-export function formatField({ path, from, to }: FieldRow): string {
-  if (path.split('/').length === 2 && (from === true || to === true))
-    return `${to === null ? '- remove' : '+ create'} ${path}`;
-  if (from === null) return `+ ${path}: ${formatValue(to)}`;
-  return `~ ${path}: ${formatValue(from)} -> ${formatValue(to)}`;
-}
+import { formatField, formatValue, formatValueState } from '../format.ts';
 
 function fieldLines({
   fields,
@@ -46,10 +34,7 @@ export function previewLines(answer: PromoteAnswer, { style }: ViewContext): rea
         ]),
     ...fieldLines(answer),
     ...(stays.length === 0 ? [] : [`${to} keeps its own ${firstOf(stays, 10)}`]),
-    ...values.map(
-      (one) =>
-        `value ${one.name}: ${one.state}${one.default === undefined ? '' : ` ${formatValue(one.default)}`}`,
-    ),
+    ...values.map((one) => `value ${formatValueState(one)}`),
     ...planTable(plan?.services ?? [], style),
     ...(plan?.unplaceable ?? []).map(({ service }) =>
       style.warn(
@@ -108,7 +93,8 @@ export function changeDetails(change: ChangeDetails): string {
 }
 
 export function publishReport(answer: PublishAnswer): string {
-  const { name, next, dryRun } = answer;
+  const { name, id, next, dryRun } = answer;
+  if (id === null) return 'nothing to publish';
   const who =
     next === null
       ? ''

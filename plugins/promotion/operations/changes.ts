@@ -111,6 +111,10 @@ function list(context: OperationContext, max: number): ChangeList {
       }),
     );
   return {
+    env: nodeOf(context).env,
+    revision: `${entries.size} ${visible(context)
+      .map(({ past }) => past.edits().length)
+      .join(' ')}`,
     environments: nodes.map(({ env }) => env),
     previous: previousName(nodeOf(context)),
     changes: [...open, ...published],
@@ -181,17 +185,19 @@ function show(
 
 async function publishNamed(
   context: OperationContext,
-  { name, what, dryRun }: ParamsOf<(typeof commands)['change publish']>,
+  { name, what, dryRun, ifChanged }: ParamsOf<(typeof commands)['change publish']>,
 ): Promise<PublishAnswer> {
   const node = nodeOf(context);
   const view = node.envView();
-  refuseTakenName(node, name);
+  if (!ifChanged) refuseTakenName(node, name);
   const { active } = ledgerOf(view);
   const words = openEditsOf(view).has(name) ? [name, ...what] : what;
   const selection = select(node, active, words);
   const fields = words.length === 0 ? waitingOf(view) : waitingIn(node, selection);
   const included = active.filter(({ change }) => selection.ids.has(change.id));
-  if (fields.size + included.length === 0)
+  const isEmpty = fields.size + included.length === 0;
+  if (isEmpty && ifChanged) return { name, id: null, ...fieldRows(fields), next: null, dryRun };
+  if (isEmpty)
     throw new ClusterError('CONFLICT', {
       reason: `there is nothing to publish in ${node.env}`,
       todo: 'see `trellis change ls` for what is already published',

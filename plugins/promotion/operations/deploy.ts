@@ -43,6 +43,15 @@ export interface Deployment {
   };
 }
 
+const applyOptions = {
+  prune: false,
+  overwrite: false,
+  noPlan: false,
+  noPush: true,
+  pull: false,
+  now: false,
+};
+
 export async function deploy(
   context: OperationContext,
   given: MergeParams,
@@ -86,13 +95,7 @@ export async function deploy(
   };
   if (questions.length > 0 && given.dryRun) return answer;
   if (questions.length > 0) throw refusal(node.env, questions);
-  if ((given.expect ?? answer.digest) !== answer.digest)
-    throw new ClusterError('STALE', {
-      what: 'the fields to promote',
-      since: 'they were shown',
-      look: '--dry-run',
-      override: 'the same command again',
-    });
+  refuseUnexpected(given, answer);
   const [text, fileName] = [objects.text(), `the result of ${listed(changes)} in ${node.env}`];
   await parse(context, node, { text, fileName, set });
   const images = objects.puts.filter(({ pointer }) => pointer.startsWith('/images/'));
@@ -102,17 +105,9 @@ export async function deploy(
     ...choices.puts,
     ...review.puts,
   ];
-  const options = {
-    prune: false,
-    overwrite: false,
-    noPlan: false,
-    noPush: true,
-    pull: false,
-    now: false,
-  };
   const { plan, hash } = await applyParsed(
     context,
-    { ...given, ...options, text, fileName, set, secrets, extraPuts },
+    { ...given, ...applyOptions, text, fileName, set, secrets, extraPuts },
     {
       ...objects.files(fileName),
       hasImages: true,
@@ -177,4 +172,14 @@ function staying(
       !equalLeaves(here.get(path) ?? null, there.get(path) ?? null),
   );
   return [...new Set(paths.map((path) => path.split('/', 3).join('/')))];
+}
+
+function refuseUnexpected(given: MergeParams, answer: PromoteAnswer): void {
+  if ((given.expect ?? answer.digest) !== answer.digest)
+    throw new ClusterError('STALE', {
+      what: 'the fields to promote',
+      since: 'they were shown',
+      look: '--dry-run',
+      override: 'the same command again',
+    });
 }

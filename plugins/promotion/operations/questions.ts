@@ -4,7 +4,7 @@ import { firstLevel } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
 import type { Question } from '../answers.ts';
-import { formatValue } from '../cli/views.ts';
+import { formatValue } from '../format.ts';
 import { fieldRow } from '../model/display.ts';
 import { blobsIn, snapshotOf, type Fields } from '../model/fields.ts';
 import type { Obstacle } from '../model/merge.ts';

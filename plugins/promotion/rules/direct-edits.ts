@@ -15,8 +15,16 @@ import { refuseTakenName } from '../operations/publish.ts';
 import { confirmUntested, untestedIn } from './untested.ts';
 import { approvesChangesPointer, directPointer } from '../schema.ts';
 
-/** These commands check the rules themselves, or return to what ran before, which must work in an emergency. */
-const exemptCalls = new Set(['cluster/promote', 'change/revert', 'service/rollback']);
+/** These commands check the rules themselves, or restore or repair the environment, which must work in an emergency. */
+const exemptCalls = new Set([
+  'cluster/promote',
+  'change/revert',
+  'service/rollback',
+  'plan/withdraw',
+  'conflicts/pick',
+  'operator/revert',
+  'backup/restore',
+]);
 
 export function beforeEdit(context: OperationContext, edit: Edit): Edit {
   const node = nodeOf(context);

@@ -9,7 +9,7 @@ import type { NodeApi } from '../../../daemon/node-api.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { previousName, previousOf } from '../chain.ts';
-import { formatField } from '../cli/views.ts';
+import { formatField } from '../format.ts';
 import { digestOf } from '../model/change.ts';
 import { fieldRows } from '../model/display.ts';
 import { renamed, snapshotOf, where, type Fields, renamedPath } from '../model/fields.ts';

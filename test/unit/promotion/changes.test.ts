@@ -86,6 +86,11 @@ test('a published change names the earlier one that it needs, even with --take',
     await chain.apply('staging', withShop({ image: `demo/shop:${tag}` }));
     await chain.call('change/publish', { name: `v${tag}`, env: 'staging' });
   }
+  expect((await cli(chain, 'change publish v4 --env staging')).exit).toBe(3);
+  expect(await cli(chain, 'change publish v3 --env staging --if-changed')).toMatchObject({
+    exit: 0,
+    out: 'nothing to publish\n',
+  });
   const { message } = await chain.refused('cluster/promote', { what: ['v3'], take: ['services'] });
   expect(message).toContain('builds on v2');
   await chain.promote({ what: ['v3', 'v2'] });

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { fileOf } from '../../page/chained.ts';
 import { cli, deployed, withShop } from './fixture.ts';
+import { approve, request, turnOn } from '../../page/approving.ts';
 
 const tagged = (tag: number | string) => withShop({ image: `demo/shop:${tag}` });
 const ben = { operator: 'ben' };
@@ -139,4 +140,21 @@ test('a value with perEnvironment cannot have a default', async () => {
   const chain = await deployed();
   const file = fileOf({ config: { sender: { perEnvironment: true, default: 'x' } } });
   expect((await chain.refused('desired/apply', file)).message).toContain('cannot have a default');
+});
+
+test('with approval of plans, a promotion is saved until it is approved, and pending again if it is withdrawn', async () => {
+  const chain = await deployed(['prod', 'prod', 'staging']);
+  const { world } = chain;
+  world.addOperator('ben', [{ right: 'operator', env: 'prod' }]);
+  await chain.call('env/set', { key: 'direct', value: 'no' });
+  await turnOn(world);
+  await chain.apply('staging', tagged(2));
+  const id = await request(world, 'cluster/promote', {});
+  expect((await chain.states())['staging-1']).toMatchObject({ prod: 'saved' });
+  expect((await cli(chain, `plan withdraw ${id} --yes`)).error).not.toContain('error');
+  expect((await chain.states())['staging-1']).toMatchObject({ prod: 'pending' });
+  await approve(world, await request(world, 'cluster/promote', {}));
+  expect(world.host(0).node.committedPlan()?.inputs.services).toMatchObject([
+    { image: 'demo/shop:2' },
+  ]);
 });

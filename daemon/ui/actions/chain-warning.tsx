@@ -1,0 +1,36 @@
+/** The dialog for each of the two warnings about an untested edit. The second requires typing the environment's name. */
+import { useSignal } from '@preact/signals';
+import { Field } from '../add/field.tsx';
+import { chainWarning, type ChainWarning } from '../data/chain-warnings.ts';
+import { Dialog } from '../parts/dialog.tsx';
+import { Warning } from './warning.tsx';
+
+export function ChainWarningDialog() {
+  const { value } = chainWarning;
+  return value && <Step key={value.ticket} {...value} />;
+}
+
+function Step({ step, env, warning, lines, answer }: ChainWarning) {
+  const typed = useSignal('');
+  return (
+    <Dialog title={`Untested change: warning ${step} of 2`} onClose={() => answer(false)}>
+      <Warning>{warning.replace(/^this /, 'This ')}</Warning>
+      {lines.map((line) => (
+        <p key={line} class="mono">
+          {line}
+        </p>
+      ))}
+      {step === 2 && <Field label={`Type ${env} to confirm`} text={typed} />}
+      <div class="buttons">
+        <button
+          type="button"
+          class="main"
+          disabled={step === 2 && typed.value.trim() !== env}
+          onClick={() => answer(true)}
+        >
+          Continue in {env}
+        </button>
+      </div>
+    </Dialog>
+  );
+}

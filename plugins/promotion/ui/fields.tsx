@@ -1,0 +1,25 @@
+/** A table of fields with their old and new values. */
+import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import type { ChangeDetails, FieldRow } from '../answers.ts';
+import { formatValue, isObjectRow } from '../format.ts';
+
+const columns = ['Field', 'Old value', 'New value'];
+
+function cellsOf(row: FieldRow): readonly string[] {
+  if (isObjectRow(row)) return [row.path, '', row.to === null ? '(removed)' : '(created)'];
+  return [row.path, formatValue(row.from), formatValue(row.to)];
+}
+
+export function FieldTable({ fields, fieldCount }: Pick<ChangeDetails, 'fields' | 'fieldCount'>) {
+  if (fieldCount === 0) return null;
+  return (
+    <>
+      <DataTable label="Fields" columns={columns} class="fields">
+        {fields.map((row) => (
+          <Row key={row.path} cells={cellsOf(row)} />
+        ))}
+      </DataTable>
+      {fieldCount > fields.length && <p class="muted">And {fieldCount - fields.length} more</p>}
+    </>
+  );
+}

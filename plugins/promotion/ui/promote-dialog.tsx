@@ -1,0 +1,148 @@
+/** Previews a promotion or a revert, asks its questions, and runs exactly what it showed. */
+import { useSignal } from '@preact/signals';
+import { listed } from '../../../crdt/listed.ts';
+import { notice } from '../../../daemon/ui/actions/action.ts';
+import { Warning } from '../../../daemon/ui/actions/warning.tsx';
+import { call } from '../../../daemon/ui/data/api.ts';
+import { useAbortable, useRequest } from '../../../daemon/ui/data/requests.ts';
+import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
+import { Plan } from '../../../daemon/ui/parts/plan.tsx';
+import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import type { PromoteAnswer, Question } from '../answers.ts';
+import { choicesFor, formatValueState, withAnswer } from '../format.ts';
+import { FieldTable } from './fields.tsx';
+import { isStale } from '../../../daemon/ui/actions/execute.ts';
+
+export interface Request {
+  readonly verb: 'Promote' | 'Revert';
+  readonly params: Readonly<Record<string, unknown>>;
+}
+
+const verbs = {
+  Promote: { operation: 'cluster/promote', done: 'Promoted', where: 'to' },
+  Revert: { operation: 'change/revert', done: 'Reverted', where: 'in' },
+} as const;
+const choiceLabels = {
+  take: 'Take the change',
+  keep: 'Keep it this time',
+  stay: 'Keep it permanently',
+};
+
+export function PromoteDialog({
+  env,
+  request,
+  onClose,
+}: {
+  readonly env: string;
+  readonly request: Request;
+  readonly onClose: () => void;
+}) {
+  const { operation, done, where } = verbs[request.verb];
+  const title = `${request.verb} ${where} ${env}`;
+  const state = useSignal<{ params: Request['params']; answer: PromoteAnswer } | null>(null);
+  const { problem, isBusy, attempt } = useRequest();
+  const preview = async (params: Request['params']): Promise<void> => {
+    state.value = {
+      params,
+      answer: await call<PromoteAnswer>(operation, { ...params, dryRun: true }),
+    };
+  };
+  useAbortable((signal) => attempt(() => preview(request.params), signal), []);
+  const { params = {}, answer } = state.value ?? {};
+  const questions = answer?.questions ?? [];
+  const run = async (): Promise<void> => {
+    try {
+      const { changes, hash } = await call<PromoteAnswer>(operation, {
+        ...params,
+        expect: answer?.digest,
+      });
+      notice.value = { text: `${done} ${listed(changes)} ${where} ${env}`, hash };
+      onClose();
+    } catch (error) {
+      if (isStale(error)) await preview(params);
+      throw error;
+    }
+  };
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    const form = new FormData(event.currentTarget as HTMLFormElement);
+    const answered = questions.reduce(
+      (all, one) => withAnswer(all, one, form.get(`answer ${one.subject}`) as string),
+      params,
+    );
+    void attempt(() => (questions.length === 0 ? run() : preview(answered)));
+  };
+  const isBlocked =
+    answer === undefined ||
+    (answer.changes.length === 0 && answer.plan === null) ||
+    questions.some(({ kind }) => kind === 'blocker');
+  return (
+    <Dialog title={title} isWide onClose={onClose}>
+      <form onSubmit={submit}>
+        {answer !== undefined && <Preview answer={answer} />}
+        {questions.map((question) => (
+          <QuestionField key={question.subject} question={question} />
+        ))}
+        <Problem text={problem.value} />
+        <div class="buttons">
+          <button type="submit" class="main" disabled={isBlocked || isBusy.value}>
+            {questions.length === 0 ? title : 'Show plan'}
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}
+
+function Preview({ answer }: { readonly answer: PromoteAnswer }) {
+  const { to, changes, authors, stays, values, warnings, plan } = answer;
+  return (
+    <>
+      <p>
+        {changes.length === 0 ? 'Nothing to promote' : `${listed(changes)}, by ${listed(authors)}`}
+      </p>
+      <FieldTable {...answer} />
+      {stays.length > 0 && (
+        <p class="muted">
+          {to} keeps its own {listed(stays)}
+        </p>
+      )}
+      {values.length > 0 && <p class="muted">Values: {values.map(formatValueState).join('; ')}</p>}
+      {warnings.map((text) => (
+        <Warning key={text}>{text}</Warning>
+      ))}
+      {plan !== null && <Plan plan={plan} />}
+    </>
+  );
+}
+
+function QuestionField({ question }: { readonly question: Question }) {
+  const { kind, subject, text, todo } = question;
+  if (kind === 'blocker') return <Problem text={`${text}; ${todo}`} />;
+  const choices = choicesFor(question);
+  const name = `answer ${subject}`;
+  return (
+    <div class="field">
+      <label>
+        {text}
+        {choices.length === 0 ? (
+          <input
+            name={name}
+            required
+            autocomplete="off"
+            {...(kind === 'secret' ? { type: 'password' } : { type: 'text' })}
+          />
+        ) : (
+          <select name={name} required>
+            <option value="">Choose…</option>
+            {choices.map((choice) => (
+              <option key={choice} value={choice}>
+                {choiceLabels[choice]}
+              </option>
+            ))}
+          </select>
+        )}
+      </label>
+    </div>
+  );
+}
