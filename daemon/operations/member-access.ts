@@ -12,7 +12,7 @@ export function nodeOf(context: OperationContext, given?: { env?: string | undef
   // The bus has selected the node, so a mismatch means that the operation cannot act in another environment.
   if ((given?.env ?? node.env) === node.env) return node;
   throw new ClusterError('INVALID', {
-    reason: `this command acts in environment ${node.env}, not ${given?.env}; run it on a host in that environment`,
+    reason: `this command acts in environment ${node.env}, not ${given?.env}; run the command on a host in that environment`,
   });
 }
 

@@ -134,6 +134,7 @@ function nodeWith(committed: CommittedPlan | null, inputs: PlanInputs): NodeApi 
     envView: () => view,
     committedPlan: () => committed,
     leaseHolders: () => new Map(),
+    environments: () => ['prod'],
     hosts: () => hosts,
     fact: (_topic, owner): FactEntry | null => ({
       owner,

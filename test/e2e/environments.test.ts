@@ -13,6 +13,11 @@ import { makeImage } from '../testbed/image.ts';
 import { Testbed } from '../testbed/testbed.ts';
 
 const staging = ['--env', 'staging'];
+const scopes = [
+  ['staging', staging],
+  ['prod', []],
+] as const;
+const confirmed = ['--yes', '--confirm-env', 'prod'];
 const wait = ['--wait', '--watch', '0s'];
 const production = [0, 1, 2];
 const stagingHost = 3;
@@ -24,8 +29,11 @@ roles: { web: {} }
 services:
   site: { role: web, image: 'demo/site:${env}', count: { perHost: 1 }, ports: [{ name: http, container: 80 }] }
 `;
-const wholeFile = (env: string): string => `${siteFile(env)}
-  db: { role: web, image: 'demo/site:${env}', follows: data, env: { TOKEN: '{{secret.token}}' } }
+const apiFile = (env: string): string => `${siteFile(env)}
+  api: { role: web, image: 'demo/site:${env}', env: { TOKEN: '{{secret.token}}' } }
+`;
+const wholeFile = (env: string): string => `${apiFile(env)}
+  db: { role: web, image: 'demo/site:${env}', follows: data }
 storage:
   data: { role: web, driver: sync, exclusive: true, path: /srv/data }
 `;
@@ -88,32 +96,34 @@ describe('staging next to production', { timeout: 300_000 }, () => {
     expect(await run('env', 'ls')).toMatch(/staging +1\/1.*stage 1\nprod +3\/3.*stage 2/);
   });
 
-  it('has its own instances, logs, secrets and replicas', async () => {
-    const hostsIn = { staging: ['h4'], prod: ['h1', 'h2', 'h3'] };
-    for (const env of ['staging', 'prod'] as const) {
-      const flags = env === 'staging' ? staging : [];
+  it('has its own secrets', async () => {
+    for (const [env, flags] of scopes) {
       cluster.bed.host(0).writeFile('/run/value', secrets[env]);
       await run('secret', 'put', 'token', '/run/value', ...flags);
-      await cluster.mustApply(0, wholeFile(env), [
-        ...wait,
-        ...flags,
-        ...(env === 'prod' ? ['--confirm-env', env, '--yes'] : []),
-      ]);
+      await cluster.mustApply(0, apiFile(env), [...wait, ...flags, ...confirmed]);
     }
-    for (const env of ['staging', 'prod'] as const) {
-      const flags = env === 'staging' ? staging : [];
+    for (const [env, flags] of scopes)
+      expect(await run('exec', ...flags, 'api', '--', 'sh', '-c', 'echo $TOKEN')).toBe(
+        secrets[env],
+      );
+    const { dir } = cluster.bed.host(stagingHost);
+    expect(filesWithValue(dir, secrets.staging)).not.toEqual([]);
+    expect(filesWithValue(dir, secrets.prod)).toEqual([]);
+    expect(filesWithValue(cluster.bed.host(1).dir, secrets.staging)).toEqual([]);
+  });
+
+  it('has its own instances, logs and replicas', async () => {
+    const hostsIn = { staging: ['h4'], prod: ['h1', 'h2', 'h3'] };
+    for (const [env, flags] of scopes)
+      await cluster.mustApply(0, wholeFile(env), [...wait, ...flags, ...confirmed]);
+    for (const [env, flags] of scopes) {
       expect(await running(env, 'site')).toEqual(hostsIn[env]);
-      expect(await run('exec', ...flags, 'db', '--', 'sh', '-c', 'echo $TOKEN')).toBe(secrets[env]);
       expect(new Set((await run('logs', 'site', ...flags)).match(/serving \w+/g))).toEqual(
         new Set([`serving ${env}`]),
       );
       const [data] = await cluster.json<StorageRow[]>(0, ['storage', 'ls', ...flags]);
       expect(data?.hosts.map(({ host }) => host)).toEqual(hostsIn[env]);
     }
-    const { dir } = cluster.bed.host(stagingHost);
-    expect(filesWithValue(dir, secrets.staging)).not.toEqual([]);
-    expect(filesWithValue(dir, secrets.prod)).toEqual([]);
-    expect(filesWithValue(cluster.bed.host(1).dir, secrets.staging)).toEqual([]);
   });
 
   it('has its own service names, and the firewall separates the two', async () => {
@@ -165,7 +175,7 @@ secrets: { key: { file: ./key } }`,
       'env',
     ]);
     expect(stderr).toContain('a host in environment staging cannot act in prod');
-    expect(await run('audit', 'ls', '--host', 'h4', ...staging)).toContain('WRONG_ENVIRONMENT');
+    expect(await run('audit', '--host', 'h4', ...staging)).toContain('WRONG_ENVIRONMENT');
   });
 
   it('is pruned alone', async () => {

@@ -16,7 +16,7 @@ beforeAll(async () => {
     'apiVersion: trellis/v1\nroles: { web: {} }\nservices: { site: { role: web, image: demo/site:1 } }';
   for (const [host, env] of envs.entries()) {
     await world.call('desired/apply', { text, noPush: true, wait: true }, { host });
-    await world.call('secret/put', { name: `${env}-token`, value: 'abc' }, { host });
+    await world.call('secret/put', { name: `${env}-token`, secretValue: 'abc' }, { host });
   }
   await world.call('env/chain', { names: ['staging', 'prod'] });
   world.addOperator('pat', [{ right: 'operator', env: 'prod' }]);

@@ -1,11 +1,11 @@
 /** The commands that create, order and remove environments. */
 import type { ChainAnswer, EnvCreated } from '../../operations/environments/env-answers.ts';
 import { command, section, typed } from '../command.ts';
-import { mutation } from '../flags.ts';
+import { dryRunFlag, mutation } from '../flags.ts';
 
 const nameArg = { name: 'NAME', param: 'name', isName: true } as const;
 const neighborFlag = { kind: 'string', value: 'E', complete: 'env', isName: true } as const;
-const rules = { ...mutation('admin'), withoutEnv: true } as const;
+const rules = { ...mutation('admin'), otherEnv: 'refuse' } as const;
 
 function chainLine({ chain }: ChainAnswer): string {
   return `chain: ${chain.length === 0 ? 'none' : chain.join(' → ')}`;
@@ -27,6 +27,7 @@ export const environmentCommands = section('leases', {
       },
       { ...neighborFlag, name: 'after', summary: 'Put it after E in the chain' },
       { name: 'empty', kind: 'boolean', summary: 'Do not copy any definitions' },
+      dryRunFlag,
     ],
     examples: [
       'trellis env create staging --before production',
@@ -50,6 +51,7 @@ export const environmentCommands = section('leases', {
     positionals: [
       { ...nameArg, param: 'names', complete: 'env', isMany: true, countMin: 1, countMax: 64 },
     ],
+    flags: [dryRunFlag],
     examples: ['trellis env chain dev staging production'],
     answer: typed<ChainAnswer>(),
     view: chainLine,
@@ -60,6 +62,7 @@ export const environmentCommands = section('leases', {
       'Its configuration is kept, and returns if you create an environment with the same name.',
     ...rules,
     positionals: [{ ...nameArg, complete: 'env' }],
+    flags: [dryRunFlag],
     examples: ['trellis env rm staging'],
     answer: typed<ChainAnswer>(),
     view: (data) => `removed the environment\n${chainLine(data)}`,

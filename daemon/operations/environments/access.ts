@@ -6,7 +6,7 @@ import type { NodeApi } from '../../node-api.ts';
 export function assertExists(node: NodeApi, env: string): void {
   if (node.environments().includes(env)) return;
   throw new ClusterError('INVALID', {
-    reason: `there is no environment ${env.slice(0, 63)}; this host is in ${node.homeEnv}; run \`trellis env ls\` to list all environments`,
+    reason: `environment ${env.slice(0, 63)} does not exist; known environments: ${node.environments().join(', ')}`,
   });
 }
 

@@ -20,6 +20,8 @@ export interface EnvRow {
 export interface ChainAnswer {
   /** The environments and links in the chain, earliest first. Empty if there is no chain. */
   readonly chain: readonly string[];
+  /** What the command would do. Only a dry run has it. */
+  readonly plan?: readonly string[];
 }
 
 export interface EnvCreated extends ChainAnswer {

@@ -1,5 +1,5 @@
 /** `trellis env create`, `env chain` and `env rm`: which environments exist, and in which order. */
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import type { Edit } from '../../../crdt/document/leaves.ts';
 import {
   chainPut,
   clusterDoc,
@@ -39,10 +39,9 @@ async function create(
   const isRestored = checkName(node, name, empty);
   const chain = chainWith(node, given);
   const level = clusterLevel(node);
-  // Registering the others too keeps them listed after their last host has gone.
-  const puts = [...node.environments(), name].map((env) => environmentPut(env, true));
-  await write(context, `environment ${name} created`, [...puts, chainPut(chain)]);
-  const answer = { name, chain: node.chain() };
+  const edit = { message: `create environment ${name}`, puts: [environmentPut(name, true)] };
+  const answer = { name, ...(await write(context, edit, chain, given.dryRun)) };
+  if (given.dryRun) return { ...answer, notes: [] };
   if (isRestored)
     return { ...answer, notes: [`${name} has the configuration that it had when it was removed`] };
   const created = context.at(name);
@@ -115,7 +114,7 @@ function clusterLevel(node: NodeApi): number {
 
 async function setChain(
   context: OperationContext,
-  { names }: ParamsOf<(typeof commands)['env chain']>,
+  { names, dryRun }: ParamsOf<(typeof commands)['env chain']>,
 ): Promise<ChainAnswer> {
   const node = nodeOf(context);
   assertLatest(node, 'change the chain');
@@ -128,14 +127,17 @@ async function setChain(
     throw new ClusterError('INVALID', {
       reason: `the chain must include ${node.env}, the environment of this host`,
     });
-  const puts = node.environments().map((env) => environmentPut(env, true));
-  await write(context, `chain ${names.join(', ')}`, [...puts, chainPut(names)]);
-  return { chain: node.chain() };
+  return await write(
+    context,
+    { message: `set the chain to ${names.join(', ')}`.slice(0, 500), puts: [] },
+    names,
+    dryRun,
+  );
 }
 
 async function remove(
   context: OperationContext,
-  { name }: ParamsOf<(typeof commands)['env rm']>,
+  { name, dryRun }: ParamsOf<(typeof commands)['env rm']>,
 ): Promise<ChainAnswer> {
   const node = nodeOf(context);
   assertExists(node, name);
@@ -150,19 +152,31 @@ async function remove(
       `run \`trellis leave\` on each of them, or \`trellis host remove HOST --env ${name}\``,
     );
   const chain = storedChain(node.reader(clusterDoc)).filter((one) => one !== name);
-  await write(context, `environment ${name} removed`, [
-    environmentPut(name, false),
-    chainPut(chain),
-  ]);
-  return { chain: node.chain() };
+  const edit = { message: `remove environment ${name}`, puts: [environmentPut(name, false)] };
+  return await write(context, edit, chain, dryRun);
 }
 
 async function write(
   context: OperationContext,
-  message: string,
-  puts: readonly LeafPut[],
-): Promise<void> {
-  await editDocument(context, { message, puts }, clusterDoc);
+  { message, puts }: Edit,
+  names: readonly string[],
+  dryRun: boolean,
+): Promise<ChainAnswer> {
+  const chain = names.length > 1 ? names : [];
+  if (dryRun) return { chain, plan: [message, `chain: ${chain.join(' → ') || 'none'}`] };
+  // Registering the environments that have hosts keeps them listed after their last host has gone.
+  const inhabited = new Set(
+    nodeOf(context)
+      .allHosts()
+      .map(({ env }) => env),
+  );
+  const registered = [...inhabited].map((env) => environmentPut(env, true));
+  await editDocument(
+    context,
+    { message, puts: [...registered, ...puts, chainPut(names)] },
+    clusterDoc,
+  );
+  return { chain };
 }
 
 function conflict(reason: string, todo: string): ClusterError {

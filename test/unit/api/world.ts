@@ -82,12 +82,16 @@ export async function startWorld(
   });
   const events: World['events'] = [];
   const handles = new Set<() => void>();
-  const node = {
+  const node: NodeApi = {
     clusterId,
     clusterName: 'shop',
     env: 'prod',
     self: { node: cluster.founding.clusterId, host: cluster.host.hostId },
+    homeEnv: 'prod',
+    at: () => node,
+    environments: () => ['prod'],
     hosts: () => [],
+    allHosts: () => [],
     formerHosts: () =>
       cluster.roster.membersEver().map(({ host, record }) => ({ id: host, name: record.name })),
     members: () => [],

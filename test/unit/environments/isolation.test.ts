@@ -126,7 +126,7 @@ describe('a production host with --env staging', () => {
   });
 
   test("stores a secret only on staging's vault hosts", async () => {
-    const stored = await world.call('secret/put', { name: 'token', value: 'abc', env });
+    const stored = await world.call('secret/put', { name: 'token', secretValue: 'abc', env });
     expect(stored).toMatchObject({ storedOn: ['h2', 'h3'] });
     expect(world.host(0).node.envView().secrets.size).toBe(0);
   });
@@ -134,9 +134,9 @@ describe('a production host with --env staging', () => {
   test('checks the permission in staging', async () => {
     world.addOperator('sam', [{ right: 'operator', env }]);
     world.addOperator('pat', [{ right: 'operator', env: 'prod' }]);
-    await world.call('role/create', { name: 'a', env }, { operator: 'sam' });
+    await world.call('role/create', { role: 'a', env }, { operator: 'sam' });
     await expect(
-      world.call('role/create', { name: 'a' }, { operator: 'sam' }),
+      world.call('role/create', { role: 'a' }, { operator: 'sam' }),
     ).rejects.toMatchObject({ code: 'FORBIDDEN' });
     for (const params of [{ env }, { name: env }])
       await expect(world.call('env/show', params, { operator: 'pat' })).rejects.toThrow(

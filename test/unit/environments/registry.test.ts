@@ -20,7 +20,7 @@ describe('env create', () => {
     ]);
     await expect(world.call('service/ls', { env: 'lab' })).rejects.toThrow('not in one chain');
     await expect(world.call('service/ls', { env: 'typo' })).rejects.toThrow(
-      'there is no environment typo',
+      'environment typo does not exist',
     );
     await expect(world.call('env/create', { name: 'lab' })).rejects.toThrow('already exists');
     await expect(world.call('env/create', { name: 'a', before: 'lab' })).rejects.toThrow(
@@ -57,7 +57,7 @@ describe('env create', () => {
     await expect(world.call('invite/create', { env, uses: 2 })).rejects.toThrow(
       'only the first host',
     );
-    await expect(world.call('role/create', { env, name: 'a' })).rejects.toThrow('live comes later');
+    await expect(world.call('role/create', { env, role: 'a' })).rejects.toThrow('live comes later');
   });
 });
 
@@ -67,7 +67,7 @@ test('an environment without hosts keeps its plan on a host that was offline, an
   world.sim.crash(1);
   await world.call('env/create', { name: env, before: 'prod', empty: true });
   await world.call('desired/apply', { env, text, noPush: true });
-  await expect(world.call('secret/put', { env, name: 'a', value: 'b' })).rejects.toThrow(
+  await expect(world.call('secret/put', { env, name: 'a', secretValue: 'b' })).rejects.toThrow(
     'staging has no hosts',
   );
   world.sim.restart(1);
@@ -101,4 +101,28 @@ test('without a chain, only the environment that was last can set one again', as
   await expect(
     world.call('env/chain', { names: ['prod', 'staging'] }, { host: 1 }),
   ).rejects.toMatchObject({ code: 'WRONG_ENVIRONMENT' });
+});
+
+test('a permission for an unknown environment is rejected, and the existing ones are listed', async () => {
+  const world = await worldWith(['prod', 'staging']);
+  for (const name of ['operator/add', 'operator/grant'])
+    await expect(world.call(name, { name: 'carl', env: 'stagin' })).rejects.toThrow(
+      'environment stagin does not exist; known environments: prod, staging',
+    );
+  expect(await world.call('operator/add', { name: 'carl', env: 'staging' })).toMatchObject({
+    env: 'staging',
+  });
+});
+
+test('a dry run shows the resulting chain and writes nothing', async () => {
+  const world = await worldWith(['prod']);
+  await world.call('env/create', { name: 'qa', before: 'prod' });
+  const edits = world.host(0).node.past.edits();
+  for (const [name, params, chain] of [
+    ['env/create', { name: 'dev', before: 'qa' }, ['dev', 'qa', 'prod']],
+    ['env/chain', { names: ['prod', 'qa'] }, ['prod', 'qa']],
+    ['env/rm', { name: 'qa' }, []],
+  ] as const)
+    expect(await world.call(name, { ...params, dryRun: true })).toMatchObject({ chain });
+  expect(world.host(0).node.past.edits()).toEqual(edits);
 });

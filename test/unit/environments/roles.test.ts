@@ -38,5 +38,5 @@ test('a role that is named like an environment gets a warning, from a file and f
     warnings: [expect.stringContaining(`role ${name} is named like an environment`)],
   });
   expect(await apply(world, 'web: {}, staging: {}')).toMatchObject({ plan: warningOf('staging') });
-  expect(await world.call('role/create', { name: 'qa' })).toMatchObject(warningOf('qa'));
+  expect(await world.call('role/create', { role: 'qa' })).toMatchObject(warningOf('qa'));
 });

@@ -37,7 +37,7 @@ const node = {
   env: 'prod',
   self: { host: 'h1' },
   exclusion: () => null,
-  hosts: () => [],
+  environments: () => ['prod'],
 } as unknown as NodeApi;
 
 function operation(access: Access, changes: Partial<Operation> = {}): Operation {
@@ -115,9 +115,12 @@ describe('permissions', () => {
     expect(outcomes).toEqual(expected);
   });
 
-  test("are checked against the host's environment, regardless of the env parameter", async () => {
+  test("are checked in the host's environment by default, and never in one that does not exist", async () => {
     const { bus: elsewhere } = busOf([operation('operator')], {
-      host: { ...host, node: () => ({ ...node, env: 'test' }) as NodeApi },
+      host: {
+        ...host,
+        node: () => ({ ...node, env: 'test', environments: () => ['test'] }) as NodeApi,
+      },
     });
     const caller = { via: 'https', session } as const;
     expect(await outcome('operator', caller, { env: 'test' })).toBe('INVALID');

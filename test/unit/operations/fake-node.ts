@@ -114,8 +114,8 @@ export class FakeNode implements NodeApi {
     return [];
   }
 
-  allHosts(): readonly HostView[] {
-    return this.hosts();
+  hosts(view?: Pick<EnvView, 'hosts'>): readonly HostView[] {
+    return this.allHosts(view).filter(({ env }) => env === this.env);
   }
 
   accessProblems(): readonly Problem[] {
@@ -227,7 +227,7 @@ export class FakeNode implements NodeApi {
     return buildEnvView(this.env, this.doc);
   }
 
-  hosts({ hosts }: Pick<EnvView, 'hosts'> = this.envView()): readonly HostView[] {
+  allHosts({ hosts }: Pick<EnvView, 'hosts'> = this.envView()): readonly HostView[] {
     return this.hostList.map((host) => {
       const settings = hosts.get(host.id);
       const given = new Set(host.roles);

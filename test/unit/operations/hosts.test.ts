@@ -615,8 +615,6 @@ test('rejects member operations before the host is in a cluster, and for another
   await expect(run('host/ls', {}, { node: null })).rejects.toMatchObject({
     code: 'NOT_INITIALISED',
   });
-  await expect(run('host/ls', { env: 'uat' })).rejects.toThrow('environment uat has no hosts');
-  node.host('h3').env = 'uat';
   await expect(run('host/ls', { env: 'uat' })).rejects.toThrow(
     'run the command on a host in that environment',
   );

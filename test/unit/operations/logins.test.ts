@@ -81,7 +81,7 @@ function hostOn(
 }
 
 async function run(on: Host, call: Call, caller: Caller): Promise<unknown> {
-  const node = { self: { host: on.id }, hosts: () => [h1, h2], formerHosts: () => [] };
+  const node = { self: { host: on.id }, allHosts: () => [h1, h2], formerHosts: () => [] };
   const access = {
     node,
     roster: on.roster,

@@ -15,6 +15,7 @@ const internal = new Set([
   'audit/seen',
   'backup/download',
   'backup/write',
+  'cert/store',
   'cluster/moment',
   'file/put',
   'file/salt',

@@ -62,8 +62,10 @@ function memberNamed(name: string): Admission {
 
 function shown(invite: string): readonly InvitedHost[] {
   fireTimers();
-  const node = {
-    hosts: () => [],
+  const node: NodeApi = {
+    environments: () => ['prod'],
+    at: () => node,
+    allHosts: () => [],
     formerHosts: () => [],
     facts: (topic: string) =>
       topic === progressTopic ? [...facts.values()].map((value) => ({ value })) : [],
