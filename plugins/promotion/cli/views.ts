@@ -25,7 +25,9 @@ function fieldLines({
 export function previewLines(answer: PromoteAnswer, { style }: ViewContext): readonly string[] {
   const { from, to, changes, authors, stays, values, plan } = answer;
   const by = authors.length === 0 ? '' : `, by ${listed(authors)}`;
-  const warnings = [...answer.warnings, ...(plan?.powers ?? []), ...(plan?.warnings ?? [])];
+  // A real run has already printed the plan's warnings as progress.
+  const { powers = [], warnings: more = [] } = (answer.dryRun ? plan : null) ?? {};
+  const warnings = [...answer.warnings, ...powers, ...more];
   return [
     ...(changes.length === 0
       ? []

@@ -22,6 +22,7 @@ import { newOffer, promotersOf, publish } from './publish.ts';
 import { blocker, sitePairs, siteQuestions, supportQuestions } from './questions.ts';
 import { resume } from './resume.ts';
 import { select, waitingIn } from './select.ts';
+import { isSameValue } from '../../../crdt/same-value.ts';
 
 type Given = ParamsOf<(typeof commands)['promote']>;
 
@@ -150,7 +151,8 @@ function chooseFrom(context: OperationContext, source: Source, what: readonly st
       `${source.name} has unpublished fields, which only one of its operators can publish`,
     );
   const isPartial =
-    published.length < lacking.length || (fresh.length > 0 && waiting.size < all.size);
+    published.length < lacking.length ||
+    all.entries().some(([path, step]) => !mayPublish || !isSameValue(waiting.get(path), step));
   if (isPartial && published.length + fresh.length > 0)
     warnings.push(
       `${source.name} has other changes too, so this combination may not have run anywhere`,

@@ -93,7 +93,8 @@ test('a published change names the earlier one that it needs, even with --take',
   });
   const { message } = await chain.refused('cluster/promote', { what: ['v3'], take: ['services'] });
   expect(message).toContain('builds on v2');
-  await chain.promote({ what: ['v3', 'v2'] });
+  await chain.apply('staging', withShop({ image: 'demo/shop:4' }));
+  expect((await chain.promote({ what: ['v3', 'v2'] })).warnings.join()).toContain('combination');
   expect(chain.view().services.get('shop')?.image).toBe('demo/shop:3');
 });
 
