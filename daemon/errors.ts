@@ -159,6 +159,13 @@ export const errorTable = {
     text: 'the operator enrollment code was rejected: {reason}; ask an admin to create a new one with `trellis operator add`',
   },
   JOIN_REFUSED: { exit: 3, http: 403, text: 'could not join the cluster: {reason}; {todo}' },
+  LINK_FAILED: {
+    exit: 1,
+    http: 502,
+    text: 'link {link} from cluster {from} to cluster {to} failed: {reason}; check the address and ID with `trellis link ls` in both clusters, and try again',
+  },
+  LINK_REFUSED: { exit: 3, http: 403, text: 'cluster {to} rejected the request from cluster {from}: {reason}; {todo}' },
+  LINK_LOGIN_REQUIRED: { exit: 3, http: 401, text: '{link} is a separate cluster with its own operators; run `trellis login --env {link}`' },
   JOIN_UNREACHABLE: {
     exit: 1,
     http: 503,

@@ -154,9 +154,17 @@ export interface Blobs {
   /** Downloads a blob from any host that has it, resuming a partial download. Concurrent calls share one transfer. */
   fetch(
     hash: Hash,
-    options: { signal?: AbortSignal; onProgress?: (doneBytes: number, totalBytes: number) => void },
+    options: { signal?: AbortSignal; onProgress?: (doneBytes: number, totalBytes: number) => void; download?: BlobDownload },
   ): Promise<string>;
 }
+
+/** Downloads a blob from `offset` on, from a source other than this cluster's hosts. */
+export type BlobDownload = (request: {
+  readonly hash: Hash;
+  readonly offset: number;
+  readonly signal: AbortSignal;
+  readonly write: (bytes: Uint8Array) => Promise<void>;
+}) => Promise<void>;
 
 /**
  * The desired state of one host. It contains everything that plugins need, so they never have to query the daemon.

@@ -10,6 +10,7 @@ export const plugins: readonly string[] = [
   'secrets', // The vault and the delivery of secrets
   'accounts', // Users, SSH keys and sudo on hosts
   'backups', // Backups of storage with restic
+  'links', // Promotion and management across clusters
   'cluster-backup', // Backup and restore of the configuration, operators and secrets
   'upgrade', // Rolling upgrades of Trellis itself
   'promotion', // Changes, and their promotion between environments

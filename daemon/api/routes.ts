@@ -24,6 +24,7 @@ import { isInvalidToken, loginRequired, displayTokenError } from './login-requir
 import { metricsContentType, renderMetrics } from './metrics.ts';
 import { addWebUi, pagePath } from './web-ui.ts';
 import { trackMethods, type WrongMethod } from './served-methods.ts';
+import { routeCall } from './linked-calls.ts';
 
 /**
  * Maximum request body size for authenticated callers. `trellis apply` uploads large files separately, in requests that
@@ -76,6 +77,9 @@ const displayRoute = 'POST /api/v1/cluster/live';
 
 /** The operations that need no token: those that log in, and the report that a quarantined machine signs. */
 const openOperations = ['operator/login', 'operator/enter', 'operator/redeem', 'machine/report'];
+/** The operations that other clusters call without a token. A download takes many calls, so they limit only failures. */
+const linkOperations = ['link/identify', 'link/read'];
+const tokenless = [...openOperations, ...linkOperations];
 
 export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
   const wrongMethod = trackMethods(app, options.context.bus);
@@ -125,9 +129,10 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
       if (options.via === 'https') limits.enter(addressOf(request));
     },
   };
-  for (const name of openOperations) {
+  for (const name of tokenless) {
     const [group = '', command = ''] = name.split('/');
-    app.post(`/api/v1/${name}`, login, (request, reply) =>
+    const rules = linkOperations.includes(name) ? { bodyLimit: joinBodyBytesMax } : login;
+    app.post(`/api/v1/${name}`, rules, (request, reply) =>
       runOperation(options, request, reply, { group, command }),
     );
   }
@@ -164,7 +169,7 @@ function isPublicRoute(method: string, path: string): boolean {
   const asked = `${method === 'HEAD' ? 'GET' : method} ${path}`;
   return (
     publicRoutes.has(asked) ||
-    openOperations.some((name) => asked === `POST /api/v1/${name}`) ||
+    tokenless.some((name) => asked === `POST /api/v1/${name}`) ||
     asked.startsWith('GET /bundle/') ||
     asked.startsWith(`GET ${pagePath}`)
   );
@@ -331,7 +336,7 @@ async function runOperation(
 ): Promise<unknown> {
   const { bus } = options.context;
   const caller = callerOf(options, request.raw);
-  const call = { ...name, params: request.body ?? {} };
+  const call = routeCall(options.context, request.raw, { ...name, params: request.body ?? {} });
   const operation = bus.find(name.group, name.command);
   const isLines =
     operation?.isStream === true || (request.headers.accept ?? '').includes('application/x-ndjson');

@@ -11,6 +11,7 @@ import { toWireError } from '../operations/wire-error.ts';
 import { LineWriter, readJsonLines, disconnectedError } from './lines.ts';
 import { callerOf, pathOf, securityHeaders, type RouteOptions } from './routes.ts';
 import type { CallControl } from '../operations/bus.ts';
+import { routeCall } from './linked-calls.ts';
 
 const protocol = 'trellis-stream';
 /** Maximum number of concurrent upgraded connections per listener. */
@@ -52,7 +53,7 @@ async function serve(
   connection.once('close', () => gone.abort(disconnectedError()));
   try {
     const caller = callerOf(options, request);
-    const call = callOf(request, options);
+    const call = routeCall(options.context, request, callOf(request, options));
     const control: CallControl = {
       signal: gone.signal,
       // Keep the connection open when the operation stops reading, so that it can still send its result.

@@ -57,16 +57,17 @@ class RemoteError extends ClusterError {
 
 /**
  * Creates a client for the daemon's socket. `operator` (from TRELLIS_OPERATOR) selects the login to use if several
- * operators are logged in on this host.
+ * operators are logged in on this host. If `env` names a link, the daemon forwards every call to that cluster.
  */
-export function makeClient(socket: string, operator?: string): Client {
+export function makeClient(socket: string, operator?: string, env?: unknown): Client {
+  const where = typeof env === 'string' ? { 'trellis-env': encodeURIComponent(env) } : {};
   const who = operator === undefined || operator === '' ? {} : { 'trellis-operator': operator };
   const post = (call: string, headers: OutgoingHttpHeaders): ClientRequest =>
     request({
       socketPath: socket,
       path: `/api/v1/${call}`,
       method: 'POST',
-      headers: { ...who, ...headers },
+      headers: { ...who, ...where, ...headers },
     });
   const unreachable = (error: unknown) => unreachableError(socket, error);
   return {

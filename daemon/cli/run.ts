@@ -21,8 +21,8 @@ import { withChainWarnings } from './chain-warnings.ts';
 export async function runCli(
   argv: readonly string[],
   terminal: Terminal,
-  connect: (socket: string) => Client = (socket) =>
-    makeClient(socket, terminal.env['TRELLIS_OPERATOR']),
+  connect: (socket: string, env?: unknown) => Client = (socket, env) =>
+    makeClient(socket, terminal.env['TRELLIS_OPERATOR'], env),
 ): Promise<number> {
   const isJson = wantsJson(argv);
   try {
@@ -36,7 +36,7 @@ export async function runCli(
 async function dispatch(
   argv: readonly string[],
   terminal: Terminal,
-  connect: (socket: string) => Client,
+  connect: (socket: string, env?: unknown) => Client,
 ): Promise<number> {
   if (argv[0] === '--version' || argv[0] === '-V' || argv[0] === 'version') {
     const { version } = await import('../version.ts');
@@ -81,7 +81,7 @@ async function dispatch(
     params,
     options,
     terminal,
-    client: withChainWarnings(connect(options.socket), terminal, globals),
+    client: withChainWarnings(connect(options.socket, params['env']), terminal, globals),
   };
   try {
     return command.handler === undefined

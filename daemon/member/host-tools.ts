@@ -12,6 +12,7 @@ import { tryProgram } from '../../plugins/shared/try-program.ts';
 import { isInContainer } from '../../plugins/shared/container.ts';
 import { keysFilesIn } from '../trust/recovery.ts';
 import type { MachineControl } from './machine-control.ts';
+import { signedAuthority } from '../trust/proof.ts';
 
 export function createHostTools(options: {
   readonly stateDir: string;
@@ -34,6 +35,13 @@ export function createHostTools(options: {
     },
     rescanInventory: async () => workload().rescan(),
     missingParts: (paths) => (isInContainer() ? null : paths.filter((path) => !existsSync(path))),
+    authority: () => {
+      const life = options.life();
+      const signed = life && signedAuthority(life.member.roster);
+      if (signed === null) throw new ClusterError('NOT_INITIALISED');
+      return signed;
+    },
+    audit: (entry) => options.audit().append(entry),
     auditLines: (max) => options.audit().newest(max),
     auditFault: (seen) => options.audit().fault(seen),
     auditHeadsOf: (node) => options.life()?.member.auditHeads.of(node) ?? [],

@@ -11,7 +11,7 @@ import type { Hash, NodeId } from '../../crdt/ids.ts';
 import { ClusterError, invariant, reasonOf } from '../errors.ts';
 import type { Log, Random } from '../ports.ts';
 import type { BlobPeers } from './blob-peers.ts';
-import type { Blobs } from '../../plugins/api.ts';
+import type { Blobs, BlobDownload } from '../../plugins/api.ts';
 import type { BlobPart, BlobStore, Collected } from '../store/blobs.ts';
 import { settledOrAborted } from './timeout-signal.ts';
 
@@ -90,7 +90,7 @@ export class BlobTransfer implements Blobs {
    */
   async fetch(
     hash: Hash,
-    options: { readonly signal?: AbortSignal; readonly onProgress?: Progress } = {},
+    options: Parameters<Blobs['fetch']>[1] = {},
   ): Promise<string> {
     const here = this.#options.store.path(hash);
     if (here !== null) return here;
@@ -100,7 +100,7 @@ export class BlobTransfer implements Blobs {
     // open.
     while (this.#transfers.get(hash)?.stop.signal.aborted === true)
       await Promise.allSettled([this.#transfers.get(hash)?.done]);
-    const transfer = this.#transfers.get(hash) ?? this.#startTransfer(hash);
+    const transfer = this.#transfers.get(hash) ?? this.#startTransfer(hash, options.download);
     transfer.waiters++;
     if (onProgress !== undefined) transfer.listeners.add(onProgress);
     const result = Promise.withResolvers<string>();
@@ -114,10 +114,10 @@ export class BlobTransfer implements Blobs {
     }
   }
 
-  #startTransfer(hash: Hash): Transfer {
+  #startTransfer(hash: Hash, download?: BlobDownload): Transfer {
     const stop = new AbortController();
     const listeners = new Set<Progress>();
-    const done = this.#run(hash, stop.signal, listeners).finally(() => {
+    const done = this.#run(hash, stop.signal, listeners, download).finally(() => {
       if (this.#transfers.get(hash)?.done === done) this.#transfers.delete(hash);
     });
     // Callers that wait for the transfer handle its failure themselves. This handler prevents an unhandled rejection,
@@ -130,13 +130,14 @@ export class BlobTransfer implements Blobs {
     return transfer;
   }
 
-  async #run(hash: Hash, signal: AbortSignal, listeners: ReadonlySet<Progress>): Promise<string> {
+  async #run(hash: Hash, signal: AbortSignal, listeners: ReadonlySet<Progress>, download?: BlobDownload): Promise<string> {
     await this.#acquireSlot(signal);
     try {
       const part = await this.#options.store.openPart(hash);
       let isWanted = true;
       try {
-        await this.#fill(hash, part, signal, throttled(listeners));
+        if (download === undefined) await this.#fill(hash, part, signal, throttled(listeners));
+else await fillFrom(download, hash, part, signal);
         isWanted = false;
       } finally {
         await part.close(isWanted && part.size > 0);
@@ -279,6 +280,15 @@ export class BlobTransfer implements Blobs {
     }
     this.#running++;
   }
+}
+
+async function fillFrom(download: BlobDownload, hash: Hash, part: BlobPart, signal: AbortSignal): Promise<void> {
+  await download({ hash, offset: part.size, signal, write: (bytes) => part.append(bytes) });
+  if (await part.finish()) return;
+  throw new ClusterError('CONFLICT', {
+    reason: `the download of ${hash.slice(0, 12)} does not match its hash and was discarded`,
+    todo: 'run the command again',
+  });
 }
 
 /** Throttles progress callbacks, but always reports the start and the end of a transfer. */

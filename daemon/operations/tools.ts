@@ -5,7 +5,7 @@ import type { Symptom } from '../health/problem.ts';
 import type { DataDisk } from '../load/data-disks.ts';
 import type { LoadHistory } from '../load/load-history.ts';
 import type { EditSession } from '../node-api.ts';
-import type { SeenHead, AuditHead, AuditLine } from './audit/audit-line.ts';
+import type { SeenHead, AuditEntry, AuditHead, AuditLine } from './audit/audit-line.ts';
 import type { UnauthenticatedLine } from './audit/unauthenticated-log.ts';
 import type { PluginKey } from '../../plugins/api.ts';
 import type { MachineControl } from '../member/machine-control.ts';
@@ -28,6 +28,10 @@ export interface HostTools {
    * and cannot see them.
    */
   missingParts(paths: readonly string[]): readonly string[] | null;
+  /** Returns the cluster's signed founding record. Fails with NOT_INITIALISED. */
+  authority(): Uint8Array;
+  /** Audits a caller that the operation has authenticated itself. */
+  audit(entry: AuditEntry): void;
   /** Returns this host's audit log lines, newest first. */
   auditLines(max: number): readonly AuditLine[];
   unauthenticatedLines(max: number): readonly UnauthenticatedLine[];

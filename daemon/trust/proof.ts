@@ -96,7 +96,9 @@ export function proofOfRemoval(roster: RosterAccess, node: NodeId): readonly Sig
 
 /** Returns the cluster's signed founding record, or null if this host does not have it yet. */
 export function signedAuthority(roster: RosterAccess): SignedBytes | null {
-  return summaries(roster).find(({ kind }) => kind === 'authority')?.signed ?? null;
+  // No other record can be verified without it, so it is always accepted first.
+  const [first = null] = roster.records().values();
+  return first;
 }
 
 export interface Summary {

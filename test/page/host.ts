@@ -354,6 +354,8 @@ function toolsOf(
     unauthenticatedLines: () => [],
     auditFault: async () => null,
     auditHeadsOf: () => [],
+    audit: () => undefined,
+    authority: () => new Uint8Array(),
     probe: async () => null,
     tryProgram: async () => null,
     installCommand: () => '',

@@ -18,7 +18,11 @@ export async function run(run: Run): Promise<number> {
 
 /** Fails if there are several operators to choose from, so that the user is not prompted for a passphrase in vain. */
 async function assertOneOperator(run: Run): Promise<void> {
-  const rows = (await run.client.call('operator/ls', {})) as readonly OperatorRow[];
+  const rows = (await run.client.call('operator/ls', {}).catch((error: unknown) => {
+    // A linked cluster lists its operators only after the login.
+    if (error instanceof ClusterError && error.code === 'LINK_LOGIN_REQUIRED') return [];
+    throw error;
+  })) as readonly OperatorRow[];
   const active = rows.filter(({ state }) => state === 'active');
   const names = new Set(active.map(({ name }) => name));
   if (names.size < 2) return;

@@ -1,0 +1,62 @@
+/** Runs commands in a linked cluster, under a login that an operator of that cluster has made through this host. */
+import { z } from 'zod';
+import { asClusterError, ClusterError } from '../../daemon/errors.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { sessionOf } from '../../daemon/operations/member-access.ts';
+import type { Operation } from '../../daemon/operations/operation.ts';
+import { findEndpoint, read, usableLink, type LinkTools } from './client.ts';
+import commands from './commands.ts';
+import { callEndpoint, type Endpoint } from './transport.ts';
+
+const loginsMax = 100;
+const loginCalls: ReadonlySet<string> = new Set(['operator/login', 'operator/enter']);
+/** The CLI starts a local program with the response to these operations, which another cluster must not control. */
+const localActions: Readonly<Record<string, string>> = {
+  'account/target': 'open an SSH connection',
+  'image/find': 'build images',
+};
+
+const word = z.string().regex(/^[\w-]{1,63}$/);
+
+export function forwardOperation(tools: LinkTools): Operation {
+  /** By local session and link. A token is valid only on the host that issued it. */
+  const logins = new Map<string, { readonly endpoint: Endpoint; readonly token: string }>();
+  return handle(commands['link forward'], {
+    params: {
+      link: word,
+      group: word,
+      command: word,
+      params: z.record(z.string(), z.unknown()),
+      isDuplex: z.boolean(),
+    },
+    run: async (context, { link: name, group, command, params, isDuplex }) => {
+      const { signal, io } = context;
+      const link = usableLink(context, name);
+      const action = localActions[`${group}/${command}`];
+      if (action !== undefined)
+        throw new ClusterError('CONFLICT', { reason: `cannot ${action} through a link`, todo: `run the command on a host in ${name}` });
+      const key = JSON.stringify([sessionOf(context, `using link ${name}`).id, link]);
+      const isLogin = loginCalls.has(`${group}/${command}`);
+      const login = isLogin ? undefined : logins.get(key);
+      const endpoint = login?.endpoint ?? (await findEndpoint(context, link));
+      // A passphrase or command is sent only to a cluster that still allows the link.
+      await read(context, tools, endpoint, { kind: 'access' });
+      const call = { group, command, params: { ...params, env: undefined } };
+      const answer = await callEndpoint(endpoint, call, {
+        signal,
+        token: login?.token,
+        progress: (text, plan) => context.progress(text, plan),
+        onData: (data) => io?.send(data),
+        duplex: isDuplex ? io : null,
+      }).catch((error: unknown) => {
+        if (asClusterError(error).code !== 'LOGIN_REQUIRED') throw error;
+        throw new ClusterError('LINK_LOGIN_REQUIRED', { link: name });
+      });
+      if (!isLogin) return answer;
+      const { token, ...rest } = { ...(answer as { token?: unknown }) };
+      logins.set(key, { endpoint, token: String(token) });
+      for (const oldest of [...logins.keys()].slice(0, -loginsMax)) logins.delete(oldest);
+      return rest;
+    },
+  });
+}

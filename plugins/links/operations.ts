@@ -1,0 +1,96 @@
+/** Implements `link add`, `allow`, `ls` and `rm`. */
+import { isIPv6 } from 'node:net';
+import type { LeafValue } from '../../crdt/document/leaves.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { editDocument, tryDocument } from '../../daemon/operations/edit-document.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
+import type { LinkChanged } from './answers.ts';
+import { findEndpoint } from './client.ts';
+import commands from './commands.ts';
+import { incomingLinks, incomingPrefix, outgoingLinks, outgoingPrefix, unknownLink } from './settings.ts';
+
+/** The limit for each direction. */
+const linksMax = 32;
+
+export const linkOperations: readonly Operation[] = [
+  handle(commands['link add'], async (context, given) => {
+    const node = nodeOf(context, given);
+    const { name, cluster } = given;
+    if (node.environments().includes(name))
+      throw conflict(`this cluster has an environment named ${name}`, 'choose another name');
+    checkNew(node, given, outgoingLinks(node), incomingLinks(node));
+    const addresses = given.addresses.map(parseAddress);
+    await findEndpoint(context, { name, cluster, addresses });
+    return {
+      ...(await save(context, given, `add link ${name}`, outgoingPrefix, [cluster, ...addresses])),
+      summary: `Added link ${name}. If that cluster has not allowed it yet, run this there:\n  trellis link allow ${node.env} ${node.clusterId}`,
+    };
+  }),
+  handle(commands['link allow'], async (context, given) => {
+    const node = nodeOf(context, given);
+    const { name, cluster } = given;
+    checkNew(node, given, incomingLinks(node), outgoingLinks(node));
+    return {
+      ...(await save(context, given, `allow link ${name}`, incomingPrefix, [cluster, node.env])),
+      summary: `${name} can now read the published changes of ${node.env}.`,
+    };
+  }),
+  handle(commands['link ls'], (context, given) => {
+    const node = nodeOf(context, given);
+    return { cluster: node.clusterId, outgoing: outgoingLinks(node), incoming: incomingLinks(node) };
+  }),
+  handle(commands['link rm'], async (context, given) => {
+    const node = nodeOf(context, given);
+    const { name } = given;
+    const prefix = [outgoingPrefix, incomingPrefix].find((one) => node.reader('cluster').leaf('settings', one + name) !== null);
+    if (prefix === undefined) throw unknownLink(name);
+    const saved = await save(context, given, `remove link ${name}`, prefix, null);
+    return { ...saved, summary: `Removed link ${name}.` };
+  }),
+];
+
+/** Returns an address as HOST:PORT. Throws INVALID. */
+export function parseAddress(text: string): string {
+  const host = isIPv6(text) ? `[${text}]` : text;
+  const address = /:\d+$/.test(host) ? host : `${host}:8443`;
+  if (/^[\w.:[\]-]+$/.test(address) && URL.canParse(`https://${address}`)) return address;
+  throw new ClusterError('INVALID', { reason: `invalid address ${JSON.stringify(text)}: expected HOST or HOST:PORT` });
+}
+
+interface Named {
+  readonly name: string;
+  readonly cluster: string;
+}
+
+/** Checks a new link against the existing ones in the same and in the opposite direction. */
+function checkNew(node: NodeApi, { name, cluster }: Named, same: readonly Named[], opposite: readonly Named[]): void {
+  if (cluster === node.clusterId)
+    throw conflict(`${cluster} is the ID of this cluster`, 'run `trellis link ls` in the other cluster to see its ID');
+  const reverse = opposite.find((one) => one.cluster === cluster);
+  if (reverse !== undefined)
+    throw conflict('two clusters cannot be linked in both directions', `to reverse the link, run \`trellis link rm ${reverse.name}\` first`);
+  if ([...same, ...opposite].some((one) => one.name === name && one.cluster !== cluster))
+    throw conflict(`link ${name} already exists for another cluster`, `choose another name, or run \`trellis link rm ${name}\``);
+  if (same.filter((one) => one.name !== name).length >= linksMax)
+    throw conflict(`a cluster can have at most ${linksMax} links in each direction`, 'remove one with `trellis link rm`');
+}
+
+function conflict(reason: string, todo: string): ClusterError {
+  return new ClusterError('CONFLICT', { reason, todo });
+}
+
+async function save(
+  context: OperationContext,
+  { name, dryRun }: { readonly name: string; readonly dryRun: boolean },
+  message: string,
+  prefix: string,
+  value: LeafValue,
+): Promise<Omit<LinkChanged, 'summary'>> {
+  const edit = { message, puts: [{ object: 'settings', pointer: prefix + name, value }] } as const;
+  if (!dryRun) return editDocument(context, edit, 'cluster');
+  const receipt = tryDocument(context, edit, 'cluster');
+  return { ...receipt, dryRun, plan: receipt.changed === 0 ? [] : [message] };
+}

@@ -1,0 +1,32 @@
+/** The Links view: the clusters that this one promotes from, and those that may promote from it. */
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import type { LinksAnswer } from '../answers.ts';
+
+const pollIntervalMs = 10_000;
+
+export default function Links() {
+  const links = usePolled<LinksAnswer>('link/ls', {}, pollIntervalMs, '');
+  const { cluster, outgoing = [], incoming = [] } = links.data ?? {};
+  const rows = [
+    ...outgoing.map((one) => [one.name, 'Outgoing', one.cluster, one.addresses.join(', ')]),
+    ...incoming.map((one) => [one.name, 'Incoming', one.cluster, `Reads ${one.env}`]),
+  ];
+  return (
+    <>
+      <PageHead title="Links" of={links} />
+      {cluster !== undefined && (
+        <section class="card">
+          <p>
+            The ID of this cluster is <code>{cluster}</code>. To promote changes from another cluster, run <code>trellis link add</code>.
+          </p>
+          {rows.length > 0 && (
+            <DataTable label="Links" columns={['Name', 'Direction', 'Cluster', 'Details']}>
+              {rows.map((cells) => (<Row key={cells.join()} cells={cells} />))}
+            </DataTable>
+          )}
+        </section>
+      )}
+    </>
+  );
+}
