@@ -29,6 +29,7 @@ import { addressPort } from '../net/format-address.ts';
 import type { MachineControl } from './machine-control.ts';
 import { exitGuard } from '../exclusive/leave.ts';
 import { blobAccess } from './blob-access.ts';
+import { originCheck } from '../trust/call-origin.ts';
 
 /** The settings with which the daemon was started. */
 export interface DaemonSettings extends MemberSettings {
@@ -202,6 +203,7 @@ export class MemberLifecycle {
       roster,
       clock: settings.clock,
       log: settings.log,
+      checkOrigin: originCheck(node),
       pastCallsFile: join(store.stateDir, 'past-calls'),
       onLate: (session) => node.replica.late.ofOther(session, 'a command'),
     });

@@ -32,6 +32,7 @@ import { PastCalls } from './past-calls.ts';
 import type { ServerLine } from './wire.ts';
 import { fromWireError, toWireError } from './wire-error.ts';
 import type { MessageStream } from '../net/rpc.ts';
+import type { OriginCheck } from '../trust/call-origin.ts';
 
 /** Maximum allowed difference between the clocks of two hosts. */
 const clockSkewMsMax = 10 * 60_000;
@@ -177,6 +178,7 @@ export interface RemoteServerOptions {
   readonly self: HostId;
   readonly net: Pick<PeerNetwork, 'onStream'>;
   readonly bus: Pick<Bus, 'run'>;
+  readonly checkOrigin: OriginCheck;
   readonly roster: RosterAccess;
   readonly clock: Clock;
   readonly log: Log;
@@ -202,6 +204,7 @@ export function serveRemoteCalls(options: RemoteServerOptions): void {
       void reply(line).catch(() => stream.abort('unreadable'));
     try {
       const { call, caller } = guard.check(first.value);
+      options.checkOrigin(from, call, caller);
       const input = inputOf(messages);
       const io: StreamIo = {
         send: (data) => stream.send(textBytes({ type: 'data', data }), sendTimeoutMs),
@@ -235,10 +238,10 @@ async function* inputOf(messages: AsyncIterator<Uint8Array>): AsyncGenerator<unk
 
 /** Decides whether a remote call may run on this host, and ensures that it runs only once. Exported for tests. */
 export class CallGuard {
-  readonly #options: Omit<RemoteServerOptions, 'net' | 'bus'>;
+  readonly #options: Omit<RemoteServerOptions, 'net' | 'bus' | 'checkOrigin'>;
   readonly #past: PastCalls;
 
-  constructor(options: Omit<RemoteServerOptions, 'net' | 'bus'>) {
+  constructor(options: Omit<RemoteServerOptions, 'net' | 'bus' | 'checkOrigin'>) {
     this.#options = options;
     const { clock, log, pastCallsFile: file = null } = options;
     // Keep nonces for twice the allowed clock skew. A call's timestamp may be ahead by that skew, and is then accepted

@@ -14,6 +14,7 @@ import type { OutgoingLink } from './answers.ts';
 import { signRequest, type Query } from './request.ts';
 import { outgoingLinks, unknownLink } from './settings.ts';
 import { callEndpoint, linkFailed, type Endpoint } from './transport.ts';
+import { isBefore } from '../../crdt/environments.ts';
 
 const identifyMsMax = 5_000;
 
@@ -27,8 +28,7 @@ export function usableLink(context: OperationContext, name: string): OutgoingLin
   const { operator } = sessionOf(context, `using link ${name}`);
   if (!context.may('operator', node.env))
     throw new ClusterError('FORBIDDEN', { operator, action: `use link ${name}` });
-  const chain = node.chain();
-  if (chain.includes(node.homeEnv) && chain.indexOf(name) > chain.indexOf(node.homeEnv))
+  if (isBefore(node.chain(), node.homeEnv, name))
     throw new ClusterError('CONFLICT', {
       reason: `${name} comes after ${node.homeEnv} in the chain`,
       todo: `run the command on a host in ${name}`,

@@ -11,6 +11,7 @@ import type { LinkChanged } from './answers.ts';
 import { findEndpoint } from './client.ts';
 import commands from './commands.ts';
 import { incomingLinks, incomingPrefix, outgoingLinks, outgoingPrefix, unknownLink } from './settings.ts';
+import { assertCanActIn, assertLatest } from '../../daemon/operations/environments/access.ts';
 
 /** The limit for each direction. */
 const linksMax = 32;
@@ -19,6 +20,7 @@ export const linkOperations: readonly Operation[] = [
   handle(commands['link add'], async (context, given) => {
     const node = nodeOf(context, given);
     const { name, cluster } = given;
+    assertLatest(node, 'add a link');
     if (node.environments().includes(name))
       throw conflict(`this cluster has an environment named ${name}`, 'choose another name');
     checkNew(node, given, outgoingLinks(node), incomingLinks(node));
@@ -30,12 +32,14 @@ export const linkOperations: readonly Operation[] = [
     };
   }),
   handle(commands['link allow'], async (context, given) => {
-    const node = nodeOf(context, given);
-    const { name, cluster } = given;
+    const node = nodeOf(context);
+    const { name, cluster, env = node.env } = given;
+    assertLatest(node, 'allow a link');
+    assertCanActIn(node, env);
     checkNew(node, given, incomingLinks(node), outgoingLinks(node));
     return {
-      ...(await save(context, given, `allow link ${name}`, incomingPrefix, [cluster, node.env])),
-      summary: `${name} can now read the published changes of ${node.env}.`,
+      ...(await save(context, given, `allow link ${name}`, incomingPrefix, [cluster, env])),
+      summary: `${name} can now read the published changes of ${env}.`,
     };
   }),
   handle(commands['link ls'], (context, given) => {
@@ -46,6 +50,7 @@ export const linkOperations: readonly Operation[] = [
     const node = nodeOf(context, given);
     const { name } = given;
     const prefix = [outgoingPrefix, incomingPrefix].find((one) => node.reader('cluster').leaf('settings', one + name) !== null);
+    assertLatest(node, 'remove a link');
     if (prefix === undefined) throw unknownLink(name);
     const saved = await save(context, given, `remove link ${name}`, prefix, null);
     return { ...saved, summary: `Removed link ${name}.` };

@@ -70,7 +70,7 @@ function checkRequest(context: OperationContext, { from, to, at }: LinkRequest):
   if (outgoingLinks(node).some(({ cluster }) => cluster === from))
     return refused('the link between them leads the other way', 'run the command in that cluster');
   if (!incomingLinks(node).some(({ cluster, env }) => cluster === from && env === node.env))
-    return refused('the link is not allowed', `run \`trellis link allow NAME ${from}\` on the host that the link points to`);
+    return refused('the link is not allowed', `run \`trellis link allow NAME ${from} --env ${node.env}\` in that cluster`);
   if (Math.abs(context.clock.wallMs() - at) > clockSkewMsMax)
     return refused('their clocks differ by more than 10 min', 'synchronize the clocks with NTP');
   return null;

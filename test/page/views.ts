@@ -126,6 +126,7 @@ export const views: readonly View[] = [
   { name: 'promotion-none', path: 'promotion' },
   { name: 'upgrade', path: 'upgrade' },
   { name: 'upgrade-start', path: 'upgrade', open: press('Upgrade hosts') },
+  { name: 'links', path: 'links' },
   { name: 'accounts-none', path: 'accounts' },
   { name: 'account-new', path: 'accounts', open: press('Add account') },
   { name: 'storage', path: 'storage' },

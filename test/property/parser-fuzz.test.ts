@@ -29,6 +29,8 @@ import { parseRequest } from '../../plugins/upgrade/request.ts';
 import { sampleKey } from '../unit/accounts/sample-key.ts';
 import { parseChangeFile } from '../../plugins/promotion/model/change-file.ts';
 import { ClusterError } from '../../daemon/errors.ts';
+import { openRequest, requestCharsMax } from '../../plugins/links/request.ts';
+import { parseAddress } from '../../plugins/links/operations.ts';
 
 const frameBytesMax = 4 << 20;
 const leaseFrameBytesMax = 512 << 10;
@@ -289,6 +291,24 @@ const parsers: Readonly<Record<string, Parser>> = {
       [longList, '\xa0', ''],
       ['', '\x81', ''],
     ],
+  },
+  'requests of linked clusters': {
+    pieces: [...cborPieces, '\x83'],
+    charsMax: requestCharsMax,
+    parse: (input) => openRequest(Buffer.from(bytesOf(input)).toString('base64')) === null ? ['invalid'] : [],
+    known: [['', '\x81', ''], ['\x83\x40\x40\x40', '', '']],
+  },
+  'addresses of links': {
+    pieces: portPieces,
+    charsMax: 260,
+    parse: (input) => {
+      try {
+        parseAddress(input);
+        return [];
+      } catch (error) {
+        return [(error as Error).message];
+      }
+    },
   },
   'guard protocol frames': {
     pieces: Array.from({ length: 40 }, (_, byte) => String.fromCodePoint(byte)).concat(

@@ -85,6 +85,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'reboot-alerts': 150,
   'secrets-systemd': 160,
   accounts: 120,
+  links: 90,
   'exclusive-processes': 300,
   database: 400,
   durability: 300,

@@ -24,6 +24,8 @@ import { eventually } from '../../await.ts';
 import { meshed, TestCluster as Hosts } from '../net/cluster.ts';
 import { newCluster, newHost, rosterOf } from '../trust/cluster.ts';
 import type { TestCluster } from '../trust/cluster.ts';
+import { originCheck } from '../../../daemon/trust/call-origin.ts';
+import type { HostView } from '../../../crdt/model.ts';
 
 const target = '1'.repeat(32) as HostId;
 let hosts: Hosts;
@@ -100,7 +102,7 @@ function operations(seen: { isAborted: boolean }): readonly Operation[] {
   ];
 }
 
-async function pair(): Promise<{ caller: RemoteCaller; seen: { isAborted: boolean }; bus: Bus }> {
+async function pair(callerEnv = 'prod'): Promise<{ alarms: string[]; caller: RemoteCaller; seen: { isAborted: boolean }; bus: Bus }> {
   const [a, b] = [await hosts.start(), await hosts.start()];
   await meshed([a, b]);
   const seen = { isAborted: false };
@@ -126,7 +128,14 @@ async function pair(): Promise<{ caller: RemoteCaller; seen: { isAborted: boolea
   const { clusterId, records } = cluster.founding;
   // The target's roster does not contain the session yet, so the call has to include its record.
   const roster = rosterOf(clusterId, records);
+  const alarms: string[] = [];
   serveRemoteCalls({
+    checkOrigin: originCheck({
+      homeEnv: 'prod',
+      chain: () => ['staging', 'prod', 'archive'],
+      allHosts: () => [{ node: a.id, name: 'h2', env: callerEnv } as HostView],
+      emit: ({ text }) => void alarms.push(text),
+    }),
     clusterId,
     self: target,
     net: b.network,
@@ -143,8 +152,25 @@ async function pair(): Promise<{ caller: RemoteCaller; seen: { isAborted: boolea
     sign: (id, bytes) => cluster.keeper.sign(id, bytes),
     clock: systemClock,
   });
-  return { caller, seen, bus };
+  return { alarms, caller, seen, bus };
 }
+
+test.each(['staging', 'unchained'])('rejects a valid call from a host in %s, and raises one alarm', async (env) => {
+  const { caller, alarms } = await pair(env);
+  const call = (group: string, command: string) => caller.call(target, { group, command, params: {} }, cluster.session, {});
+  for (const command of ['sum', 'fail'])
+    await expect(call('test', command)).rejects.toMatchObject({ code: 'WRONG_ENVIRONMENT' });
+  // Logging out reaches the bus, which has no such operation here.
+  await expect(call('operator', 'logout')).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  expect(alarms).toEqual([`rejected a command of ada from host h2 in ${env}, which may not act in prod`]);
+});
+
+test('accepts a call from a host in a later environment', async () => {
+  const { caller, alarms } = await pair('archive');
+  const call = { group: 'test', command: 'sum', params: {} };
+  expect(await caller.call(target, call, cluster.session, {})).toMatchObject({ operator: 'ada' });
+  expect(alarms).toEqual([]);
+});
 
 test("runs an operation on another host under the operator's session, and streams data both ways", async () => {
   const { caller } = await pair();
