@@ -3,6 +3,7 @@ import { command, section, typed } from '../../daemon/cli/command.ts';
 import { dryRunFlag, mutation, reads } from '../../daemon/cli/flags.ts';
 import { table } from '../../daemon/cli/layout.ts';
 import { addressesMax, clusterIdPattern, type LinkChanged, type LinksAnswer } from './answers.ts';
+import type { ClientLine } from '../../daemon/operations/wire.ts';
 
 const nameArg = { name: 'NAME', param: 'name', isName: true } as const;
 const pattern = [clusterIdPattern, 'must be the ID that `trellis link ls` prints in the other cluster'] as const;
@@ -72,6 +73,14 @@ export default section('cluster', {
     access: 'public',
     answer: typed<null>(),
     messages: typed<string>(),
+  }),
+  'link store': command({
+    summary: 'Check for or store an image layer or file that a linked cluster sends',
+    ...internal,
+    access: 'operator',
+    answer: typed<{ readonly isStored: boolean }>(),
+    messages: typed<null>(),
+    input: typed<ClientLine>(),
   }),
   'link forward': command({
     summary: 'Run an operation in a linked cluster',

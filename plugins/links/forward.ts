@@ -2,11 +2,15 @@
 import { z } from 'zod';
 import { asClusterError, ClusterError } from '../../daemon/errors.ts';
 import { handle } from '../../daemon/operations/handle.ts';
-import { sessionOf } from '../../daemon/operations/member-access.ts';
+import { sessionOf, nodeOf } from '../../daemon/operations/member-access.ts';
 import type { Operation } from '../../daemon/operations/operation.ts';
 import { findEndpoint, read, usableLink, type LinkTools } from './client.ts';
 import commands from './commands.ts';
 import { callEndpoint, type Endpoint } from './transport.ts';
+import { uploadBlob } from './upload.ts';
+import type { Hash } from '../../crdt/ids.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { publishedBlobs } from '../promotion/service.ts';
 
 const loginsMax = 100;
 const loginCalls: ReadonlySet<string> = new Set(['operator/login', 'operator/enter']);
@@ -41,6 +45,13 @@ export function forwardOperation(tools: LinkTools): Operation {
       const endpoint = login?.endpoint ?? (await findEndpoint(context, link));
       // A passphrase or command is sent only to a cluster that still allows the link.
       await read(context, tools, endpoint, { kind: 'access' });
+      const rethrow = (error: unknown): never => {
+        if (asClusterError(error).code !== 'LOGIN_REQUIRED') throw error;
+        throw new ClusterError('LINK_LOGIN_REQUIRED', { link: name });
+      };
+      if (group === 'cluster' && command === 'promote')
+        for (const root of blobsToSend(nodeOf(context), name, params))
+          await uploadBlob(context, endpoint, login?.token, root as Hash).catch(rethrow);
       const call = { group, command, params: { ...params, env: undefined } };
       const answer = await callEndpoint(endpoint, call, {
         signal,
@@ -48,10 +59,7 @@ export function forwardOperation(tools: LinkTools): Operation {
         progress: (text, plan) => context.progress(text, plan),
         onData: (data) => io?.send(data),
         duplex: isDuplex ? io : null,
-      }).catch((error: unknown) => {
-        if (asClusterError(error).code !== 'LOGIN_REQUIRED') throw error;
-        throw new ClusterError('LINK_LOGIN_REQUIRED', { link: name });
-      });
+      }).catch(rethrow);
       if (!isLogin) return answer;
       const { token, ...rest } = { ...(answer as { token?: unknown }) };
       logins.set(key, { endpoint, token: String(token) });
@@ -59,4 +67,14 @@ export function forwardOperation(tools: LinkTools): Operation {
       return rest;
     },
   });
+}
+
+/** Returns the images and files that this environment has published and that the promoted change file names. */
+function blobsToSend(node: NodeApi, link: string, { from, text }: Readonly<Record<string, unknown>>): readonly string[] {
+  if (from === node.env)
+    throw new ClusterError('CONFLICT', {
+      reason: `${link} is a separate cluster, and cannot read from ${node.env}`,
+      todo: `publish the change, and run \`trellis change show NAME --format yaml | trellis promote -f - --env ${link} --yes\``,
+    });
+  return typeof text === 'string' ? [...publishedBlobs(node)].filter((hash) => text.includes(hash)) : [];
 }

@@ -32,8 +32,11 @@ export async function pullFeed(context: OperationContext, tools: LinkTools, name
   }
 }
 
-/** Downloads the published files and images that this host lacks. An interrupted download resumes at the next call. */
-export async function pullBlobs(context: OperationContext, tools: LinkTools, name: string, roots: Iterable<string>): Promise<void> {
+/**
+ * Downloads the published files and images that this host lacks. An interrupted download resumes at the next call.
+ * A dry run leaves out the layers of images.
+ */
+export async function pullBlobs(context: OperationContext, tools: LinkTools, name: string, roots: Iterable<string>, isDryRun = false): Promise<void> {
   const link = usableLink(context, name);
   let endpoint: Endpoint | undefined;
   for (const root of roots) {
@@ -45,6 +48,7 @@ export async function pullBlobs(context: OperationContext, tools: LinkTools, nam
     };
     const options = { signal: context.signal, download };
     await context.blobs.fetch(root as Hash, options);
+    if (isDryRun) continue;
     for (const part of referencedBlobs(context.blobs, [root as Hash])) await context.blobs.fetch(part, options);
   }
 }

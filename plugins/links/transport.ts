@@ -87,7 +87,7 @@ function send({ address, caPem }: Endpoint, { group, command, params }: Call, { 
 function sendInput(input: AsyncIterable<unknown>, socket: Duplex): Promise<void> {
   return pipeline(async function* () {
     for await (const line of input) yield `${JSON.stringify(line)}\n`;
-  }, socket);
+  }, socket, { end: false });
 }
 
 /** An error that occurs before the first line is sent as plain JSON, without a newline. */

@@ -32,6 +32,7 @@ const internal = new Set([
   'link/forward',
   'link/identify',
   'link/read',
+  'link/store',
   'lock/prepare',
   'account/sessions',
   'machine/report',
