@@ -164,8 +164,16 @@ export const errorTable = {
     http: 502,
     text: 'link {link} from cluster {from} to cluster {to} failed: {reason}; check the address and ID with `trellis link ls` in both clusters, and try again',
   },
-  LINK_REFUSED: { exit: 3, http: 403, text: 'cluster {to} rejected the request from cluster {from}: {reason}; {todo}' },
-  LINK_LOGIN_REQUIRED: { exit: 3, http: 401, text: '{link} is a separate cluster with its own operators; run `trellis login --env {link}`' },
+  LINK_REFUSED: {
+    exit: 3,
+    http: 403,
+    text: 'cluster {to} rejected the request from cluster {from}: {reason}; {todo}',
+  },
+  LINK_LOGIN_REQUIRED: {
+    exit: 3,
+    http: 401,
+    text: '{link} is a separate cluster with its own operators; run `trellis login --env {link}`',
+  },
   JOIN_UNREACHABLE: {
     exit: 1,
     http: 503,

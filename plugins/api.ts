@@ -154,7 +154,11 @@ export interface Blobs {
   /** Downloads a blob from any host that has it, resuming a partial download. Concurrent calls share one transfer. */
   fetch(
     hash: Hash,
-    options: { signal?: AbortSignal; onProgress?: (doneBytes: number, totalBytes: number) => void; download?: BlobDownload },
+    options: {
+      signal?: AbortSignal;
+      onProgress?: (doneBytes: number, totalBytes: number) => void;
+      download?: BlobDownload;
+    },
   ): Promise<string>;
 }
 

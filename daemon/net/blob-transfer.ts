@@ -88,10 +88,7 @@ export class BlobTransfer implements Blobs {
    * Downloads the data with the given hash, unless it is already stored, and returns its file path. Throws
    * BLOB_UNAVAILABLE, DISK_FULL or the signal's abort reason, and keeps a partial download for the next attempt.
    */
-  async fetch(
-    hash: Hash,
-    options: Parameters<Blobs['fetch']>[1] = {},
-  ): Promise<string> {
+  async fetch(hash: Hash, options: Parameters<Blobs['fetch']>[1] = {}): Promise<string> {
     const here = this.#options.store.path(hash);
     if (here !== null) return here;
     const { signal, onProgress } = options;
@@ -130,14 +127,19 @@ export class BlobTransfer implements Blobs {
     return transfer;
   }
 
-  async #run(hash: Hash, signal: AbortSignal, listeners: ReadonlySet<Progress>, download?: BlobDownload): Promise<string> {
+  async #run(
+    hash: Hash,
+    signal: AbortSignal,
+    listeners: ReadonlySet<Progress>,
+    download?: BlobDownload,
+  ): Promise<string> {
     await this.#acquireSlot(signal);
     try {
       const part = await this.#options.store.openPart(hash);
       let isWanted = true;
       try {
         if (download === undefined) await this.#fill(hash, part, signal, throttled(listeners));
-else await fillFrom(download, hash, part, signal);
+        else await fillFrom(download, hash, part, signal);
         isWanted = false;
       } finally {
         await part.close(isWanted && part.size > 0);
@@ -282,7 +284,12 @@ else await fillFrom(download, hash, part, signal);
   }
 }
 
-async function fillFrom(download: BlobDownload, hash: Hash, part: BlobPart, signal: AbortSignal): Promise<void> {
+async function fillFrom(
+  download: BlobDownload,
+  hash: Hash,
+  part: BlobPart,
+  signal: AbortSignal,
+): Promise<void> {
   await download({ hash, offset: part.size, signal, write: (bytes) => part.append(bytes) });
   if (await part.finish()) return;
   throw new ClusterError('CONFLICT', {

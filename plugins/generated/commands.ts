@@ -9,6 +9,7 @@ import reboots from '../reboots/commands.ts';
 import secrets from '../secrets/commands.ts';
 import accounts from '../accounts/commands.ts';
 import backups from '../backups/commands.ts';
+import links from '../links/commands.ts';
 import clusterBackup from '../cluster-backup/commands.ts';
 import upgrade from '../upgrade/commands.ts';
 import promotion from '../promotion/commands.ts';
@@ -24,6 +25,7 @@ export const pluginCommands = [
   secrets,
   accounts,
   backups,
+  links,
   clusterBackup,
   upgrade,
   promotion,

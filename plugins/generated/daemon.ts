@@ -9,6 +9,7 @@ import reboots from '../reboots/daemon.ts';
 import secrets from '../secrets/daemon.ts';
 import accounts from '../accounts/daemon.ts';
 import backups from '../backups/daemon.ts';
+import links from '../links/daemon.ts';
 import clusterBackup from '../cluster-backup/daemon.ts';
 import upgrade from '../upgrade/daemon.ts';
 import promotion from '../promotion/daemon.ts';
@@ -24,6 +25,7 @@ export const daemonPlugins = [
   secrets,
   accounts,
   backups,
+  links,
   clusterBackup,
   upgrade,
   promotion,

@@ -6,6 +6,7 @@ import firewall from '../firewall/ui.ts';
 import secrets from '../secrets/ui.ts';
 import accounts from '../accounts/ui.ts';
 import backups from '../backups/ui.ts';
+import links from '../links/ui.ts';
 import upgrade from '../upgrade/ui.ts';
 import promotion from '../promotion/ui.ts';
 
@@ -17,6 +18,7 @@ export const pluginPages = [
   secrets,
   accounts,
   backups,
+  links,
   upgrade,
   promotion,
 ] as const;

@@ -37,7 +37,10 @@ export function usableLink(context: OperationContext, name: string): OutgoingLin
 }
 
 /** Returns the first of the link's addresses at which the expected cluster responds. Throws LINK_FAILED. */
-export async function findEndpoint(context: OperationContext, link: OutgoingLink): Promise<Endpoint> {
+export async function findEndpoint(
+  context: OperationContext,
+  link: OutgoingLink,
+): Promise<Endpoint> {
   const self = memberOf(context).clusterId;
   const failures: string[] = [];
   for (const address of link.addresses) {
@@ -47,7 +50,8 @@ export async function findEndpoint(context: OperationContext, link: OutgoingLink
       const signal = timeoutOr(identifyMsMax, context.signal);
       const answer = await callEndpoint(endpoint, call, { signal });
       const found = openAuthority(fromBase64(String(valueAt(answer, ['authority']))))?.record;
-      if (found?.clusterId === link.cluster) return { ...endpoint, caPem: pemOf(found.caCertificate) };
+      if (found?.clusterId === link.cluster)
+        return { ...endpoint, caPem: pemOf(found.caCertificate) };
       failures.push(`${address} belongs to ${found ? `cluster ${found.clusterId}` : 'no cluster'}`);
     } catch (error) {
       const { code, details } = asClusterError(error);
@@ -59,14 +63,17 @@ export async function findEndpoint(context: OperationContext, link: OutgoingLink
   throw linkFailed({ link, self }, failures.join('; '));
 }
 
-/** Sends a signed request in the caller's name, and passes the bytes of the response to `write`. */
+/**
+ * Sends a signed request in the caller's name, and passes the bytes of the response to `write`. Returns the name that the
+ * linked environment has in its own cluster.
+ */
 export async function read(
   context: OperationContext,
   tools: LinkTools,
   endpoint: Endpoint,
   query: Query,
   write?: (bytes: Uint8Array) => Promise<void> | void,
-): Promise<void> {
+): Promise<string> {
   const { self: from, link } = endpoint;
   const { operator, id: session } = sessionOf(context, `using link ${link.name}`);
   const authority = tools.authority();
@@ -77,8 +84,9 @@ export async function read(
     readIssuingKey(tools.stateDir(), caCertificate).keyPem,
   );
   const call = { group: 'link', command: 'read', params: { request } };
-  await callEndpoint(endpoint, call, {
+  const answer = await callEndpoint(endpoint, call, {
     signal: context.signal,
     onData: (data) => write?.(fromBase64(String(data))),
   });
+  return String(valueAt(answer, ['env']));
 }

@@ -6,7 +6,10 @@ import { addressesMax, clusterIdPattern, type LinkChanged, type LinksAnswer } fr
 import type { ClientLine } from '../../daemon/operations/wire.ts';
 
 const nameArg = { name: 'NAME', param: 'name', isName: true } as const;
-const pattern = [clusterIdPattern, 'must be the ID that `trellis link ls` prints in the other cluster'] as const;
+const pattern = [
+  clusterIdPattern,
+  'must be the ID that `trellis link ls` prints in the other cluster',
+] as const;
 const changesLinks = {
   ...mutation('admin'),
   answer: typed<LinkChanged>(),
@@ -23,17 +26,32 @@ export default section('cluster', {
     ...changesLinks,
     positionals: [
       nameArg,
-      { name: 'ADDRESS', param: 'addresses', isMany: true, max: 260, countMin: 1, countMax: addressesMax },
+      {
+        name: 'ADDRESS',
+        param: 'addresses',
+        isMany: true,
+        max: 260,
+        countMin: 1,
+        countMax: addressesMax,
+      },
     ],
     flags: [
-      { name: 'cluster', kind: 'string', value: 'ID', summary: 'ID of the other cluster, as printed there by `trellis link ls`', isRequired: true, pattern },
+      {
+        name: 'cluster',
+        kind: 'string',
+        value: 'ID',
+        summary: 'ID of the other cluster, as printed there by `trellis link ls`',
+        isRequired: true,
+        pattern,
+      },
       dryRunFlag,
     ],
     examples: ['trellis link add dev 10.0.8.4 --cluster 81ab3c5e0d7f49a2b6c8e1f3a5d7092c'],
   }),
   'link allow': command({
     summary: "Allow another cluster to read this environment's published changes",
-    about: 'The other cluster can also download the images and files of these changes. Anything else requires the passphrase of an operator of this cluster.',
+    about:
+      'The other cluster can also download the images and files of these changes. Anything else requires the passphrase of an operator of this cluster.',
     ...changesLinks,
     positionals: [nameArg, { name: 'ID', param: 'cluster', pattern }],
     flags: [dryRunFlag],
@@ -71,7 +89,7 @@ export default section('cluster', {
     summary: 'Serve the signed request of a linked cluster',
     ...internal,
     access: 'public',
-    answer: typed<null>(),
+    answer: typed<{ readonly env: string }>(),
     messages: typed<string>(),
   }),
   'link store': command({

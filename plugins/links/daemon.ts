@@ -11,6 +11,6 @@ export default definePlugin({
     ...linkOperations,
     ...serveOperations(tools, { feed: publishedFeed, blobs: publishedBlobs }),
     forwardOperation(tools),
-storeOperation,
+    storeOperation,
   ],
 });

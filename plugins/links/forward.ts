@@ -38,13 +38,16 @@ export function forwardOperation(tools: LinkTools): Operation {
       const link = usableLink(context, name);
       const action = localActions[`${group}/${command}`];
       if (action !== undefined)
-        throw new ClusterError('CONFLICT', { reason: `cannot ${action} through a link`, todo: `run the command on a host in ${name}` });
+        throw new ClusterError('CONFLICT', {
+          reason: `cannot ${action} through a link`,
+          todo: `run the command on a host in ${name}`,
+        });
       const key = JSON.stringify([sessionOf(context, `using link ${name}`).id, link]);
       const isLogin = loginCalls.has(`${group}/${command}`);
       const login = isLogin ? undefined : logins.get(key);
       const endpoint = login?.endpoint ?? (await findEndpoint(context, link));
       // A passphrase or command is sent only to a cluster that still allows the link.
-      await read(context, tools, endpoint, { kind: 'access' });
+      const env = await read(context, tools, endpoint, { kind: 'access' });
       const rethrow = (error: unknown): never => {
         if (asClusterError(error).code !== 'LOGIN_REQUIRED') throw error;
         throw new ClusterError('LINK_LOGIN_REQUIRED', { link: name });
@@ -52,7 +55,7 @@ export function forwardOperation(tools: LinkTools): Operation {
       if (group === 'cluster' && command === 'promote')
         for (const root of blobsToSend(nodeOf(context), name, params))
           await uploadBlob(context, endpoint, login?.token, root as Hash).catch(rethrow);
-      const call = { group, command, params: { ...params, env: undefined } };
+      const call = { group, command, params: params['env'] === name ? { ...params, env } : params };
       const answer = await callEndpoint(endpoint, call, {
         signal,
         token: login?.token,
@@ -70,11 +73,17 @@ export function forwardOperation(tools: LinkTools): Operation {
 }
 
 /** Returns the images and files that this environment has published and that the promoted change file names. */
-function blobsToSend(node: NodeApi, link: string, { from, text }: Readonly<Record<string, unknown>>): readonly string[] {
+function blobsToSend(
+  node: NodeApi,
+  link: string,
+  { from, text }: Readonly<Record<string, unknown>>,
+): readonly string[] {
   if (from === node.env)
     throw new ClusterError('CONFLICT', {
       reason: `${link} is a separate cluster, and cannot read from ${node.env}`,
       todo: `publish the change, and run \`trellis change show NAME --format yaml | trellis promote -f - --env ${link} --yes\``,
     });
-  return typeof text === 'string' ? [...publishedBlobs(node)].filter((hash) => text.includes(hash)) : [];
+  return typeof text === 'string'
+    ? [...publishedBlobs(node)].filter((hash) => text.includes(hash))
+    : [];
 }

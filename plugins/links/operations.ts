@@ -10,7 +10,13 @@ import type { Operation, OperationContext } from '../../daemon/operations/operat
 import type { LinkChanged } from './answers.ts';
 import { findEndpoint } from './client.ts';
 import commands from './commands.ts';
-import { incomingLinks, incomingPrefix, outgoingLinks, outgoingPrefix, unknownLink } from './settings.ts';
+import {
+  incomingLinks,
+  incomingPrefix,
+  outgoingLinks,
+  outgoingPrefix,
+  unknownLink,
+} from './settings.ts';
 import { assertCanActIn, assertLatest } from '../../daemon/operations/environments/access.ts';
 
 /** The limit for each direction. */
@@ -44,12 +50,18 @@ export const linkOperations: readonly Operation[] = [
   }),
   handle(commands['link ls'], (context, given) => {
     const node = nodeOf(context, given);
-    return { cluster: node.clusterId, outgoing: outgoingLinks(node), incoming: incomingLinks(node) };
+    return {
+      cluster: node.clusterId,
+      outgoing: outgoingLinks(node),
+      incoming: incomingLinks(node),
+    };
   }),
   handle(commands['link rm'], async (context, given) => {
     const node = nodeOf(context, given);
     const { name } = given;
-    const prefix = [outgoingPrefix, incomingPrefix].find((one) => node.reader('cluster').leaf('settings', one + name) !== null);
+    const prefix = [outgoingPrefix, incomingPrefix].find(
+      (one) => node.reader('cluster').leaf('settings', one + name) !== null,
+    );
     assertLatest(node, 'remove a link');
     if (prefix === undefined) throw unknownLink(name);
     const saved = await save(context, given, `remove link ${name}`, prefix, null);
@@ -62,7 +74,9 @@ export function parseAddress(text: string): string {
   const host = isIPv6(text) ? `[${text}]` : text;
   const address = /:\d+$/.test(host) ? host : `${host}:8443`;
   if (/^[\w.:[\]-]+$/.test(address) && URL.canParse(`https://${address}`)) return address;
-  throw new ClusterError('INVALID', { reason: `invalid address ${JSON.stringify(text)}: expected HOST or HOST:PORT` });
+  throw new ClusterError('INVALID', {
+    reason: `invalid address ${JSON.stringify(text)}: expected HOST or HOST:PORT`,
+  });
 }
 
 interface Named {
@@ -71,16 +85,33 @@ interface Named {
 }
 
 /** Checks a new link against the existing ones in the same and in the opposite direction. */
-function checkNew(node: NodeApi, { name, cluster }: Named, same: readonly Named[], opposite: readonly Named[]): void {
+function checkNew(
+  node: NodeApi,
+  { name, cluster }: Named,
+  same: readonly Named[],
+  opposite: readonly Named[],
+): void {
   if (cluster === node.clusterId)
-    throw conflict(`${cluster} is the ID of this cluster`, 'run `trellis link ls` in the other cluster to see its ID');
+    throw conflict(
+      `${cluster} is the ID of this cluster`,
+      'run `trellis link ls` in the other cluster to see its ID',
+    );
   const reverse = opposite.find((one) => one.cluster === cluster);
   if (reverse !== undefined)
-    throw conflict('two clusters cannot be linked in both directions', `to reverse the link, run \`trellis link rm ${reverse.name}\` first`);
+    throw conflict(
+      'two clusters cannot be linked in both directions',
+      `to reverse the link, run \`trellis link rm ${reverse.name}\` first`,
+    );
   if ([...same, ...opposite].some((one) => one.name === name && one.cluster !== cluster))
-    throw conflict(`link ${name} already exists for another cluster`, `choose another name, or run \`trellis link rm ${name}\``);
+    throw conflict(
+      `link ${name} already exists for another cluster`,
+      `choose another name, or run \`trellis link rm ${name}\``,
+    );
   if (same.filter((one) => one.name !== name).length >= linksMax)
-    throw conflict(`a cluster can have at most ${linksMax} links in each direction`, 'remove one with `trellis link rm`');
+    throw conflict(
+      `a cluster can have at most ${linksMax} links in each direction`,
+      'remove one with `trellis link rm`',
+    );
 }
 
 function conflict(reason: string, todo: string): ClusterError {

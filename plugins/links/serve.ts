@@ -36,7 +36,9 @@ export function serveOperations(tools: LinkTools, published: Published): readonl
     const seconds = Math.ceil(failures.waitMs(address, nowMs) / 1_000);
     if (seconds > 0) throw new ClusterError('RATE_LIMITED', { address, seconds });
     const request = openRequest(text);
-    const refusal = request && (checkRequest(context, request) ?? (await checkPublished(context, request, published)));
+    const refusal =
+      request &&
+      (checkRequest(context, request) ?? (await checkPublished(context, request, published)));
     if (request !== null && refusal === null) return request;
     failures.take(address, nowMs);
     const isNamed = request !== null && namedRefusals.waitMs('', nowMs) === 0;
@@ -56,27 +58,38 @@ export function serveOperations(tools: LinkTools, published: Published): readonl
           context.signal.throwIfAborted();
           await context.io?.send(base64(chunk));
         }
-        return null;
+        return { env: memberOf(context).env };
       },
     }),
   ];
 }
 
-function checkRequest(context: OperationContext, { from, to, at }: LinkRequest): ClusterError | null {
+function checkRequest(
+  context: OperationContext,
+  { from, to, at }: LinkRequest,
+): ClusterError | null {
   const node = memberOf(context);
   const refused = (reason: string, todo: string): ClusterError =>
     new ClusterError('LINK_REFUSED', { from, to: node.clusterId, reason, todo });
-  if (to !== node.clusterId) return refused(`it is addressed to cluster ${to}`, 'check `trellis link ls`');
+  if (to !== node.clusterId)
+    return refused(`it is addressed to cluster ${to}`, 'check `trellis link ls`');
   if (outgoingLinks(node).some(({ cluster }) => cluster === from))
     return refused('the link between them leads the other way', 'run the command in that cluster');
   if (!incomingLinks(node).some(({ cluster, env }) => cluster === from && env === node.env))
-    return refused('the link is not allowed', `run \`trellis link allow NAME ${from} --env ${node.env}\` in that cluster`);
+    return refused(
+      'the link is not allowed',
+      `run \`trellis link allow NAME ${from} --env ${node.env}\` in that cluster`,
+    );
   if (Math.abs(context.clock.wallMs() - at) > clockSkewMsMax)
     return refused('their clocks differ by more than 10 min', 'synchronize the clocks with NTP');
   return null;
 }
 
-async function checkPublished(context: OperationContext, { from, to, query }: LinkRequest, published: Published): Promise<ClusterError | null> {
+async function checkPublished(
+  context: OperationContext,
+  { from, to, query }: LinkRequest,
+  published: Published,
+): Promise<ClusterError | null> {
   if (query.kind !== 'blob') return null;
   const { blobs, signal } = context;
   if (published.blobs(memberOf(context)).has(query.root)) {
@@ -84,10 +97,19 @@ async function checkPublished(context: OperationContext, { from, to, query }: Li
     if (referencedBlobs(blobs, [query.root as Hash]).has(query.hash as Hash)) return null;
   }
   const reason = `${query.hash.slice(0, 12)} is not an image or file of a published change`;
-  return new ClusterError('LINK_REFUSED', { from, to, reason, todo: 'run `trellis change publish` in that cluster' });
+  return new ClusterError('LINK_REFUSED', {
+    from,
+    to,
+    reason,
+    todo: 'run `trellis change publish` in that cluster',
+  });
 }
 
-async function* contentOf(context: OperationContext, query: Query, published: Published): AsyncGenerator<Uint8Array> {
+async function* contentOf(
+  context: OperationContext,
+  query: Query,
+  published: Published,
+): AsyncGenerator<Uint8Array> {
   if (query.kind === 'changes') {
     const feed = Buffer.from(JSON.stringify(published.feed(memberOf(context))));
     for (let at = 0; at < feed.length; at += chunkBytes) yield feed.subarray(at, at + chunkBytes);
@@ -98,7 +120,12 @@ async function* contentOf(context: OperationContext, query: Query, published: Pu
 }
 
 /** Records a request. Without `request`, it is only counted as unauthenticated. */
-function audit(context: OperationContext, tools: LinkTools, request: LinkRequest | null, outcome: string): void {
+function audit(
+  context: OperationContext,
+  tools: LinkTools,
+  request: LinkRequest | null,
+  outcome: string,
+): void {
   const node = memberOf(context);
   const links = [...incomingLinks(node), ...outgoingLinks(node)];
   const link = links.find(({ cluster }) => cluster === request?.from);

@@ -12,17 +12,24 @@ import { linkFailed, type Endpoint } from './transport.ts';
 const feedBytesMax = 32 << 20;
 
 export function isLink(node: NodeApi, name: string): boolean {
-  return outgoingLinks(node).some((link) => link.name === name);
+  return (
+    !node.environments().includes(name) && outgoingLinks(node).some((link) => link.name === name)
+  );
 }
 
 /** Returns the published changes of a link as parsed JSON, which the caller must validate. */
-export async function pullFeed(context: OperationContext, tools: LinkTools, name: string): Promise<unknown> {
+export async function pullFeed(
+  context: OperationContext,
+  tools: LinkTools,
+  name: string,
+): Promise<unknown> {
   const endpoint = await findEndpoint(context, usableLink(context, name));
   const chunks: Uint8Array[] = [];
   let sizeBytes = 0;
   await read(context, tools, endpoint, { kind: 'changes' }, (bytes) => {
     sizeBytes += bytes.length;
-    if (sizeBytes > feedBytesMax) throw new Error(`its published changes exceed ${feedBytesMax >> 20} MiB`);
+    if (sizeBytes > feedBytesMax)
+      throw new Error(`its published changes exceed ${feedBytesMax >> 20} MiB`);
     if (bytes.length > 0) chunks.push(bytes);
   });
   try {
@@ -36,19 +43,28 @@ export async function pullFeed(context: OperationContext, tools: LinkTools, name
  * Downloads the published files and images that this host lacks. An interrupted download resumes at the next call.
  * A dry run leaves out the layers of images.
  */
-export async function pullBlobs(context: OperationContext, tools: LinkTools, name: string, roots: Iterable<string>, isDryRun = false): Promise<void> {
+export async function pullBlobs(
+  context: OperationContext,
+  tools: LinkTools,
+  name: string,
+  roots: Iterable<string>,
+  isDryRun = false,
+): Promise<void> {
   const link = usableLink(context, name);
   let endpoint: Endpoint | undefined;
   for (const root of roots) {
     const download: BlobDownload = async ({ hash, offset, signal, write }) => {
       endpoint ??= await findEndpoint(context, link);
-      context.progress(`${offset > 0 ? 'resuming' : 'downloading'} ${hash.slice(0, 12)} from ${name}`);
+      context.progress(
+        `${offset > 0 ? 'resuming' : 'downloading'} ${hash.slice(0, 12)} from ${name}`,
+      );
       const query = { kind: 'blob', root, hash, offset } as const;
       await read({ ...context, signal }, tools, endpoint, query, write);
     };
     const options = { signal: context.signal, download };
     await context.blobs.fetch(root as Hash, options);
     if (isDryRun) continue;
-    for (const part of referencedBlobs(context.blobs, [root as Hash])) await context.blobs.fetch(part, options);
+    for (const part of referencedBlobs(context.blobs, [root as Hash]))
+      await context.blobs.fetch(part, options);
   }
 }

@@ -29,7 +29,11 @@ export function unknownLink(name: string): ClusterError {
   return new ClusterError('NOT_FOUND', { kind: 'link', name, list: 'trellis link ls' });
 }
 
-function entries<Value>(reader: LeafReader, prefix: string, schema: z.ZodType<Value>): [string, Value][] {
+function entries<Value>(
+  reader: LeafReader,
+  prefix: string,
+  schema: z.ZodType<Value>,
+): [string, Value][] {
   const pointers = [...reader.leaves('settings').keys()].filter((one) => one.startsWith(prefix));
   return pointers.toSorted().flatMap((pointer): [string, Value][] => {
     const { data } = schema.safeParse(reader.leaf('settings', pointer));

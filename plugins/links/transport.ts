@@ -31,12 +31,19 @@ export interface CallOptions {
   readonly duplex?: Pick<StreamIo, 'input'> | null;
 }
 
-export function linkFailed({ link, self }: Pick<Endpoint, 'link' | 'self'>, reason: string): ClusterError {
+export function linkFailed(
+  { link, self }: Pick<Endpoint, 'link' | 'self'>,
+  reason: string,
+): ClusterError {
   return new ClusterError('LINK_FAILED', { link: link.name, from: self, to: link.cluster, reason });
 }
 
 /** Returns the operation's result. Throws its error, or LINK_FAILED. */
-export async function callEndpoint(endpoint: Endpoint, call: Call, options: CallOptions): Promise<unknown> {
+export async function callEndpoint(
+  endpoint: Endpoint,
+  call: Call,
+  options: CallOptions,
+): Promise<unknown> {
   const tooLong = (): Error => new Error('the response is too large');
   try {
     const response = withFinalNewline(await send(endpoint, call, options));
@@ -55,10 +62,18 @@ export async function callEndpoint(endpoint: Endpoint, call: Call, options: Call
   }
 }
 
-function send({ address, caPem }: Endpoint, { group, command, params }: Call, { signal, token, duplex }: CallOptions): Promise<Readable> {
+function send(
+  { address, caPem }: Endpoint,
+  { group, command, params }: Call,
+  { signal, token, duplex }: CallOptions,
+): Promise<Readable> {
   const body = Buffer.from(JSON.stringify(params));
   const headers = duplex
-    ? { connection: 'Upgrade', upgrade: 'trellis-stream', 'trellis-params': body.toString('base64url') }
+    ? {
+        connection: 'Upgrade',
+        upgrade: 'trellis-stream',
+        'trellis-params': body.toString('base64url'),
+      }
     : { 'content-type': 'application/json', accept: 'application/x-ndjson; beat=yes' };
   const outgoing = request(`https://${address}/api/v1/${group}/${command}`, {
     method: 'POST',
@@ -66,7 +81,9 @@ function send({ address, caPem }: Endpoint, { group, command, params }: Call, { 
     signal,
     timeout: silenceMsMax,
     headers: { ...headers, ...(token !== undefined && { authorization: `Bearer ${token}` }) },
-    ...(caPem === null ? { rejectUnauthorized: false } : { ca: caPem, servername: apiServerName(caPem) }),
+    ...(caPem === null
+      ? { rejectUnauthorized: false }
+      : { ca: caPem, servername: apiServerName(caPem) }),
   });
   return new Promise((resolve, reject) => {
     outgoing.on('response', resolve).on('error', reject);
@@ -85,9 +102,13 @@ function send({ address, caPem }: Endpoint, { group, command, params }: Call, { 
 }
 
 function sendInput(input: AsyncIterable<unknown>, socket: Duplex): Promise<void> {
-  return pipeline(async function* () {
-    for await (const line of input) yield `${JSON.stringify(line)}\n`;
-  }, socket, { end: false });
+  return pipeline(
+    async function* () {
+      for await (const line of input) yield `${JSON.stringify(line)}\n`;
+    },
+    socket,
+    { end: false },
+  );
 }
 
 /** An error that occurs before the first line is sent as plain JSON, without a newline. */

@@ -20,10 +20,19 @@ export const storeOperation: Operation = handle(commands['link store'], {
   },
 });
 
-export async function uploadBlob(context: OperationContext, endpoint: Endpoint, token: string | undefined, root: Hash): Promise<void> {
+export async function uploadBlob(
+  context: OperationContext,
+  endpoint: Endpoint,
+  token: string | undefined,
+  root: Hash,
+): Promise<void> {
   const { blobs, signal } = context;
   const store = (hash: Hash, input?: AsyncIterable<ClientLine>): Promise<unknown> => {
-    const call = { group: 'link', command: 'store', params: { hash, hasContent: input !== undefined } };
+    const call = {
+      group: 'link',
+      command: 'store',
+      params: { hash, hasContent: input !== undefined },
+    };
     return callEndpoint(endpoint, call, { signal, token, duplex: input ? { input } : null });
   };
   await ensureBlob(blobs, root, signal);
@@ -35,7 +44,8 @@ export async function uploadBlob(context: OperationContext, endpoint: Endpoint, 
 }
 
 async function* linesOf(path: string): AsyncGenerator<ClientLine> {
-  for await (const chunk of createReadStream(path)) yield { type: 'input', bytes: base64(chunk as Buffer) };
+  for await (const chunk of createReadStream(path))
+    yield { type: 'input', bytes: base64(chunk as Buffer) };
   yield { type: 'end' };
 }
 

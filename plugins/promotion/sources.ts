@@ -8,8 +8,9 @@ import type { HostTools } from '../../daemon/operations/tools.ts';
 import { previousName, previousOf } from './chain.ts';
 import { parseChangeFile } from './model/change-file.ts';
 import { ledgerOf } from './model/ledger.ts';
-import type { Offer } from './model/records.ts';
+import { type Offer, offerSchema } from './model/records.ts';
 import { assertCanActIn } from '../../daemon/operations/environments/access.ts';
+import { isLink, pullBlobs, pullFeed } from '../links/service.ts';
 
 export interface Source {
   readonly name: string;
@@ -25,7 +26,7 @@ export interface Source {
 
 export async function openSource(
   context: OperationContext,
-  _tools: HostTools,
+  tools: HostTools,
   from: string | undefined,
 ): Promise<Source> {
   const node = nodeOf(context);
@@ -40,6 +41,26 @@ export async function openSource(
   return {
     ...localSource(context, name, ledgerOf(nodeOf(source).envView()).active),
     context: source,
+  };
+}
+
+async function linkSource(
+  context: OperationContext,
+  tools: HostTools,
+  name: string,
+): Promise<Source> {
+  const { data } = offerSchema.array().safeParse(await pullFeed(context, tools, name));
+  if (data === undefined)
+    throw new ClusterError('CONFLICT', {
+      reason: `the published changes of ${name} are in a format that this release cannot read`,
+      todo: 'upgrade both clusters to the same release',
+    });
+  return {
+    name,
+    // The other cluster's environments may have the same names as this one's.
+    offers: data.map((offer) => ({ ...offer, origin: name })),
+    isPreviousLink: previousName(nodeOf(context)) === name,
+    fetch: (blob, isDryRun) => pullBlobs(context, tools, name, [blob], isDryRun),
   };
 }
 

@@ -37,20 +37,26 @@ async function refusedWithBothIds(index: number, line: string, code: number): Pr
   return output;
 }
 
-const addLink = (name: string, to: number): string => `link add ${name} ${host(to).address} --cluster ${ids[to]}`;
+const addLink = (name: string, to: number): string =>
+  `link add ${name} ${host(to).address} --cluster ${ids[to]}`;
 const promote = 'promote --from dev --yes --set sender=orders@example.com --wait --watch 0s';
 const version = (index: number): Promise<string> => run(index, 'exec shop -- cat /version');
 
 beforeAll(async () => {
   cluster = new TestCluster(await Testbed.create({ hosts: 2 }));
-  for (const [index, env, operator] of [[prod, 'production', 'ada'], [dev, 'development', 'dan']] as const) {
+  for (const [index, env, operator] of [
+    [prod, 'production', 'ada'],
+    [dev, 'development', 'dan'],
+  ] as const) {
     await cluster.startDaemon(index);
     const init = `init --name shop --env ${env} --operator ${operator} --role web`;
     const { clusterId, passphrase } = await cluster.json<InitOutcome>(index, init.split(' '));
     ids.push(clusterId);
     for (const one of cluster.bed.hosts) one.writeFile(`/srv/${operator}`, passphrase!, 0o600);
   }
-  await makeImage(host(dev), 'demo/shop:1', { files: { '/version': 'one', '/padding': randomBytes(12 << 20) } });
+  await makeImage(host(dev), 'demo/shop:1', {
+    files: { '/version': 'one', '/padding': randomBytes(12 << 20) },
+  });
   host(dev).writeFile('/srv/logo', randomBytes(300_000));
   host(dev).writeFile('/srv/shop.yaml', shop);
   await run(dev, 'file put logo logo --change feature');
@@ -105,9 +111,12 @@ describe('a link from production to dev', { timeout: 240_000 }, () => {
 
   it('writes nothing if dev fails during the transfer', async () => {
     await host(dev).mustExec('tc qdisc add dev eth0 root tbf rate 8mbit burst 64k latency 50ms');
-    const promoting = refusedWithBothIds(prod, promote, 3);
-    await eventually(() => host(prod).mustExec('find /var/lib/trellis/blobs/parts -size +1024k | grep .'), { withinMs });
-    await cluster.signalDaemon(dev, 'KILL');
+    const promoting = refusedWithBothIds(prod, promote, 1);
+    await eventually(
+      () => host(prod).mustExec('find /var/lib/trellis/blobs/parts -size +1024k | grep .'),
+      { withinMs },
+    );
+    await cluster.daemon(dev).signal('KILL');
     await host(dev).mustExec('tc qdisc del dev eth0 root');
     await promoting;
     expect(await run(prod, 'export')).not.toContain('demo/shop');
@@ -119,7 +128,9 @@ describe('a link from production to dev', { timeout: 240_000 }, () => {
     await eventually(() => run(prod, 'promote --dry-run --set sender=x'), { withinMs });
     expect(await run(prod, promote)).toContain('resuming');
     const [sum] = (await host(dev).mustExec('sha256sum /srv/logo')).split(' ');
-    expect(await run(prod, "exec shop -- sh -c 'echo $(cat /version) $SENDER $(sha256sum /logo)'")).toContain(`one orders@example.com ${sum}`);
+    expect(
+      await run(prod, "exec shop -- sh -c 'echo $(cat /version) $SENDER $(sha256sum /logo)'"),
+    ).toContain(`one orders@example.com ${sum}`);
     expect(await run(prod, 'file ls')).not.toContain('unfinished');
   });
 
@@ -130,19 +141,27 @@ describe('a link from production to dev', { timeout: 240_000 }, () => {
     await run(prod, 'file rm unfinished --env dev --yes');
     expect(await run(dev, 'audit')).toMatch(/dan +https +file rm unfinished +ok/);
     host(prod).writeFile('/srv/script', 'echo $SENDER; exit 7\n');
-    expect(await run(prod, 'exec --env dev -i shop -- sh < script', 7)).toContain('dev@example.com');
-    for (const line of ['leave --yes', 'ssh h2']) expect(await run(prod, `--env dev ${line}`, 3)).toContain('through a link');
+    expect(await run(prod, 'exec --env dev -i shop -- sh < script', 7)).toContain(
+      'dev@example.com',
+    );
+    for (const line of ['leave --yes', 'ssh h2'])
+      expect(await run(prod, `--env dev ${line}`, 3)).toContain('through a link');
+    await run(prod, 'operator add eve --permission operator --env dev');
+    expect(await run(dev, 'operator ls')).toMatch(/eve .*development/);
     expect(await run(prod, 'whoami')).toContain('ada');
   });
 
   it('sends a fix back with its image, and does not offer it again', async () => {
     await makeImage(host(prod), 'demo/shop:2', { files: { '/version': 'two' } });
     await run(prod, 'env chain production --yes');
-    await run(prod, 'service set shop --image demo/shop:2 --yes --wait');
+    await run(prod, 'service update shop --image demo/shop:2 --yes --wait');
     await run(prod, 'env chain dev production --yes');
     await run(prod, 'change publish hotfix');
     expect(await run(prod, 'promote --from production --env dev', 3)).toContain('promote -f -');
-    await run(prod, 'change show hotfix --format yaml | trellis promote -f - --env dev --yes --wait --watch 0s');
+    await run(
+      prod,
+      'change show hotfix --format yaml | trellis promote -f - --env dev --yes --wait --watch 0s',
+    );
     expect(await version(dev)).toContain('two');
     expect(JSON.parse(await run(prod, 'promote --dry-run --json'))).toMatchObject({ changes: [] });
   });

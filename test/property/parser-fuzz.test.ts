@@ -295,8 +295,12 @@ const parsers: Readonly<Record<string, Parser>> = {
   'requests of linked clusters': {
     pieces: [...cborPieces, '\x83'],
     charsMax: requestCharsMax,
-    parse: (input) => openRequest(Buffer.from(bytesOf(input)).toString('base64')) === null ? ['invalid'] : [],
-    known: [['', '\x81', ''], ['\x83\x40\x40\x40', '', '']],
+    parse: (input) =>
+      openRequest(Buffer.from(bytesOf(input)).toString('base64')) === null ? ['invalid'] : [],
+    known: [
+      ['', '\x81', ''],
+      ['\x83\x40\x40\x40', '', ''],
+    ],
   },
   'addresses of links': {
     pieces: portPieces,

@@ -18,11 +18,14 @@ export default function Links() {
       {cluster !== undefined && (
         <section class="card">
           <p>
-            The ID of this cluster is <code>{cluster}</code>. To promote changes from another cluster, run <code>trellis link add</code>.
+            The ID of this cluster is <code>{cluster}</code>. To promote changes from another
+            cluster, run <code>trellis link add</code>.
           </p>
           {rows.length > 0 && (
             <DataTable label="Links" columns={['Name', 'Direction', 'Cluster', 'Details']}>
-              {rows.map((cells) => (<Row key={cells.join()} cells={cells} />))}
+              {rows.map((cells) => (
+                <Row key={cells.join()} cells={cells} />
+              ))}
             </DataTable>
           )}
         </section>

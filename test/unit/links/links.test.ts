@@ -52,7 +52,13 @@ function hostOf({ founding, roster, session }: TestCluster) {
     clock: systemClock,
     signal: new AbortController().signal,
     progress: () => {},
-    blobs: new BlobTransfer({ store, peers, mayRead: () => false, random: systemRandom, log: silentLog }),
+    blobs: new BlobTransfer({
+      store,
+      peers,
+      mayRead: () => false,
+      random: systemRandom,
+      log: silentLog,
+    }),
   } as unknown as OperationContext;
   const tools = {
     authority: () => signedAuthority(roster)!,
@@ -68,15 +74,18 @@ async function linked({ feed = ['v1'], certifiedBy = development } = {}) {
   const { node, blobs } = dev.context;
   const world = await startWorld(development, {
     certificate: await certificateFor(certifiedBy, 'h1'),
-    operations: serveOperations(dev.tools, { feed: () => feed, blobs: () => published }).map((one) => ({
-      ...one,
-      run: (context, params) => one.run({ ...context, node, blobs }, params),
-    })),
+    operations: serveOperations(dev.tools, { feed: () => feed, blobs: () => published }).map(
+      (one) => ({
+        ...one,
+        run: (context, params) => one.run({ ...context, node, blobs }, params),
+      }),
+    ),
   });
   onTestFinished(() => world.stop());
   prod.settings.set('/links/dev', [dev.id, `127.0.0.1:${world.port}`]);
   dev.settings.set('/linkedFrom/production', [prod.id, 'main']);
-  const pull = (changes: Partial<OperationContext> = {}) => pullFeed({ ...prod.context, ...changes }, prod.tools, 'dev');
+  const pull = (changes: Partial<OperationContext> = {}) =>
+    pullFeed({ ...prod.context, ...changes }, prod.tools, 'dev');
   const download = (root: string) => pullBlobs(prod.context, prod.tools, 'dev', [root]);
   return { prod, dev, world, published, pull, download };
 }
@@ -101,7 +110,8 @@ describe('a signed request', () => {
 
   test('is invalid after any byte has changed', () => {
     const bytes = fromBase64(signed(production, production));
-    for (const [at, byte] of bytes.entries()) expect(openRequest(base64(bytes.with(at, byte ^ 4))), `byte ${at}`).toBeNull();
+    for (const [at, byte] of bytes.entries())
+      expect(openRequest(base64(bytes.with(at, byte ^ 4))), `byte ${at}`).toBeNull();
   });
 });
 
@@ -115,7 +125,11 @@ describe('pulling changes', () => {
   test('tries the next address if one is down', async () => {
     const [{ prod, dev, world, pull }, down] = [await linked(), await linked()];
     await down.world.api.closeHttps();
-    prod.settings.set('/links/dev', [dev.id, `127.0.0.1:${down.world.port}`, `127.0.0.1:${world.port}`]);
+    prod.settings.set('/links/dev', [
+      dev.id,
+      `127.0.0.1:${down.world.port}`,
+      `127.0.0.1:${world.port}`,
+    ]);
     expect(await pull()).toEqual(['v1']);
   });
 
@@ -127,7 +141,9 @@ describe('pulling changes', () => {
 
   test('is refused for another environment, with a wrong clock, and if both sides added a link', async () => {
     const { prod, dev, pull } = await linked();
-    await expect(pull({ clock: { ...systemClock, wallMs: () => Date.now() - 660_000 } })).rejects.toThrow('clocks differ');
+    await expect(
+      pull({ clock: { ...systemClock, wallMs: () => Date.now() - 660_000 } }),
+    ).rejects.toThrow('clocks differ');
     dev.settings.set('/linkedFrom/production', [prod.id, 'other']);
     await expect(pull()).rejects.toThrow('the link is not allowed');
     dev.settings.set('/linkedFrom/production', [prod.id, 'main']);
@@ -140,7 +156,9 @@ describe('pulling changes', () => {
     const { context, tools } = (await linked()).prod;
     const endpoint = await findEndpoint(context, usableLink(context, 'dev'));
     const link = { ...endpoint.link, cluster: '1'.repeat(32) };
-    await expect(read(context, tools, { ...endpoint, link }, { kind: 'changes' })).rejects.toThrow('addressed to cluster 1111');
+    await expect(read(context, tools, { ...endpoint, link }, { kind: 'changes' })).rejects.toThrow(
+      'addressed to cluster 1111',
+    );
   });
 
   test('needs an operator, and a link that is not later in the chain', async () => {
@@ -159,7 +177,8 @@ describe('pulling changes', () => {
     const { dev, pull } = await linked();
     dev.settings.clear();
     const codes = [];
-    for (let count = 0; count < 40; count++) codes.push(await pull().catch(({ code }: { code: string }) => code));
+    for (let count = 0; count < 40; count++)
+      codes.push(await pull().catch(({ code }: { code: string }) => code));
     expect(codes).toContain('RATE_LIMITED');
     expect(dev.audited.filter(({ session }) => session !== null)).toHaveLength(20);
   });
@@ -177,7 +196,9 @@ describe('pulling blobs', () => {
     expect(prod.store.list().map(({ hash }) => hash)).toEqual([root, config.hash, layer.hash]);
     const endpoint = await findEndpoint(prod.context, usableLink(prod.context, 'dev'));
     const query = { kind: 'blob', root, hash: other.hash, offset: 0 } as const;
-    await expect(read(prod.context, prod.tools, endpoint, query)).rejects.toMatchObject({ code: 'LINK_REFUSED' });
+    await expect(read(prod.context, prod.tools, endpoint, query)).rejects.toMatchObject({
+      code: 'LINK_REFUSED',
+    });
   });
 
   test('discards a corrupt download, and resumes an intact one', async () => {
@@ -198,6 +219,11 @@ describe('pulling blobs', () => {
 });
 
 test('the address of a link is a host with an optional port', () => {
-  expect(['dev', '::1', '[::1]:443'].map(parseAddress)).toEqual(['dev:8443', '[::1]:8443', '[::1]:443']);
-  for (const text of ['', 'https://dev', 'a@dev', 'dev/x', 'dev:70000']) expect(() => parseAddress(text), text).toThrow('invalid address');
+  expect(['dev', '::1', '[::1]:443'].map(parseAddress)).toEqual([
+    'dev:8443',
+    '[::1]:8443',
+    '[::1]:443',
+  ]);
+  for (const text of ['', 'https://dev', 'a@dev', 'dev/x', 'dev:70000'])
+    expect(() => parseAddress(text), text).toThrow('invalid address');
 });

@@ -102,7 +102,9 @@ function operations(seen: { isAborted: boolean }): readonly Operation[] {
   ];
 }
 
-async function pair(callerEnv = 'prod'): Promise<{ alarms: string[]; caller: RemoteCaller; seen: { isAborted: boolean }; bus: Bus }> {
+async function pair(
+  callerEnv = 'prod',
+): Promise<{ alarms: string[]; caller: RemoteCaller; seen: { isAborted: boolean }; bus: Bus }> {
   const [a, b] = [await hosts.start(), await hosts.start()];
   await meshed([a, b]);
   const seen = { isAborted: false };
@@ -155,15 +157,21 @@ async function pair(callerEnv = 'prod'): Promise<{ alarms: string[]; caller: Rem
   return { alarms, caller, seen, bus };
 }
 
-test.each(['staging', 'unchained'])('rejects a valid call from a host in %s, and raises one alarm', async (env) => {
-  const { caller, alarms } = await pair(env);
-  const call = (group: string, command: string) => caller.call(target, { group, command, params: {} }, cluster.session, {});
-  for (const command of ['sum', 'fail'])
-    await expect(call('test', command)).rejects.toMatchObject({ code: 'WRONG_ENVIRONMENT' });
-  // Logging out reaches the bus, which has no such operation here.
-  await expect(call('operator', 'logout')).rejects.toMatchObject({ code: 'NOT_FOUND' });
-  expect(alarms).toEqual([`rejected a command of ada from host h2 in ${env}, which may not act in prod`]);
-});
+test.each(['staging', 'unchained'])(
+  'rejects a valid call from a host in %s, and raises one alarm',
+  async (env) => {
+    const { caller, alarms } = await pair(env);
+    const call = (group: string, command: string) =>
+      caller.call(target, { group, command, params: {} }, cluster.session, {});
+    for (const command of ['sum', 'fail'])
+      await expect(call('test', command)).rejects.toMatchObject({ code: 'WRONG_ENVIRONMENT' });
+    // Logging out reaches the bus, which has no such operation here.
+    await expect(call('operator', 'logout')).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    expect(alarms).toEqual([
+      `rejected a command of ada from host h2 in ${env}, which may not act in prod`,
+    ]);
+  },
+);
 
 test('accepts a call from a host in a later environment', async () => {
   const { caller, alarms } = await pair('archive');
