@@ -12,10 +12,9 @@ const pattern = [
 ] as const;
 const changesLinks = {
   ...mutation('admin'),
-  answer: typed<LinkChanged>(),
   view: ({ summary }: LinkChanged): string => summary,
 } as const;
-const internal = { ...reads, withoutEnv: true, answer: typed<unknown>() } as const;
+const internal = { ...reads, withoutEnv: true } as const;
 
 export default section('cluster', {
   'link add': command({
@@ -24,6 +23,7 @@ export default section('cluster', {
       'Run this in the later cluster, such as production, and `trellis link allow` in the other one. ' +
       'Each ADDRESS is a host of the other cluster, with port 8443 by default. Run the command again to replace the addresses.',
     ...changesLinks,
+    answer: typed<LinkChanged>(),
     positionals: [
       nameArg,
       {
@@ -53,6 +53,7 @@ export default section('cluster', {
     about:
       'The other cluster can also download the images and files of these changes. Anything else requires the passphrase of an operator of this cluster.',
     ...changesLinks,
+    answer: typed<LinkChanged>(),
     positionals: [nameArg, { name: 'ID', param: 'cluster', pattern }],
     flags: [dryRunFlag],
     examples: ['trellis link allow production 3f9c21d4b6a84e07c5f1d2e3a9b80764'],
@@ -75,6 +76,7 @@ export default section('cluster', {
     summary: 'Remove an outgoing or incoming link',
     about: 'Changes that were already promoted keep running.',
     ...changesLinks,
+    answer: typed<LinkChanged>(),
     positionals: [nameArg],
     flags: [dryRunFlag],
     examples: ['trellis link rm dev'],
@@ -105,6 +107,7 @@ export default section('cluster', {
     ...internal,
     access: 'operator',
     isSocketOnly: true,
+    answer: typed<unknown>(),
     messages: typed<unknown>(),
   }),
 });

@@ -36,6 +36,7 @@ export async function openSource(
       reason: `there is no earlier environment from which to promote to ${node.env}`,
       todo: 'run `trellis promote` on a host of the environment that should receive the changes; `trellis env ls` shows the order',
     });
+  if (isLink(node, name)) return await linkSource(context, tools, name);
   assertCanActIn(node, name);
   const source = context.at(name);
   return {
