@@ -38,7 +38,7 @@ async function refusedWithBothIds(index: number, line: string, code: number): Pr
 }
 
 const addLink = (name: string, to: number): string =>
-  `link add ${name} ${host(to).address} --cluster ${ids[to]}`;
+  `link add ${name} ${host(to).ip} --cluster ${ids[to]}`;
 const promote = 'promote --from dev --yes --set sender=orders@example.com --wait --watch 0s';
 const version = (index: number): Promise<string> => run(index, 'exec shop -- cat /version');
 
@@ -60,14 +60,13 @@ beforeAll(async () => {
   host(dev).writeFile('/srv/logo', randomBytes(300_000));
   host(dev).writeFile('/srv/shop.yaml', shop);
   await run(dev, 'file put logo logo --change feature');
-  await run(dev, 'config set sender dev@example.com');
-  await run(dev, 'apply -f shop.yaml --change feature --yes --wait --watch 0s');
+  await run(dev, 'apply -f shop.yaml --set sender=dev@example.com --change feature --yes --wait --watch 0s');
 }, 300_000);
 afterAll(() => cluster.destroy());
 
 describe('a link from production to dev', { timeout: 240_000 }, () => {
   it('is not added if another cluster responds, or under the name of an environment', async () => {
-    const wrong = `link add dev ${host(prod).address} --cluster ${ids[dev]}`;
+    const wrong = `link add dev ${host(prod).ip} --cluster ${ids[dev]}`;
     expect(await refusedWithBothIds(prod, wrong, 1)).toContain(`belongs to cluster ${ids[prod]}`);
     expect(await run(prod, addLink('production', dev), 3)).toContain('has an environment named');
     await run(prod, `${addLink('dev', dev)} --dry-run`);
@@ -109,14 +108,15 @@ describe('a link from production to dev', { timeout: 240_000 }, () => {
     expect(await run(dev, 'audit')).toMatch(/ada@production .*link read +ok/);
   });
 
-  it('writes nothing if dev fails during the transfer', async () => {
-    await host(dev).mustExec('tc qdisc add dev eth0 root tbf rate 8mbit burst 64k latency 50ms');
+  it('writes nothing if dev stops during the transfer', async () => {
+    await host(dev).mustExec('tc qdisc add dev eth0 root tbf rate 4mbit burst 64k latency 50ms');
     const promoting = refusedWithBothIds(prod, promote, 1);
     await eventually(
       () => host(prod).mustExec('find /var/lib/trellis/blobs/parts -size +1024k | grep .'),
       { withinMs },
     );
-    await cluster.daemon(dev).signal('KILL');
+    await cluster.daemon(dev).signal('TERM');
+    await cluster.daemon(dev).exited;
     await host(dev).mustExec('tc qdisc del dev eth0 root');
     await promoting;
     expect(await run(prod, 'export')).not.toContain('demo/shop');

@@ -51,6 +51,7 @@ import type { PageVault } from './vault.ts';
 import { secretsTopic } from '../../plugins/secrets/vault/status.ts';
 import { leaseFactsByOwner, leaseFactsOf } from '../../daemon/exclusive/reported-leases.ts';
 import type { AuditEntry } from '../../daemon/operations/audit/audit-line.ts';
+import { originCheck } from '../../daemon/trust/call-origin.ts';
 
 /** The state that all hosts of a simulated cluster share. */
 export interface Shared {
@@ -140,6 +141,7 @@ export class PageHost implements DaemonComponents {
     node.onChange(() => this.publish());
     new AlertWatch({ node, leases: this.leaseApi, clock, version, faults: () => [] }).start();
     serveRemoteCalls({
+      checkOrigin: originCheck(node),
       clusterId: node.clusterId,
       self: node.self.host,
       net: shared.streams.of(node.self.node),

@@ -72,12 +72,13 @@ async function linked({ feed = ['v1'], certifiedBy = development } = {}) {
   const [prod, dev] = [hostOf(production), hostOf(development)];
   const published = new Set<string>();
   const { node, blobs } = dev.context;
+  const clock = { ...systemClock, monotonicMs: () => 0 };
   const world = await startWorld(development, {
     certificate: await certificateFor(certifiedBy, 'h1'),
     operations: serveOperations(dev.tools, { feed: () => feed, blobs: () => published }).map(
       (one) => ({
         ...one,
-        run: (context, params) => one.run({ ...context, node, blobs }, params),
+        run: (context, params) => one.run({ ...context, node, blobs, clock }, params),
       }),
     ),
   });
@@ -177,7 +178,7 @@ describe('pulling changes', () => {
     const { dev, pull } = await linked();
     dev.settings.clear();
     const codes = [];
-    for (let count = 0; count < 40; count++)
+    for (let count = 0; count < 22; count++)
       codes.push(await pull().catch(({ code }: { code: string }) => code));
     expect(codes).toContain('RATE_LIMITED');
     expect(dev.audited.filter(({ session }) => session !== null)).toHaveLength(20);
