@@ -14,8 +14,9 @@ import { publishedBlobs } from '../promotion/service.ts';
 
 const loginsMax = 100;
 const loginCalls: ReadonlySet<string> = new Set(['operator/login', 'operator/enter']);
-/** The CLI starts a local program with the response to these operations, which another cluster must not control. */
 const localActions: Readonly<Record<string, string>> = {
+  'cluster/leave': 'leave a cluster',
+  // The CLI starts a local program with these responses, which another cluster must not control.
   'account/target': 'open an SSH connection',
   'image/find': 'build images',
 };

@@ -60,7 +60,10 @@ beforeAll(async () => {
   host(dev).writeFile('/srv/logo', randomBytes(300_000));
   host(dev).writeFile('/srv/shop.yaml', shop);
   await run(dev, 'file put logo logo --change feature');
-  await run(dev, 'apply -f shop.yaml --set sender=dev@example.com --change feature --yes --wait --watch 0s');
+  await run(
+    dev,
+    'apply -f shop.yaml --set sender=dev@example.com --change feature --yes --wait --watch 0s',
+  );
 }, 300_000);
 afterAll(() => cluster.destroy());
 
@@ -144,7 +147,7 @@ describe('a link from production to dev', { timeout: 240_000 }, () => {
     expect(await run(prod, 'exec --env dev -i shop -- sh < script', 7)).toContain(
       'dev@example.com',
     );
-    for (const line of ['leave --yes', 'ssh h2'])
+    for (const line of ['leave --yes', 'ssh h2', 'ui', 'lock job -- true'])
       expect(await run(prod, `--env dev ${line}`, 3)).toContain('through a link');
     await run(prod, 'operator add eve --permission operator --env dev');
     expect(await run(dev, 'operator ls')).toMatch(/eve .*development/);
