@@ -181,7 +181,7 @@ describe('a link from production to dev', { timeout: 240_000 }, () => {
     await run(dev, 'link rm production');
     for (const line of [promote, 'file ls --env dev']) await refusedWithBothIds(prod, line, 3);
     await run(prod, 'link rm dev');
-    expect(await run(prod, promote, 2)).toContain('no environment dev');
+    expect(await run(prod, promote, 2)).toContain('environment dev does not exist');
     expect(await version(prod)).toContain('two');
   });
 });
