@@ -7,6 +7,7 @@ import type { Storage } from '../../../crdt/objects.ts';
 import { awaitingRestore, isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { rememberedNumbers } from '../../../daemon/exclusive/storage-facts.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { findHost } from '../../../daemon/operations/find-host.ts';
 import {
@@ -41,7 +42,9 @@ export function newStorage(
   const path = `${projectsDir}/${name}`;
   const other = [...storage.values()].find((one) => one.path === path);
   if (other !== undefined) refuse(`storage ${other.name} uses ${path}`, 'choose another name');
-  const begin = awaitingRestore;
+  // Hosts keep the usage counter of a removed storage at this path. A lower number would activate its old files.
+  const use = Math.max(0, ...rememberedNumbers(node, 'uses').values()) + 1;
+  const begin = { ...awaitingRestore, use };
   return {
     name,
     source: commandSource,
