@@ -9,15 +9,23 @@ const required = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'];
 const allowed = [...required, 'AWS_SESSION_TOKEN', 'AWS_DEFAULT_REGION'];
 
 export function parsePassword(text: string): Parsed {
+  // restic trims a password file, so the same file would not open the repository after a disaster.
+  if (text !== text.trim()) return { fault: 'it must not start or end with whitespace' };
   return /^[^\0\n\uFFFD]+$/.test(text)
     ? { env: { RESTIC_PASSWORD: text } }
     : { fault: 'it must be one line of text' };
 }
 
+function isUnencryptedKey(text: string): boolean {
+  const [, type, body = ''] = /^-----BEGIN ([A-Z ]*)PRIVATE KEY-----(.*)/s.exec(text.trim()) ?? [];
+  if (type === 'OPENSSH ') return !Buffer.from(body, 'base64').subarray(0, 64).includes('bcrypt');
+  return type !== undefined && !text.includes('ENCRYPTED');
+}
+
 export function parseCredentials(kind: Location['kind'], text: string): Parsed {
   if (kind === 'directory') return { env: {} };
   if (kind === 'sftp')
-    return /^-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(text.trim())
+    return isUnencryptedKey(text)
       ? { env: {} }
       : { fault: 'it must be an SSH private key without a passphrase' };
   const env: Record<string, string> = {};
@@ -26,7 +34,7 @@ export function parseCredentials(kind: Location['kind'], text: string): Parsed {
     const [, name = '', value = ''] = /^(?:export +)?(\w+)=([^\0]*)$/.exec(line.trim()) ?? [];
     if (!allowed.includes(name))
       return { fault: `line ${index + 1} must be KEY=value for one of ${allowed.join(', ')}` };
-    env[name] = value.replace(/^(["'])(.*)\1$/, '$2');
+    env[name] = /^(["'])(.*?)\1(?:\s+#.*)?$/.exec(value)?.[2] ?? value.split(/\s#/)[0]!.trim();
   }
   const missing = required.find((name) => (env[name] ?? '') === '');
   return missing === undefined ? { env } : { fault: `it must set ${missing}` };

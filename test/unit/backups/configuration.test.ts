@@ -1,5 +1,8 @@
 /** Tests repositories and the `backup` field: validation, privileges, plans, and which hosts get the secrets. */
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { mustRun } from '../../../bootstrap/local-cluster/run-command.ts';
 import { parseCredentials } from '../../../plugins/backups/credentials.ts';
 import { parseLocation } from '../../../plugins/backups/schema/location.ts';
 import { secretsFor } from '../../../plugins/secrets/vault/needs.ts';
@@ -111,5 +114,53 @@ test.each(['', 'AWS_ACCESS_KEY_ID=id', 'AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_
   'S3 credentials need both keys, so that restic looks nowhere else: %j',
   (text) => {
     expect(parseCredentials('s3', text)).toEqual({ fault: expect.stringContaining('must set') });
+  },
+);
+
+test.each([
+  ['a/b+c # production', 'a/b+c'],
+  ['"a #b" # the "new" key', 'a #b'],
+  ["'a$b'\r\n", 'a$b'],
+  ['a#b=', 'a#b='],
+])('the S3 key %j is read as %j', (written, value) => {
+  const text = `AWS_ACCESS_KEY_ID=id\r\nexport AWS_SECRET_ACCESS_KEY=${written}`;
+  expect(parseCredentials('s3', text)).toEqual({
+    env: { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: value },
+  });
+});
+
+test.each(['password ', '\tpassword', 'password\u00A0'])(
+  'the password %j is refused, because restic reads it differently from a file',
+  async (secretValue) => {
+    await expect(world.call('secret/put', { name: 'pw', secretValue })).rejects.toMatchObject(
+      refusal('must not start or end with whitespace'),
+    );
+  },
+);
+
+test.each(['RFC4716', 'PEM', 'PKCS8'])(
+  'an SSH key in %s format must have no passphrase',
+  async (format) => {
+    const dir = mkdtempSync(`${tmpdir()}/trellis-key-`);
+    onTestFinished(() => rmSync(dir, { recursive: true }));
+    const parse = async (passphrase: string) => {
+      const file = `${dir}/key${passphrase}`;
+      await mustRun('ssh-keygen', [
+        '-q',
+        '-t',
+        'ecdsa',
+        '-m',
+        format,
+        '-N',
+        passphrase,
+        '-f',
+        file,
+      ]);
+      return parseCredentials('sftp', readFileSync(file, 'utf8').replaceAll('\n', '\r\n'));
+    };
+    expect(await parse('')).toEqual({ env: {} });
+    expect(await parse('passphrase')).toEqual({
+      fault: expect.stringContaining('without a passphrase'),
+    });
   },
 );
