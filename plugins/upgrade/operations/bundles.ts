@@ -50,7 +50,10 @@ async function readBundle(file: string): Promise<Bundle> {
   if (!info.isFile() || info.size > bundleBytesMax)
     throw invalid(`a bundle is a regular file of at most ${inMiB(bundleBytesMax)}`);
   const sum = await readText(`${file}.sha256`);
-  if (sum !== null && !sum.startsWith((await archiveAt(file)).sha256))
+  if (
+    sum !== null &&
+    /\b[0-9a-f]{64}\b/.exec(sum.toLowerCase())?.[0] !== (await archiveAt(file)).sha256
+  )
     throw invalid(`it does not match the checksum in ${file}.sha256`);
   const limits = { timeoutMs: 120_000, charsMax: 64 << 10 };
   const { stdout, code } = await launch('tar', ['-xzOf', file, 'trellis/bundle.json'], limits);

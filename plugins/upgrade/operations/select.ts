@@ -25,7 +25,11 @@ function obstacle({ host, fact }: Member): string | null {
   return fact.isService ? null : `its daemon is not a systemd service; ${byHand}`;
 }
 
-export function chooseUpgrade(member: Member, builds: ReadonlyMap<string, BuildId>): Choice {
+export function chooseUpgrade(
+  member: Member,
+  builds: ReadonlyMap<string, BuildId>,
+  { mayDowngrade }: { readonly mayDowngrade: boolean },
+): Choice {
   const { fact } = member;
   const build = builds.get(fact?.arch ?? '');
   if (fact !== null && build !== undefined) {
@@ -34,6 +38,11 @@ export function chooseUpgrade(member: Member, builds: ReadonlyMap<string, BuildI
         ? fact.content === build.content && fact.isGuardCurrent && !isSwitching(fact.step)
         : fact.version === build.version && fact.guard === build.version;
     if (isCurrent) return null;
+    if (!mayDowngrade && isDowngrade(fact, build))
+      return (
+        obstacle(member) ??
+        `it runs the newer release ${fact.version}; run this command there, or name a bundle with --to`
+      );
   }
   return obstacle(member) ?? build ?? `there is no bundle for ${fact?.arch}; add one with --to`;
 }
@@ -61,9 +70,10 @@ export function chooseRevert(member: Member, latest: Upgrade): Choice {
 export function describeSwitch({ host, fact }: Member, build: BuildId): string {
   if (fact === null || fact.content === build.content)
     return `${host.name}: complete the switch to ${formatBuild(build)}`;
-  const release = (version: string): string => version.replace(/\+.*/, '');
-  const order = release(build.version).localeCompare(release(fact.version), 'en', {
-    numeric: true,
-  });
-  return `${host.name}: ${formatBuild(fact)} -> ${formatBuild(build)}${order < 0 ? ', a downgrade' : ''}`;
+  return `${host.name}: ${formatBuild(fact)} -> ${formatBuild(build)}${isDowngrade(fact, build) ? ', a downgrade' : ''}`;
+}
+
+function isDowngrade(from: Pick<BuildId, 'version'>, to: BuildId): boolean {
+  const release = (version: string): string => version.replace(/[-+].*/, '');
+  return release(to.version).localeCompare(release(from.version), 'en', { numeric: true }) < 0;
 }

@@ -43,7 +43,7 @@ export function upgradeOperations(tools: HostTools): readonly Operation[] {
         return await request(context, members, {
           ...given,
           isRollback: false,
-          choose: (member) => chooseUpgrade(member, builds),
+          choose: (member) => chooseUpgrade(member, builds, { mayDowngrade: given.to.length > 0 }),
           store: async (build) => {
             const bundle = [...bundles.values()].find((one) => one.build === build)!;
             context.progress(`storing the bundle for ${bundle.arch}`);

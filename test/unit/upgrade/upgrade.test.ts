@@ -1,15 +1,24 @@
 /** Tests the `upgrade` commands and the order of turns on a simulated cluster. The tests share it and run in order. */
-import { mkdtempSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { hash } from 'node:crypto';
+import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { pluginChecks } from '../../../daemon/health/checks.ts';
 import type { UpgradeAnswer, UpgradeStatus } from '../../../plugins/upgrade/answers.ts';
+import { chooseUpgrade } from '../../../plugins/upgrade/operations/select.ts';
 import { latestUpgrade, parseRequest } from '../../../plugins/upgrade/request.ts';
 import { approvedPointer } from '../../../plugins/upgrade/schema.ts';
-import { turnBlocker } from '../../../plugins/upgrade/status.ts';
+import { membersInOrder, turnBlocker } from '../../../plugins/upgrade/status.ts';
 import { ben, turnOn, twoOperatorWorld } from '../../page/approving.ts';
 import type { PageWorld } from '../../page/world.ts';
-import { current, next, publishBuild, publishStep, writeBundle } from './simulated-hosts.ts';
+import {
+  current,
+  next,
+  previous,
+  publishBuild,
+  publishStep,
+  writeBundle,
+} from './simulated-hosts.ts';
 
 const dir = mkdtempSync(`${tmpdir()}/trellis-upgrade-`);
 const bundle = writeBundle(dir, 'next.tar.gz', next);
@@ -69,6 +78,31 @@ describe('the plan of an upgrade', () => {
     spread();
     const { plan } = await preview({ to: [writeBundle(dir, 'same', current)], observeMs: 0 });
     expect(plan).toEqual([`h2: complete the switch to ${current.version} (cccccccc)`]);
+  });
+
+  test('downgrades a host only to a bundle that was named', async () => {
+    const member = membersInOrder(world.host(0).node, null)[0]!;
+    const choose = (build: typeof next, from = member) =>
+      chooseUpgrade(from, new Map([['x64', build]]), { mayDowngrade: false });
+    expect(choose(previous)).toContain('it runs the newer release');
+    expect(choose(next)).toBe(next);
+    const candidate = { ...member, fact: { ...member.fact!, version: `${next.version}-rc.1` } };
+    expect(choose(next, candidate)).toBe(next);
+    const { plan } = await preview({ to: [writeBundle(dir, 'older', previous)], observeMs: 0 });
+    expect(plan).toEqual(all.map(() => expect.stringContaining('a downgrade')));
+  });
+
+  test('accepts checksum files from Linux, BSD and Windows', async () => {
+    const file = writeBundle(dir, 'summed', next);
+    const sum = hash('sha256', readFileSync(file));
+    for (const text of [
+      `${sum}  summed\n`,
+      `SHA256 (summed) = ${sum}\n`,
+      `\uFEFF${sum.toUpperCase()}\r\n`,
+    ]) {
+      writeFileSync(`${file}.sha256`, text);
+      expect((await preview({ to: [file], observeMs: 0 })).plan).toHaveLength(3);
+    }
   });
 
   test('is refused for a file that is not a bundle, and for an operator', async () => {
