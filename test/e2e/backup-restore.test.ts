@@ -169,6 +169,21 @@ describe.each(['snapshots', 'rsync'])('a project that is replicated with %s', (n
       await cluster.json(0, ['down', copy, '--yes']);
     },
   );
+
+  test(
+    'is restored under the name of a removed project, whose files are kept',
+    { timeout },
+    async () => {
+      const copy = `${name}-copy`;
+      await inside(0, dataOf(copy), 'rm -r files; echo left >note');
+      const answer = await restore(0, name, '--as', copy);
+      await untilReplicated(copy);
+      expect(await inside(0, dataOf(copy), describeFiles)).toBe(files);
+      await undo(answer);
+      expect(host(0).readFile(`${dataOf(copy)}/note`)).toBe('left\n');
+      await cluster.json(0, ['storage', 'rm', copy, '--yes']);
+    },
+  );
 });
 
 describe('storage without replicas or a lease', () => {
