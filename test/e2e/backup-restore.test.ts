@@ -83,7 +83,7 @@ beforeAll(async () => {
   await targets.connect(cluster.bed);
   await cluster.login(1);
   await makeImage(host(0), 'notes:1', {});
-  host(0).writeFile('/root/key', targets.sftp.privateKey);
+  host(0).writeFile('/root/key', targets.sftp.privateKey.replaceAll('\n', '\r\n  '));
   await host(0).mustExec(
     `set -e; echo long-password | trellis secret put password; trellis secret put key /root/key
     trellis repository add offsite ${targets.sftp.url}/all --password-secret password --credentials-secret key`,

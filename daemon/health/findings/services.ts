@@ -292,7 +292,7 @@ export function awaitedDataFindings(seen: Situation, causes: Causes): Draft[] {
         ...alertRefs(alerts),
       ],
       text: line(
-        'has no data yet, because the cluster was restored from a backup',
+        'has no data yet, because its backup has not been restored',
         statement(services, 'is waiting', 'are waiting'),
       ),
       todo: `run \`trellis backup restore ${storage}\`; or start with the files on a host, or with none: \`trellis storage init ${storage} --on HOST\``,

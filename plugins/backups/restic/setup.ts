@@ -122,7 +122,16 @@ async function sshArgs(
     'ServerAliveInterval 30',
   ];
   if (hostKey !== undefined) await writeFile(knownHosts, `* ${hostKey}\n`);
-  await writeFile(join(dir, 'key'), `${key.trim().replaceAll('\r', '')}\n`, { mode: 0o600 });
+  // ssh rejects a key that is indented or has Windows line endings.
+  await writeFile(
+    join(dir, 'key'),
+    `${key
+      .trim()
+      .split('\n')
+      .map((line) => line.trim())
+      .join('\n')}\n`,
+    { mode: 0o600 },
+  );
   await writeFile(join(dir, 'config'), `${config.join('\n')}\n`);
   const files = `-F '${join(dir, 'config')}' -E '${join(dir, sshLog)}'`;
   return ['-o', `sftp.command=ssh ${files} repository -s sftp`];
