@@ -11,6 +11,7 @@ import { changeOperations, mayView } from './operations/changes.ts';
 import { differences } from './operations/differences.ts';
 import { promote } from './operations/promote.ts';
 import { revert } from './operations/revert.ts';
+import { assertExists } from '../../daemon/operations/environments/access.ts';
 
 /** The images and files of this many of the newest changes are kept even if the last environment has them. */
 const keptChanges = 10;
@@ -23,12 +24,7 @@ export default definePlugin({
     handle(commands['env diff'], (context, { first, second }) => {
       const node = nodeOf(context);
       for (const name of [first, second]) {
-        if (!node.environments().includes(name))
-          throw new ClusterError('NOT_FOUND', {
-            kind: 'environment',
-            name,
-            list: 'trellis env ls',
-          });
+        assertExists(node, name);
         if (!mayView(context, name))
           throw new ClusterError('FORBIDDEN', {
             operator: context.caller.session?.operator ?? '(none)',

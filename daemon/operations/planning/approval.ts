@@ -14,7 +14,7 @@ import type { PlanInputs } from '../../../crdt/plan.ts';
 import { systemCrypto } from '../../crypto.ts';
 import { ClusterError } from '../../errors.ts';
 import { bypassKind } from '../../health/alerts/access-problems.ts';
-import type { Approvals, ChangeBy, EditReceipt, NodeApi } from '../../node-api.ts';
+import type { Approvals, ChangeBy, EditReceipt, NodeApi, PastChange } from '../../node-api.ts';
 import type { PendingApproval } from '../edit-answers.ts';
 import { editDocument } from '../edit-document.ts';
 import { isoOf } from '../format-time.ts';
@@ -83,12 +83,14 @@ function changesIn(
     if (group === 'images' || group === 'exposed') return images.has(name);
     return group === 'numbers' || group === 'addresses' || field.pointer === approvalPointer;
   };
+  // The record of a promotion is withdrawn together with its fields.
+  const isRecord = ({ pointer }: Field): boolean => pointer.startsWith('/changes/');
+  const pendingIn = (all: readonly PastChange[]): readonly PastChange[] =>
+    all.some(isPlanned) ? all.filter((field) => isPlanned(field) || isRecord(field)) : [];
   const deployed = new Map<string, ChangeBy['before']>();
   return edits.flatMap((edit) =>
-    node.past
-      .changes(edit)
-      .filter(isPlanned)
-      .flatMap(({ object, pointer, value, before: was = null, now: [winner] }) => {
+    pendingIn(node.past.changes(edit)).flatMap(
+      ({ object, pointer, value, before: was = null, now: [winner] }) => {
         const key = `${object}${pointer}`;
         if (!deployed.has(key)) deployed.set(key, was);
         const before = deployed.get(key) ?? null;
@@ -96,7 +98,8 @@ function changesIn(
         const { doc, session, atWallMs } = edit;
         const operator = node.past.operatorOf(edit);
         return [{ doc, object, pointer, now: value, before, session, atWallMs, operator }];
-      }),
+      },
+    ),
   );
 }
 

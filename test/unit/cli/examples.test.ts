@@ -65,13 +65,17 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   [/^lease force-active db$/, 'CONFIRMATION_NEEDED'],
   // These examples name a code, a key or an object that this cluster does not have.
   [/^(join|operator recover|cert put|operator add .* staging|env set level)/, 'INVALID'],
+  // The cluster has one environment. ../promotion/ runs these commands in a chain.
+  [/^(promote --from|env diff)/, 2],
+  [/^promote/, 'CONFLICT'],
+  [/^change (\w+ 1\.3|rm)/, 'NOT_FOUND'],
   [/^operator enter/, 'OPERATOR_CODE_REFUSED'],
   [/^login --operator/, 'LOGIN_REFUSED'],
   [
     /^(conflicts pick|volume rm|image rm demo|cert (renew|rm)|alert ack daemon|map --lane|service rm)/,
     'NOT_FOUND',
   ],
-  [/^(storage (init|restore|discard)|operator (revert ann|rm ben --yes))/, 'NOT_FOUND'],
+  [/^(storage (init|restore|discard|rm)|operator (revert ann|rm ben --yes))/, 'NOT_FOUND'],
 ];
 
 /** Commands that run before an example, to create what it refers to. */

@@ -84,7 +84,9 @@ test('`direct` limits edits, but not scaling, drafts or promotions', async () =>
   await chain.apply('prod', withShop({ count: { perRole: 2 } }), {}, ben);
   await chain.apply('prod', tagged(2));
   await chain.call('env/set', { key: 'direct', value: 'no' });
-  expect((await cli(chain, 'service rm shop --yes')).error).toContain('no direct edits');
+  expect((await cli(chain, 'service update shop --image demo/shop:3 --yes')).error).toContain(
+    'no direct edits',
+  );
   await chain.apply('prod', tagged(3), { draft: 'fix' }, ben);
   await chain.promote({ what: ['fix'] }, ben);
   expect(chain.view().services.get('shop')?.image).toBe('demo/shop:3');
