@@ -14,12 +14,17 @@ export default function Links() {
   ];
   return (
     <>
-      <PageHead title="Links" of={links} />
+      <PageHead title="Links" of={links}>
+        {cluster !== undefined && (
+          <span class="muted">
+            Cluster ID <code>{cluster}</code>
+          </span>
+        )}
+      </PageHead>
       {cluster !== undefined && (
         <section class="card">
           <p>
-            The ID of this cluster is <code>{cluster}</code>. To promote changes from another
-            cluster, run <code>trellis link add</code>.
+            To promote changes from another cluster, run <code>trellis link add</code>.
           </p>
           {rows.length > 0 && (
             <DataTable label="Links" columns={['Name', 'Direction', 'Cluster', 'Details']}>

@@ -45,7 +45,7 @@ volumes: { data: {} }
 
 /** These need a part that the simulated hosts lack: processes, the lease guard, or a plugin. Only end-to-end tests can run them. */
 const needRealHost =
-  /^(daemon|dev|lock|ssh|prepare-image|host reid|backup|repository (add|init|rm)|lb (config|adopt)|firewall (show|keep)|storage (snapshot|rollback|convert) shop)\b/;
+  /^(daemon|dev|lock|link add|ssh|prepare-image|host reid|backup|repository (add|init|rm)|lb (config|adopt)|firewall (show|keep)|storage (snapshot|rollback|convert) shop)\b/;
 
 /** Examples that do not exit with 0 here, with their expected exit code or error code. The first match applies. */
 const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
@@ -83,6 +83,7 @@ const preparations: readonly (readonly [RegExp, string])[] = [
   [/^role add --all-but/, 'role create lb'],
   [/^firewall allow .*gateway/, 'role create gateway'],
   [/^(exec db|lease release db)/, 'lease switch db --to h2 --yes'],
+  [/^link rm/, `link allow dev ${'1'.repeat(32)}`],
   [/^secret renew/, 'apply -f secrets.yaml'],
   [/^secret rollback/, 'secret put db-password key.pem'],
   [/^secret rm/, 'secret put old-token key.pem'],
