@@ -3,8 +3,12 @@ import type { HostView } from '../../crdt/model.ts';
 import type { PluginKey } from '../api.ts';
 import type { Entry } from './vault/entry.ts';
 import type { Readers } from './vault/readers.ts';
-
-export { vaultHosts } from './vault/needs.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { LeaseApi } from '../../daemon/exclusive/api.ts';
+import { isHome } from '../../daemon/operations/environments/access.ts';
+import { reportedVoters } from '../../daemon/exclusive/reported-leases.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import { compareText } from '../../crdt/codec.ts';
 
 export interface VaultValue extends Entry {
   readonly isVolatile: boolean;
@@ -27,4 +31,25 @@ export const vaultKey: PluginKey<Vault> = 'secret-store';
 
 export function loadAge(): Promise<typeof import('./vault/age.ts')> {
   return import('./vault/age.ts');
+}
+
+const vaultHostsMin = 3;
+
+/**
+ * Returns the hosts that keep every value: the voters, topped up to three hosts. Returns null if the environment has
+ * voters but this host's guard has not said which.
+ */
+export function vaultHosts(
+  node: NodeApi,
+  leases: Pick<LeaseApi, 'status' | 'facts'> | null,
+): readonly HostView[] | null {
+  const voters = isHome(node) ? leases?.status()?.chosen?.config.voters : reportedVoters(node);
+  if (voters === undefined && leases?.facts().some(({ fact }) => fact.chosen !== null)) return null;
+  const members = envMembers(node);
+  const willing = members.filter(({ meta }) => meta['voter'] !== 'never');
+  const isVoter = ({ id }: HostView): boolean => voters?.includes(id) === true;
+  const ranked = (willing.length > 0 ? willing : members).toSorted(
+    (a, b) => Number(isVoter(b)) - Number(isVoter(a)) || compareText(a.id, b.id),
+  );
+  return ranked.slice(0, Math.max(vaultHostsMin, ranked.filter(isVoter).length));
 }

@@ -29,8 +29,8 @@ afterAll(async () => {
 });
 
 async function switchTo(page: Page, name: string): Promise<void> {
-  await page.getByRole('button', { name: 'Switch environment' }).click();
-  await page.getByRole('menuitem', { name, exact: true }).click();
+  await page.getByLabel('Switch environment').click();
+  await page.getByRole('button', { name, exact: true }).click();
 }
 
 test('after switching, the live data, plugin pages and actions are those of staging', async () => {
@@ -46,6 +46,7 @@ test('after switching, the live data, plugin pages and actions are those of stag
   await page.getByText('staging-token').first().waitFor();
   expect(await page.getByText('prod-token').count()).toBe(0);
   await go('services/site');
+  await page.getByLabel('More actions for site').click();
   await page.getByRole('button', { name: /^Stop/ }).click();
   const dialog = page.getByRole('dialog', { name: /\(staging\)/ });
   await dialog.getByRole('button', { name: /^Stop/, disabled: false }).click();

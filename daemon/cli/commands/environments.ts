@@ -29,10 +29,7 @@ export const environmentCommands = section('leases', {
       { name: 'empty', kind: 'boolean', summary: 'Do not copy any definitions' },
       dryRunFlag,
     ],
-    examples: [
-      'trellis env create staging --before production',
-      'trellis env create production --after default',
-    ],
+    examples: ['trellis env create staging --before prod', 'trellis env create qa --after staging'],
     answer: typed<EnvCreated>(),
     view: (data) =>
       [
@@ -52,7 +49,7 @@ export const environmentCommands = section('leases', {
       { ...nameArg, param: 'names', complete: 'env', isMany: true, countMin: 1, countMax: 64 },
     ],
     flags: [dryRunFlag],
-    examples: ['trellis env chain dev staging production'],
+    examples: ['trellis env chain qa staging prod'],
     answer: typed<ChainAnswer>(),
     view: chainLine,
   }),
@@ -63,7 +60,7 @@ export const environmentCommands = section('leases', {
     ...rules,
     positionals: [{ ...nameArg, complete: 'env' }],
     flags: [dryRunFlag],
-    examples: ['trellis env rm staging'],
+    examples: ['trellis env rm qa', 'trellis env rm staging --json'],
     answer: typed<ChainAnswer>(),
     view: (data) => `removed the environment\n${chainLine(data)}`,
   }),

@@ -6,7 +6,9 @@ import { statusLabel } from '../parts/tone.ts';
 import { route, at } from '../route.ts';
 import { HostPage } from './host-page.tsx';
 import { byHealth, HostTable } from './host-table.tsx';
-import { InviteHost } from './invite-host.tsx';
+import { lazy } from '../parts/lazy.tsx';
+
+const InviteHost = lazy(() => import('./invite-host.tsx'));
 
 export function Hosts() {
   const [, name] = route.value.path;

@@ -34,7 +34,7 @@ interface Invitation {
 
 const pollIntervalMs = 1_500;
 
-export function InviteHost() {
+export default function InviteHost() {
   const made = useSignal<Invitation | null>(null);
   return (
     <>

@@ -12,8 +12,9 @@ import { findHost } from '../../../daemon/operations/find-host.ts';
 import { envDoc, nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { secretsFor, vaultHosts } from '../vault/needs.ts';
+import { secretsFor } from '../vault/needs.ts';
 import { hostStatuses, hasOnlyCopy } from '../vault/status.ts';
+import { vaultHosts } from '../service.ts';
 
 function withValues(node: NodeApi): readonly Secret[] {
   const all = [...node.envView().secrets.values()].filter(({ version }) => version !== undefined);

@@ -11,10 +11,10 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { withheldReason } from '../../reboots/service.ts';
 import { createEntry, inBatches, lettersAndDigits, type Entry } from '../vault/entry.ts';
-import { vaultHosts } from '../vault/needs.ts';
 import { hostStatuses, isOnline, unknownVault, vaultState } from '../vault/status.ts';
 import type { SecretChange } from './answers.ts';
 import { versionPuts } from '../../../daemon/operations/desired/file-edits.ts';
+import { vaultHosts } from '../service.ts';
 
 const requestBytesMax = 512 << 10;
 

@@ -1,37 +1,11 @@
-/** Decides which hosts keep the vault, and which values each host needs and may receive. */
-import { compareText } from '../../../crdt/codec.ts';
+/** Decides which values each host needs and may receive. */
 import { refTo, versionPattern, type SecretRef } from '../../../crdt/files/secrets.ts';
 import type { HostId } from '../../../crdt/ids.ts';
-import type { EnvView, HostView } from '../../../crdt/model.ts';
-import type { LeaseApi } from '../../../daemon/exclusive/api.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { EnvView } from '../../../crdt/model.ts';
 import type { CommittedPlan, NodeApi } from '../../../daemon/node-api.ts';
 import { secretsByRole, secretsOfHost } from '../../../daemon/plan/files/host-secrets.ts';
 import { entryIdOf } from './entry.ts';
 import { credentialsOfHost } from '../credentials.ts';
-import { isHome } from '../../../daemon/operations/environments/access.ts';
-import { reportedVoters } from '../../../daemon/exclusive/reported-leases.ts';
-
-const vaultHostsMin = 3;
-
-/**
- * Returns the hosts that keep every value: the voters, topped up to three hosts. Returns null if the environment has
- * voters but this host's guard has not said which.
- */
-export function vaultHosts(
-  node: NodeApi,
-  leases: Pick<LeaseApi, 'status' | 'facts'> | null,
-): readonly HostView[] | null {
-  const voters = isHome(node) ? leases?.status()?.chosen?.config.voters : reportedVoters(node);
-  if (voters === undefined && leases?.facts().some(({ fact }) => fact.chosen !== null)) return null;
-  const members = envMembers(node);
-  const willing = members.filter(({ meta }) => meta['voter'] !== 'never');
-  const isVoter = ({ id }: HostView): boolean => voters?.includes(id) === true;
-  const ranked = (willing.length > 0 ? willing : members).toSorted(
-    (a, b) => Number(isVoter(b)) - Number(isVoter(a)) || compareText(a.id, b.id),
-  );
-  return ranked.slice(0, Math.max(vaultHostsMin, ranked.filter(isVoter).length));
-}
 
 /** Lists the secrets that the committed plan gives to a host, including those that have no value yet. */
 export function secretsFor(node: NodeApi, host: HostId): readonly SecretRef[] {

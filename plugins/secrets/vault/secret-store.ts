@@ -13,13 +13,13 @@ import type { HostContext } from '../../../daemon/plugin.ts';
 import type { Timer } from '../../../daemon/ports.ts';
 import type { PluginKey } from '../../api.ts';
 import { bootsKey } from '../../reboots/service.ts';
-import { vaultKey, type Vault } from '../service.ts';
+import { vaultKey, type Vault, vaultHosts } from '../service.ts';
 import { BootCopies } from './boot-copies.ts';
 import { entryForHost, isAuthentic, versionOf, type Entry } from './entry.ts';
 import { Exchange, idsMax } from './exchange.ts';
 import { exportValues } from './export-values.ts';
 import { Memory } from './memory.ts';
-import { entriesFor, vaultHosts, versionsInUse } from './needs.ts';
+import { entriesFor, versionsInUse } from './needs.ts';
 import { readersOf, type Readers } from './readers.ts';
 import { HostSecretSource } from './source.ts';
 import {

@@ -21,6 +21,8 @@ export function fakeClient(
     asked,
     opened,
     call: async (call, params, hooks = {}) => {
+      // Every confirmation prompt asks this, to name the environment.
+      if (call === 'cluster/info' && answers[call] === undefined) return {};
       asked.push({ call, params });
       const answer = answers[call];
       if (answer === undefined)

@@ -571,3 +571,28 @@ test('completion fetches names from the daemon, and prints nothing if it is unre
   const silent = await cli(['__complete', 'host', 'show', ''], {});
   expect([silent.exit, silent.stdout, silent.stderr]).toEqual([0, '', '']);
 });
+
+test.each([
+  [['prod'], [], 'Continue? [y/N] '],
+  [['prod', 'staging'], [], 'Continue in prod? [y/N] '],
+  [['prod', 'staging'], ['--env', 'staging'], 'Continue in staging? [y/N] '],
+])(
+  'with environments %j and flags %j, a confirmation asks %j',
+  async (environments, flags, question) => {
+    const questions: string[] = [];
+    const ask = async (text: string): Promise<string> => {
+      questions.push(text);
+      return 'n';
+    };
+    const client = fakeClient({
+      'cluster/info': () => ({ env: 'prod', environments }),
+      'host/remove': () => ({ plan: ['remove host h3'] }),
+    });
+    await runCli(
+      ['host', 'remove', 'h3', ...flags],
+      { ...fakeTerminal({}), isInTty: true, ask },
+      () => client,
+    );
+    expect(questions).toEqual([question]);
+  },
+);

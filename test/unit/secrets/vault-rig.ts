@@ -140,6 +140,7 @@ export class VaultRig {
     const self = this.host(name);
     return {
       env: 'prod',
+      homeEnv: 'prod',
       self: { host: name, node: self.node },
       hosts: () => this.hosts,
       envView: () => this.#view,
