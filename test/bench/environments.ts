@@ -15,7 +15,12 @@ export const environmentFamily: BenchGroup = {
   ids: ['rss-second-env'],
   run: async (context) => {
     context.say('three hosts, and then a fourth in a second environment');
-    const cluster = await BundleCluster.make(context, { hosts: 4, engines: false, roles: ['web'] });
+    const cluster = await BundleCluster.make(context, {
+      hosts: 4,
+      engines: false,
+      ownBundles: false,
+      roles: ['web'],
+    });
     const idleMemory = async (): Promise<number[]> => {
       await measureFor(context.pick(90_000, 30_000));
       const uses = [0, 1, 2].map((index) =>
