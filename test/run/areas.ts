@@ -88,7 +88,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'plugins/links': ['links'],
   'plugins/backups': backups,
   'plugins/cluster-backup': ['cluster-backup', 'disaster'],
-  'plugins/promotion': ['promotion'],
+  'plugins/promotion': ['promotion', 'environments', 'links'],
   'plugins/upgrade': upgrades,
   'plugins/clones': ['clones'],
   'plugins/reboots': ['reboot-alerts', 'reboot', 'secrets', 'secrets-systemd', ...journeys],
