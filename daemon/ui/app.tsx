@@ -16,7 +16,6 @@ import { route, at } from './route.ts';
 import { Changes } from './views/changes.tsx';
 import { Hosts } from './views/hosts.tsx';
 import { Kiosk } from './views/kiosk.tsx';
-import { Leases } from './views/leases.tsx';
 import { Me } from './views/me.tsx';
 import { Overview } from './views/overview.tsx';
 import { Services } from './views/services.tsx';
@@ -30,7 +29,7 @@ const views: Readonly<Record<string, ComponentType>> = {
   changes: Changes,
   activity: lazy(() => import('./views/activity.tsx')),
   hosts: Hosts,
-  leases: Leases,
+  leases: lazy(() => import('./views/leases.tsx')),
   map: lazy(() => import('./views/map.tsx')),
   me: Me,
   projects: lazy(() => import('./views/project-edit.tsx')),

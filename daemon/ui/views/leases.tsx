@@ -36,7 +36,7 @@ const termsShown = 12;
  */
 const noHolder = 'no host holds it';
 
-export function Leases() {
+export default function Leases() {
   const known = store.leases
     .all()
     .filter(({ services, holder }) => services.length > 0 || holder !== null);
