@@ -174,9 +174,9 @@ export default section('desired state', {
     view: publishReport,
   }),
   'change revert': command({
-    summary: 'Undo a change in one environment',
+    summary: 'Undo changes in one environment',
     ...changes,
-    positionals: [nameArg],
+    positionals: [{ ...nameArg, param: 'names', isMany: true, countMin: 1, countMax: 200 }],
     flags: mergeFlags,
     examples: ['trellis change revert 1.3 --wait'],
     answer: typed<PromoteAnswer>(),

@@ -24,7 +24,7 @@ export function formatValueState({
   state,
   default: value,
 }: PromoteAnswer['values'][number]): string {
-  return `${name}: ${state}${value === undefined ? '' : ` ${formatValue(value)}`}`;
+  return `${name}: ${state === 'set' ? 'has a value' : state}${value === undefined ? '' : ` ${formatValue(value)}`}`;
 }
 
 /** Returns the possible answers to a question, or none if the answer is free text. */

@@ -139,8 +139,8 @@ test('promoting separately equals promoting together, and reverting undoes each 
     await chain.promote();
     expect(travelingIn(chain, 'prod')).toEqual(travelingIn(chain, 'uat'));
     for (const [name, before] of history) {
-      await chain.call('change/revert', { name });
-      expect(travelingIn(chain, 'prod')).toEqual(before);
+      await chain.call('change/revert', { names: [name], env: 'uat' });
+      expect(travelingIn(chain, 'uat')).toEqual(before);
     }
   }),
 );

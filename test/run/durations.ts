@@ -80,6 +80,8 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   releases: 420,
   systemd: 420,
   jobs: 380,
+  'debian-package': 500,
+  'backups-one-host': 60,
   promotion: 200,
   secrets: 240,
   'reboot-alerts': 150,
@@ -160,7 +162,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
  * deadlines.
  */
 const heavyJobs =
-  /^test\/(unit|sim|property|e2e\/(real-databases|compose-projects|compose|systemd|rollout|sites|power-cut\.guest|gate-v2\.guest)\.test\.ts)$/;
+  /^test\/(unit|sim|property|e2e\/(debian-package|real-databases|compose-projects|compose|systemd|rollout|sites|power-cut\.guest|gate-v2\.guest)\.test\.ts)$/;
 
 /**
  * Returns a job's CPU weight. A job that mostly waits has weight 1, and two cores can handle a total of 3. The browser

@@ -35,7 +35,7 @@ export function previewLines(answer: PromoteAnswer, { style }: ViewContext): rea
           `${from === to ? to : `${from} -> ${to}`}: ${listed(changes)} (${count(answer.fieldCount, 'field')}${by})`,
         ]),
     ...fieldLines(answer),
-    ...(stays.length === 0 ? [] : [`${to} keeps its own ${firstOf(stays, 10)}`]),
+    ...(stays.length === 0 ? [] : [`not promoted: ${firstOf(stays, 10)}`]),
     ...values.map((one) => `value ${formatValueState(one)}`),
     ...planTable(plan?.services ?? [], style),
     ...(plan?.unplaceable ?? []).map(({ service }) =>
@@ -53,7 +53,7 @@ export function outcomeLine(answer: PromoteAnswer, { params }: ViewContext): str
   if (dryRun) return 'dry run: nothing was changed';
   if (changes.length === 0) return `applied the plan of the last promotion to ${to}`;
   const done =
-    params['name'] === undefined
+    params['names'] === undefined
       ? `promoted ${listed(changes)} to`
       : `reverted ${listed(changes)} in`;
   return `${done} ${to}; see \`trellis change ls\` for the status`;
@@ -77,9 +77,9 @@ export function changeList({ environments, changes }: ChangeList, { style }: Vie
       ...environments.map((env) => states[env] ?? '-'),
     ],
   );
-  const advice = changes.flatMap(({ name, states }) =>
+  const advice = changes.flatMap(({ name, origin, states }) =>
     environments
-      .filter((env) => states[env] === 'failed')
+      .filter((env) => states[env] === 'failed' && env !== origin)
       .map(
         (env) =>
           `${name} failed in ${env}: see \`trellis status --env ${env}\`, or run \`trellis change revert ${name} --env ${env}\``,

@@ -160,3 +160,15 @@ function blobsOfField(path: string, value: LeafValue): readonly unknown[] {
   const variants = variantsForm.find(new Reading(new Map([[`/${field}`, value]])), '/variants');
   return (variants ?? []).map(({ blob }) => blob);
 }
+
+/** Returns the values that an environment sets itself. */
+export function ownValues(view: EnvView): ReadonlyMap<string, string> {
+  const values = new Map<string, string>();
+  for (const { name, own } of view.values.values())
+    if (own !== undefined) values.set(`${objectPath('value', name)}/own`, own);
+  for (const { name, env } of view.services.values())
+    for (const variable of localVariables(view, name))
+      if (Object.hasOwn(env, variable))
+        values.set(objectPath('service', name) + pointerOf('env', variable), env[variable]!);
+  return values;
+}

@@ -96,10 +96,13 @@ class Merge {
     const [from, to] = this.#all.get(path)!;
     if (equalLeaves(this.#current(path), to) || this.#keeps(path)) return;
     // A field that becomes local keeps the target's value.
-    if (isLocal(to) || this.#isSeen(path)) return this.#write(path);
+    if (isLocal(to)) return this.#write(path);
+    // The source has never seen the value behind a local field.
+    const replacesOwn = to !== null && isLocal(this.#current(path));
+    if (!replacesOwn && this.#isSeen(path)) return this.#write(path);
     const isTaken = isCovered(path, this.#input.take);
     if (isTaken && this.#input.dependencyOf(path) === undefined) this.#write(path);
-    else if (!equalLeaves(from, to) || path.startsWith(imagePrefix))
+    else if (replacesOwn || !equalLeaves(from, to) || path.startsWith(imagePrefix))
       this.#block({ kind: 'conflict', path, values: [this.#current(path), to] });
   }
 

@@ -36,6 +36,10 @@ export const entrySchema = offerSchema.extend({
   action: z.enum(['published', 'promoted', 'reverted']),
   /** The values that this environment had before, where they differ from the change's old values. */
   before: z.record(z.string(), leafSchema).default({}),
+  /** The variables and values of this environment that the change replaced or removed. */
+  own: z.record(z.string(), z.string()).default({}),
+  /** The same for all changes of one promotion. */
+  batch: z.int().optional(),
   /** The fields in which this environment kept its own value. */
   kept: z.array(z.string()).default([]),
 });

@@ -23,15 +23,17 @@ import { settingPut, type Offer } from '../model/records.ts';
 import { refusal } from '../refusal.ts';
 import type { Source } from '../sources.ts';
 import { MergedFile } from './merged-file.ts';
-import { fetchBlobs, obstacleQuestion } from './questions.ts';
+import { fetchBlobs, obstacleQuestions, withExamples } from './questions.ts';
 
-export type MergeParams = Omit<ParamsOf<(typeof commands)['change revert']>, 'name'>;
+export type MergeParams = Omit<ParamsOf<(typeof commands)['change revert']>, 'names'>;
 
 export interface Deployment {
   readonly source: Source;
   readonly offers: readonly Offer[];
   /** The fields to merge, with the names that the target uses. */
   readonly steps: readonly Fields[];
+  /** For a revert, the target's earlier values of local fields. */
+  readonly restored?: ReadonlyMap<string, string>;
   dependencyOf(this: void, path: string): string | undefined;
   /** Returns the records to write together with the fields, and what else the operator must know or answer. */
   review(merged: Merged): {
@@ -63,13 +65,14 @@ export async function deploy(
   const isViewer = context.isViewer === true;
   const choices = choicesOf(given, ledgerOf(view).stays, steps);
   const merged = merge({ target: snapshotOf(view), steps, dependencyOf, ...choices });
-  const objects = new MergedFile(view, merged.writes, given.set, objectIds(context, node));
+  const newId = objectIds(context, node);
+  const objects = new MergedFile(view, merged.writes, given.set, newId, deployment.restored);
   const { rows, set, secrets } = objects.values();
   const review = deployment.review(merged);
   const questions = [
     ...(review.questions ?? []),
-    ...merged.obstacles.map((obstacle) => obstacleQuestion(obstacle, node.env, isViewer)),
-    ...objects.questions,
+    ...obstacleQuestions(view, merged.obstacles, isViewer),
+    ...withExamples(objects.questions, source),
   ];
   questions.push(
     ...(await fetchBlobs(source, merged.writes, given.dryRun || questions.length > 0)),

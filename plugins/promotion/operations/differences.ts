@@ -1,32 +1,13 @@
 /** Compares two environments, for `env diff` and for the notice about hotfixes. */
 import { compareText } from '../../../crdt/codec.ts';
-import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import { equalLeaves, pointerOf } from '../../../crdt/document/pointer.ts';
+import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { DifferenceRow } from '../answers.ts';
 import { fieldRow } from '../model/display.ts';
-import {
-  localVariables,
-  renamed,
-  renamedPath,
-  snapshotOf,
-  type Snapshot,
-} from '../model/fields.ts';
+import { renamed, renamedPath, snapshotOf, ownValues } from '../model/fields.ts';
 import { baselineOf, hasChange, ledgerOf, siteNames, waitingOf } from '../model/ledger.ts';
-import { imagePrefix, isCovered, objectPath, ownerOf, travels } from '../model/paths.ts';
-
-/** Returns the values that an environment sets itself. */
-function ownValues(view: EnvView): Snapshot {
-  const values = new Map<string, LeafValue>();
-  for (const { name, own } of view.values.values())
-    if (own !== undefined) values.set(`${objectPath('value', name)}/own`, own);
-  for (const { name, env } of view.services.values())
-    for (const variable of localVariables(view, name))
-      if (Object.hasOwn(env, variable))
-        values.set(objectPath('service', name) + pointerOf('env', variable), env[variable]!);
-  return values;
-}
+import { imagePrefix, isCovered, ownerOf, travels } from '../model/paths.ts';
 
 /** Maps the fields that only `view` has changed, by the names that `other` uses, to the reason why `other` lacks them. */
 function causesIn(view: EnvView, other: EnvView): ReadonlyMap<string, string> {

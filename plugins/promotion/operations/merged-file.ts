@@ -18,6 +18,7 @@ import type { EnvView } from '../../../crdt/model.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import { isLocal, localVariables, specOf, type Fields } from '../model/fields.ts';
 import { imagePrefix, objectPath, ownerOf, placeOf } from '../model/paths.ts';
+import { hasPassword } from '../../../crdt/compose/secrets/guess.ts';
 
 type Objects = { readonly kind: ObjectKind; readonly object: ConfigObject }[];
 
@@ -29,6 +30,8 @@ export class MergedFile {
   readonly owners: ReadonlySet<string>;
   readonly #view: EnvView;
   readonly #given: ReadonlyMap<string, string>;
+  /** For a revert, the values that the target had before, by path. */
+  readonly #restored: ReadonlyMap<string, string>;
   readonly #used = new Set<string>();
   readonly #before: Objects = [];
   readonly #after: Objects = [];
@@ -38,9 +41,17 @@ export class MergedFile {
     writes: Fields,
     set: Readonly<Record<string, string>>,
     newId: (kind: ObjectKind, name: string) => ObjectId,
+    restored: ReadonlyMap<string, string> = new Map(),
   ) {
     this.#view = view;
-    this.#given = new Map(Object.entries(set));
+    this.#restored = restored;
+    const values = [...restored].flatMap(([path, value]) => {
+      const { kind, name = '' } = placeOf(path) ?? {};
+      return kind === 'value' && writes.get(ownerOf(path))?.[1] === true
+        ? [[name, value] as const]
+        : [];
+    });
+    this.#given = new Map([...values, ...Object.entries(set)]);
     const groups = Map.groupBy(writes, ([path]) => ownerOf(path));
     for (const { name, image } of view.services.values()) {
       if (!writes.has(imagePrefix + image)) continue;
@@ -159,7 +170,15 @@ export class MergedFile {
     const [, , field, variable = ''] = segmentsOf(`/${path}`);
     const key = field === 'env' && !this.#given.has(path) ? variable : path;
     this.#used.add(key);
-    const value = this.#given.get(key) ?? current;
+    const typed = this.#given.get(key);
+    if (field === 'env' && hasPassword(typed?.replaceAll(/\{\{[^}]*\}\}/g, '') ?? ''))
+      this.questions.push({
+        kind: 'blocker',
+        subject: path,
+        text: `the value for ${path} contains a password, which every host could read`,
+        todo: 'store the password with `trellis secret put NAME`, and write {{secret.NAME}} in its place',
+      });
+    const value = typed ?? this.#restored.get(path) ?? current;
     if (value === undefined) this.#ask('value', path);
     return value ?? null;
   }

@@ -1,5 +1,5 @@
 /** `trellis promote`: chooses the changes, publishes what is still waiting, and records both with the merged fields. */
-import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
@@ -10,11 +10,11 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import type commands from '../commands.ts';
-import { compose, imagePathOf, renamed, snapshotOf, where, type Fields } from '../model/fields.ts';
+import { compose, renamed, snapshotOf, where, type Fields } from '../model/fields.ts';
 import { hasChange, ledgerOf, openEditsOf, waitingOf } from '../model/ledger.ts';
 import type { Merged } from '../model/merge.ts';
 import { imagePrefix, isCovered, ownerOf } from '../model/paths.ts';
-import { entryPut, settingPut, type Offer } from '../model/records.ts';
+import { settingPut, type Offer } from '../model/records.ts';
 import { confirmUntested, untestedIn } from '../rules/untested.ts';
 import { fileSource, localSource, openSource, type Source } from '../sources.ts';
 import { deploy, type Deployment } from './deploy.ts';
@@ -23,6 +23,7 @@ import { blocker, sitePairs, siteQuestions, supportQuestions } from './questions
 import { resume } from './resume.ts';
 import { select, waitingIn } from './select.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
+import { entryPuts } from './entries.ts';
 
 type Given = ParamsOf<(typeof commands)['promote']>;
 
@@ -216,51 +217,6 @@ function stepsOf(
     return writer?.isHere === false ? writer.name : undefined;
   };
   return { steps, dependencyOf };
-}
-
-/** Records each change with the values that it replaces here, so that `change revert` restores exactly those. */
-function entryPuts(
-  view: EnvView,
-  offers: readonly Offer[],
-  {
-    steps,
-    sites,
-    merged,
-  }: { steps: readonly Fields[]; sites: ReadonlyMap<string, string>; merged: Merged },
-): readonly LeafPut[] {
-  const values = new Map(snapshotOf(view));
-  const skipped = new Set(merged.kept);
-  return offers.map((offer, index) => {
-    const step = steps[index]!;
-    const before = new Map<string, LeafValue>();
-    const kept: string[] = [];
-    for (const [path, [from]] of merged.writes)
-      if (step.get(ownerOf(path))?.[1] === null && !step.has(path)) before.set(path, from);
-    for (const [path, [from, to]] of renamed(offer.change.fields, sites)) {
-      const own = values.get(path) ?? null;
-      const image = imagePathOf(path, own);
-      if (!step.has(path) || isCovered(path, skipped)) {
-        kept.push(path);
-        continue;
-      }
-      if (!equalLeaves(own, from)) before.set(path, own);
-      if (image !== null && !step.has(image) && values.has(image))
-        before.set(image, values.get(image)!);
-      values.set(path, to);
-    }
-    const { change, origin, authors, publishedMs } = offer;
-    const seq = ledgerOf(view).nextSeq + index;
-    return entryPut({
-      change,
-      origin,
-      authors,
-      publishedMs,
-      seq,
-      action: 'promoted',
-      before: Object.fromEntries(before),
-      kept,
-    });
-  });
 }
 
 function rebuiltImages({ context, name }: Source, writes: Fields): readonly string[] {

@@ -6,18 +6,50 @@ import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
 import type { Question } from '../answers.ts';
 import { formatValue } from '../format.ts';
 import { fieldRow } from '../model/display.ts';
-import { blobsIn, snapshotOf, type Fields } from '../model/fields.ts';
+import { blobsIn, snapshotOf, type Fields, ownValues } from '../model/fields.ts';
 import type { Obstacle } from '../model/merge.ts';
 import { imagePrefix, objectPath, placeOf, promotionOf } from '../model/paths.ts';
 import type { Offer } from '../model/records.ts';
 import { promotionLevel } from '../schema.ts';
 import type { Source } from '../sources.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
 
 export function blocker(subject: string, text: string, todo: string): Question {
   return { kind: 'blocker', subject, text, todo };
 }
 
-export function obstacleQuestion(obstacle: Obstacle, env: string, isViewer: boolean): Question {
+/** Shows how the source combines secrets with other text in a variable, because the answer must do the same. */
+export function withExamples(
+  questions: readonly Question[],
+  { context, name }: Source,
+): readonly Question[] {
+  if (context === undefined || context.isViewer === true || questions.length === 0)
+    return questions;
+  const own = ownValues(nodeOf(context).envView());
+  return questions.map((question) => {
+    const value = own.get(question.subject) ?? '';
+    return value.includes('{{secret.')
+      ? { ...question, text: `${question.text} (${name} has ${value.slice(0, 200)})` }
+      : question;
+  });
+}
+
+export function obstacleQuestions(
+  view: EnvView,
+  obstacles: readonly Obstacle[],
+  isViewer: boolean,
+): readonly Question[] {
+  const own = obstacles.length === 0 ? null : ownValues(view);
+  return obstacles.map((one) => {
+    const shown: Obstacle =
+      one.kind === 'conflict'
+        ? { ...one, values: [own?.get(one.path) ?? one.values[0], one.values[1]] }
+        : one;
+    return obstacleQuestion(shown, view.env, isViewer);
+  });
+}
+
+function obstacleQuestion(obstacle: Obstacle, env: string, isViewer: boolean): Question {
   const subject = obstacle.path;
   const todo = `add --take, --keep or --stay ${subject}`;
   switch (obstacle.kind) {

@@ -9,6 +9,9 @@ import { ledgerOf } from '../model/ledger.ts';
 import type { MergeParams } from './deploy.ts';
 import { servicesOf, statesIn } from './states.ts';
 
+const ignoredSet =
+  '--set has no effect without a change; use `trellis config set`, `trellis secret put` or `trellis service update`';
+
 export async function resume(
   context: OperationContext,
   given: MergeParams,
@@ -42,7 +45,7 @@ export async function resume(
     from,
     to: node.env,
     ...nothing,
-    warnings,
+    warnings: Object.keys(given.set).length === 0 ? warnings : [...warnings, ignoredSet],
     digest: digestOf([]),
     plan,
     hash: null,

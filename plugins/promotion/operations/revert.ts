@@ -7,29 +7,31 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { PromoteAnswer } from '../answers.ts';
 import { imagePathOf, renamed, where, type Fields, type Transition } from '../model/fields.ts';
 import { baselineOf, ledgerOf } from '../model/ledger.ts';
-import { ownerOf } from '../model/paths.ts';
+import { ownerOf, isCovered } from '../model/paths.ts';
 import { entryPut, type Entry } from '../model/records.ts';
 import { localSource } from '../sources.ts';
 import { deploy, type MergeParams } from './deploy.ts';
 import { findOffer } from './select.ts';
+import { listed } from '../../../crdt/listed.ts';
 
 export async function revert(
   context: OperationContext,
-  given: MergeParams & { readonly name: string },
+  given: MergeParams & { readonly names: readonly string[] },
 ): Promise<PromoteAnswer> {
   const node = nodeOf(context, given);
   const view = node.envView();
   const { active, nextSeq } = ledgerOf(view);
-  const { change } = findOffer(active, given.name) ?? {};
-  if (change === undefined)
+  const ids = given.names.flatMap((name) => {
+    const { change } = findOffer(active, name) ?? {};
+    if (change !== undefined) return [change.id, ...change.includes];
     throw new ClusterError('NOT_FOUND', {
       kind: 'deployed change',
-      name: given.name,
+      name,
       list: 'trellis change ls',
     });
-  const offers = active
-    .filter((one) => [change.id, ...change.includes].includes(one.change.id))
-    .toReversed();
+  });
+  const offers = active.filter(({ change }) => ids.includes(change.id)).toReversed();
+  refuseIntermediate(view, offers, new Set([...given.take, ...given.keep, ...given.stay]));
   // Where a change was published it stays published, and its opposite waits to be promoted like any other edit.
   const puts = offers
     .filter(({ action }) => action === 'promoted')
@@ -47,8 +49,12 @@ export async function revert(
     source: localSource(context, node.env, offers),
     offers,
     steps: offers.map((entry) => opposite(view, entry)),
+    restored: new Map(offers.flatMap(({ own }) => Object.entries(own))),
     dependencyOf: () => undefined,
-    review: () => ({ puts, start: () => Promise.resolve(`revert ${change.name}`) }),
+    review: () => ({
+      puts,
+      start: () => Promise.resolve(`revert ${listed(offers.map(({ change }) => change.name))}`),
+    }),
   });
 }
 
@@ -70,4 +76,34 @@ function opposite(view: EnvView, { change, action, before, kept }: Entry): Field
     fields.set(path, [fields.get(path)?.[0] ?? null, value]);
   for (const path of kept) fields.delete(path);
   return where(fields, (_, [from, to]) => !equalLeaves(from, to));
+}
+
+/** When one promotion brings two changes of a field, the value between them never runs here, and may be a broken one. */
+function refuseIntermediate(
+  view: EnvView,
+  reverted: readonly Entry[],
+  decided: ReadonlySet<string>,
+): void {
+  const { active, sites } = ledgerOf(view);
+  for (const entry of reverted)
+    for (const other of active) {
+      if (
+        other.batch === undefined ||
+        other.batch !== entry.batch ||
+        other.seq > entry.seq ||
+        reverted.includes(other)
+      )
+        continue;
+      const earlier = renamed(other.change.fields, sites);
+      const path = opposite(view, entry)
+        .entries()
+        .find(
+          ([one, [from]]) => from !== null && earlier.has(one) && !isCovered(one, decided),
+        )?.[0];
+      if (path !== undefined)
+        throw new ClusterError('CONFLICT', {
+          reason: `${path} would return to its value from ${other.change.name}, which was promoted together with ${entry.change.name} and never ran in ${view.env}`,
+          todo: `add ${other.change.name} to the \`trellis change revert\` command to revert both, or --take ${path} to deploy that value`,
+        });
+    }
 }

@@ -122,12 +122,14 @@ export function statesIn(
   stateOf = stateFinder(node),
 ): ReadonlyMap<string, ChangeState> {
   const { entries, sites } = ledgerOf(node.envView());
-  const own = new Map(
-    [...entries].map(([id, { action, change }]) => [
-      id,
-      action === 'reverted' ? action : stateOf(renamed(change.fields, sites)),
-    ]),
-  );
+  const own = new Map<string, ChangeState>();
+  // A failure is attributed to the newest change of its object, and not also to the one that created the object.
+  const blamed = new Set<string>();
+  for (const [id, { action, change }] of [...entries].toReversed()) {
+    const fields = where(renamed(change.fields, sites), (path) => !blamed.has(ownerOf(path)));
+    own.set(id, action === 'reverted' ? action : stateOf(fields));
+    if (own.get(id) === 'failed') for (const path of fields.keys()) blamed.add(ownerOf(path));
+  }
   return new Map(
     [...entries].map(([id, { change }]) => [
       id,

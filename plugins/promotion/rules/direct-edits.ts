@@ -7,13 +7,22 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
 import { warningMark } from '../../../daemon/operations/wire.ts';
 import { previousName } from '../chain.ts';
-import { difference, snapshotOf, where, type Fields } from '../model/fields.ts';
+import {
+  difference,
+  snapshotOf,
+  where,
+  type Fields,
+  ownValues,
+  type Snapshot,
+} from '../model/fields.ts';
 import { ledgerOf, openEditsOf } from '../model/ledger.ts';
-import { isCovered, ownerOf } from '../model/paths.ts';
+import { isCovered, ownerOf, objectPath } from '../model/paths.ts';
 import { labeledPut } from '../model/records.ts';
 import { refuseTakenName } from '../operations/publish.ts';
 import { confirmUntested, untestedIn } from './untested.ts';
 import { approvesChangesPointer, directPointer } from '../schema.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import { equalLeaves } from '../../../crdt/document/pointer.ts';
 
 /** These commands check the rules themselves, or restore or repair the environment, which must work in an emergency. */
 const exemptCalls = new Set([
@@ -53,6 +62,7 @@ export function beforeEdit(context: OperationContext, edit: Edit): Edit {
         reason: 'the command changes no field that can be promoted, so there is nothing to draft',
         todo: 'run it without --draft',
       });
+    reportUndrafted(context, viewAfter(node, edit.puts), fields);
     return {
       message: `draft ${draft}: ${edit.message}`,
       puts: [label(context, draft, true, fields)],
@@ -97,4 +107,31 @@ function label(
     });
   const author = sessionOf(context, 'changing the configuration').operator;
   return labeledPut({ seq: ledgerOf(view).nextSeq, name, isDraft, author, fields });
+}
+
+/** Warns of the fields that an edit sets but a draft cannot hold. A site must not lose its access rules that way. */
+function reportUndrafted(context: OperationContext, after: EnvView, drafted: Fields): void {
+  const valuesOf = (view: EnvView): Snapshot =>
+    new Map([
+      ...snapshotOf(view),
+      ...ownValues(view),
+      ...[...view.secrets.values()].map(
+        ({ name, version = null }) => [`${objectPath('secret', name)}/value`, version] as const,
+      ),
+    ]);
+  const before = valuesOf(nodeOf(context).envView());
+  const lost = [...valuesOf(after)].flatMap(([path, value]) => {
+    const [, held = before.get(path) ?? null] = drafted.get(path) ?? [];
+    return equalLeaves(held, value) || path.endsWith('/source') ? [] : path;
+  });
+  const ofSites = lost.filter((path) => path.startsWith('sites/'));
+  if (ofSites.length > 0)
+    throw new ClusterError('CONFLICT', {
+      reason: `a draft cannot hold ${firstOf(ofSites)}`,
+      todo: 'run the command without --draft',
+    });
+  if (lost.length > 0)
+    context.progress(
+      `${warningMark}a draft cannot hold ${firstOf(lost, 10)}; set this separately, or with --set when you promote it`,
+    );
 }

@@ -93,7 +93,7 @@ export function confirmUntested(context: OperationContext, untested: Fields): st
   const { overrideTicket = '', overrideEnv } = context.editing ?? {};
   const confirmed = stepOf(context, subject, overrideTicket);
   const previous = previousName(node);
-  const what = `${count(untested.size, 'field')} that did not run in ${previous}`;
+  const what = `${count(untested.size, 'field')} that did not run successfully in ${previous}`;
   if (confirmed === 2 && overrideEnv === env) {
     node.emit({
       kind: 'chain.override',

@@ -99,7 +99,7 @@ function requestFor(
     !['pending', 'reverted'].includes(states[where ?? ''] ?? 'pending');
   if (type === 'waiting') return null;
   if (type === 'published' && has(env))
-    return origin === env ? null : { verb: 'Revert', params: { name: id } };
+    return origin === env ? null : { verb: 'Revert', params: { names: [id] } };
   const isOffered = type === 'draft' ? origin === env : has(previous) || origin === previous;
   return isOffered ? { verb: 'Promote', params: { what: [id ?? name] } } : null;
 }

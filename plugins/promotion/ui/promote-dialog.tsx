@@ -95,18 +95,14 @@ export function PromoteDialog({
 }
 
 function Preview({ answer }: { readonly answer: PromoteAnswer }) {
-  const { to, changes, authors, stays, values, warnings, plan } = answer;
+  const { changes, authors, stays, values, warnings, plan } = answer;
   return (
     <>
       <p>
         {changes.length === 0 ? 'Nothing to promote' : `${listed(changes)}, by ${listed(authors)}`}
       </p>
       <FieldTable {...answer} />
-      {stays.length > 0 && (
-        <p class="muted">
-          {to} keeps its own {listed(stays)}
-        </p>
-      )}
+      {stays.length > 0 && <p class="muted">Not promoted: {listed(stays)}</p>}
       {values.length > 0 && <p class="muted">Values: {values.map(formatValueState).join('; ')}</p>}
       {warnings.map((text) => (
         <Warning key={text}>{text}</Warning>

@@ -75,7 +75,7 @@ describe('labeled edits', () => {
     await chain.promote({ text: resaved, set: { index: 'c' } });
     expect([...chain.view().services.keys()]).toEqual(['auth', 'search', 'shop']);
     expect((await chain.promote()).changes).toEqual([]);
-    await chain.call('change/revert', { name: '1.10' });
+    await chain.call('change/revert', { names: ['1.10'] });
     expect([...chain.view().services.keys()]).toEqual(['shop']);
   });
 });
@@ -134,6 +134,15 @@ test('a draft changes nothing until it is promoted in its own environment', asyn
   expect([...chain.view('staging').services.values()]).toMatchObject([shop]);
   expect((await chain.refused('cluster/promote', { what: ['next'] })).message).toContain(
     'is a draft',
+  );
+  const sites = { 'example.com': { service: 'shop', lb: 'web', allow: ['10.0.0.0/8'] } };
+  const site = {
+    ...fileOf({ ...withShop({ ports: [{ container: 80 }] }), sites }),
+    env: 'staging',
+    draft: 'next',
+  };
+  expect((await chain.refused('desired/apply', site)).message).toContain(
+    'cannot hold sites/example.com/allow',
   );
   await chain.call('change/rm', { name: 'idea', env: 'staging' });
   await chain.promote({ what: ['next'] }, { host: 1 });

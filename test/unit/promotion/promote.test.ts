@@ -106,6 +106,30 @@ describe('a promotion', () => {
     ]);
   });
 
+  test('shows how a variable refers to its secret, and refuses a plain password for it', async () => {
+    const chain = await deployed();
+    const url = (password: string, host: string) => `postgres://app:${password}@${host}/app`;
+    const file = {
+      ...withShop({ env: { DB: url('{{secret.pw}}', 'test') } }),
+      secrets: { pw: { generate: 32 } },
+    };
+    await chain.apply('staging', file, { localVariables: { shop: ['DB'] } }, { host: 1 });
+    expect((await chain.refused('cluster/promote')).message).toContain(
+      url('{{secret.pw}}', 'test'),
+    );
+    const { message } = await chain.refused('cluster/promote', {
+      set: { DB: url('hunter22', 'db') },
+    });
+    expect([message.includes('contains a password'), message.includes('hunter22')]).toEqual([
+      true,
+      false,
+    ]);
+    const set = { DB: url('{{secret.pw}}', 'db') };
+    await chain.promote({ set });
+    expect(shopIn(chain).env).toEqual(set);
+    expect((await chain.promote({ set })).warnings.join()).toContain('--set has no effect');
+  });
+
   test('asks again after --keep, but not after --stay, which --take ends', async () => {
     const chain = await deployed();
     await chain.apply('prod', withShop({ image: 'demo/shop:fix' }));
@@ -136,7 +160,7 @@ describe('a promotion', () => {
     expect((await chain.refused('cluster/promote')).message).toContain('removes services/shop');
     await chain.promote({ take: ['services/shop'] });
     expect(chain.view().services.size).toBe(0);
-    await chain.call('change/revert', { name: 'staging-1' });
+    await chain.call('change/revert', { names: ['staging-1'] });
     expect(shopIn(chain)).toMatchObject({ env: { FIX: '1' }, count: { perRole: { min: 2 } } });
   });
 
@@ -220,6 +244,32 @@ describe('a reverted change', () => {
     await chain.apply('staging', withShop({ image: 'demo/shop:3', env: { A: '1' } }));
     expect((await chain.promote({ take: [image] })).changes).toEqual(['staging-1', 'staging-2']);
     expect(shopIn(chain)).toMatchObject({ image: 'demo/shop:3', env: { A: '1' } });
+    // Reverting only the fix would deploy the version that was reverted before.
+    expect((await cli(chain, 'change revert staging-2 --yes')).error).toContain('add staging-1');
+    expect((await cli(chain, 'change revert staging-2 staging-1 --yes')).exit).toBe(0);
+    expect(shopIn(chain).image).toBe('demo/shop:fix');
+  });
+
+  test("restores the target's own values, which a promotion overwrites only by choice", async () => {
+    const chain = await deployed();
+    const file = { ...withShop({ env: { URL: 's', GONE: 's' } }), config: { sender: {} } };
+    await chain.apply('staging', file, {
+      localVariables: { shop: ['GONE', 'URL'] },
+      set: { sender: 's' },
+    });
+    await chain.promote({ set: { URL: 'p1', GONE: 'p2', sender: 'p3' } });
+    await chain.apply('staging', withShop({ env: { URL: 'localhost' } }), {
+      localVariables: { shop: [] },
+      prune: true,
+    });
+    expect((await chain.refused('cluster/promote')).message).toContain('URL is p1 in prod');
+    await chain.promote({ take: ['services/shop/env/URL'] });
+    expect([shopIn(chain).env, chain.view().values.size]).toEqual([{ URL: 'localhost' }, 0]);
+    await chain.call('change/revert', { names: ['staging-2'] });
+    expect([shopIn(chain).env, chain.view().values.get('sender')?.own]).toEqual([
+      { URL: 'p1', GONE: 'p2' },
+      'p3',
+    ]);
   });
 });
 
