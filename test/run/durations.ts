@@ -20,6 +20,7 @@ export const fullOnly: readonly string[] = [
   'test/conformance/lease/gate-health.test.ts',
   'test/conformance/lease/tampered.test.ts',
   'test/conformance/lease/traffic.test.ts',
+  'test/conformance/storage/backups.test.ts',
   'test/conformance/storage/disks.test.ts',
   'test/conformance/storage/hazards.test.ts',
   'test/conformance/storage/lost-primary.test.ts',
@@ -49,10 +50,13 @@ export const fullOnly: readonly string[] = [
   'test/unit/compose/published.test.ts',
   'test/unit/house/load.test.ts',
   'test/unit/lease/chain-orders.test.ts',
+  'test/unit/links/links.test.ts',
   'test/unit/net/blob-transfer.test.ts',
   'test/unit/net/silent-cut.test.ts',
   'test/unit/node/approval.test.ts',
   'test/unit/operations/large-file.test.ts',
+  'test/unit/promotion/changes.test.ts',
+  'test/unit/promotion/failures.test.ts',
   'test/unit/schedule/times.test.ts',
 ];
 
