@@ -46,7 +46,7 @@ function Environments() {
   const here = known?.environments ?? [];
   const [home = "This host's environment", ...earlier] = here;
   const entries = [
-    // The way back must not depend on the stream, which fails if the selected environment is forbidden or removed.
+    // Switching back must not depend on the stream, which fails if the selected environment is forbidden or removed.
     ...[null, ...earlier]
       .filter((env) => env !== selectedEnv)
       .map((env) => ({ word: env ?? home, act: () => selectEnv(env, at([])) })),
