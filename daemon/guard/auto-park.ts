@@ -19,6 +19,7 @@ import { writeFileDurablySync } from '../store/durable.ts';
 import { readText } from '../store/latest-file.ts';
 import type { GuardCommand, GuardReply, GuardStatus, LeaseStatus } from '../lease/guard-api.ts';
 import { isServiceOrStorageLease, majorityOf, type LeaseName } from '../lease/model.ts';
+import { silenceMs } from '../lease/profiles.ts';
 
 /**
  * How long to wait for the voters to confirm that a lease is parked (held without renewal). A majority that has not
@@ -60,7 +61,7 @@ export interface AutoParkParts {
   readonly log: Log;
   readonly nowMs: () => number;
   readonly ask: (command: GuardCommand) => Promise<GuardReply>;
-  readonly status: () => Pick<GuardStatus, 'env' | 'self' | 'voters' | 'leases'>;
+  readonly status: () => Pick<GuardStatus, 'env' | 'self' | 'voters' | 'leases' | 'chosen'>;
   readonly isReplicated: (name: LeaseName) => boolean;
   /** Announces this guard's shutdown to all other guards. Returns false if there are none. */
   readonly say: () => boolean;
@@ -146,13 +147,17 @@ export class AutoPark {
     await this.#settleOwnLeases();
     if (!voters.some(({ host }) => host === self)) return;
     const dueMs = nowMs() + shutdownStayMsMax;
+    // A voter that has rebooted is reachable some time before it votes again.
+    const votesAfterMs = silenceMs(status().chosen?.config.ttlMsMax ?? 0) + stayMs;
+    let neededMs = -Infinity;
     // Keep repeating the shutdown announcement. A host that is in the middle of handing over a lease cannot act on it
     // yet, and must do so later if the handover fails.
     for (let round = 0; say(); round += 1) {
       await pause(announceWaitMs);
       this.#stopping.set(self, { sinceMs: nowMs(), isDisconnected: false });
       const needed = status().leases.filter((lease) => isRenewedByOther(lease, self));
-      if (needed.length === 0 || this.#isMajorityLeft() || nowMs() >= dueMs) return;
+      if (!this.#isMajorityLeft()) neededMs = nowMs();
+      if (needed.length === 0 || nowMs() >= Math.min(dueMs, neededMs + votesAfterMs)) return;
       if (round === 3)
         log.info('guard.delaying-shutdown', { leases: needed.map(({ title }) => title) });
     }

@@ -80,7 +80,8 @@ class Holder {
       { name: 'planner/prod', state: 'active', gate: 'none' },
       { name: 'service/prod/web', state: 'waiting', holder: this.other },
     ].map((lease) => ({ holder: null, ...lease }));
-    return { self: h1, voters, leases } as unknown as GuardStatus;
+    const chosen = { config: { ttlMsMax: 5_000 } };
+    return { self: h1, voters, leases, chosen } as unknown as GuardStatus;
   }
 }
 
@@ -264,6 +265,21 @@ describe('a voter whose machine shuts down', () => {
     const ending = voter.work.end(() => Promise.resolve(true));
     await eventually(() => voter.said >= 3, { withinMs: 10_000 });
     voter.other = { ...renewing, state: 'parked' };
+    await ending;
+  });
+
+  test('stays up until a voter that has rebooted may vote again', async () => {
+    const voter = new Holder([h1, h2, h3]);
+    voter.other = renewing;
+    voter.work.onStopping(h3);
+    voter.nowMs = 4_000;
+    const ending = voter.work.end(() => Promise.resolve(true));
+    await eventually(() => voter.said >= 2, { withinMs: 10_000 });
+    voter.nowMs = 8_000;
+    voter.hear(h2, h3);
+    const { said } = voter;
+    await eventually(() => voter.said > said, { withinMs: 10_000 });
+    voter.nowMs = 10_000;
     await ending;
   });
 
