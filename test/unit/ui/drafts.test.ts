@@ -1,13 +1,21 @@
 import { afterAll, beforeEach, expect, test } from 'vitest';
 import { withoutSecrets } from '../../../daemon/ui/add/secrets.ts';
-import { discard, draft, exportDrafts, importDrafts } from '../../../daemon/ui/data/drafts.ts';
 import { FakeStorage } from './fake-storage.ts';
 
-beforeEach(() => {
+function resetStorage() {
   Object.defineProperty(globalThis, 'sessionStorage', {
     value: new FakeStorage(),
     configurable: true,
   });
+}
+
+// The module reads the storage when it is loaded.
+resetStorage();
+const { discard, draft, exportDrafts, importDrafts } =
+  await import('../../../daemon/ui/data/drafts.ts');
+
+beforeEach(() => {
+  resetStorage();
   discard('');
 });
 
