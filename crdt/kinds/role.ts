@@ -1,14 +1,30 @@
 /** Declares roles, which group hosts by purpose. Every service and storage belongs to one role. */
 import type { Role } from '../objects.ts';
 import type { Kind, ObjectSpec } from './field.ts';
-import { flag, mark, whole } from './forms.ts';
+import { checkedText, flag, mark, whole } from './forms.ts';
+import { readHostAddress } from '../addresses/host-address.ts';
 
 export interface RoleSpec extends ObjectSpec, Partial<Pick<Role, 'minHosts' | 'isDedicated'>> {
   readonly isStrict?: boolean;
   readonly isIdentical?: boolean;
+  readonly address?: string;
+  readonly addressHook?: string;
 }
 
 export const minHostsMax = 10_000;
+
+export function addressFault(text: string): string | null {
+  const address = readHostAddress(text);
+  if (address === null || address.startsWith('169.254.'))
+    return 'must be a unicast IP address without a prefix length, such as 192.0.2.10';
+  return address === text ? null : `must be written as ${address}`;
+}
+
+export function addressHookFault(text: string): string | null {
+  return text.length <= 200 && /^(\/[\w.+@-]+)+$/.test(text)
+    ? null
+    : 'must be the absolute path of a program, without arguments';
+}
 
 export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
   section: 'roles',
@@ -57,6 +73,30 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
       level: 7,
       change: 'nothing',
       privilege: 'none',
+    },
+    address: {
+      title: 'floating address',
+      promotion: 'stays',
+      about:
+        "An unused IP address that one of the role's hosts holds, and that moves to another if that host fails.",
+      example: '192.0.2.10',
+      form: checkedText('an IP address', addressFault),
+      level: 7,
+      change: 'nothing',
+      privilege: (item: string) => [{ what: 'adds an IP address to its hosts', item }],
+    },
+    addressHook: {
+      title: 'address hook',
+      promotion: 'stays',
+      about:
+        'A program that a host runs as root when it takes over `address`, with the address as its argument.',
+      example: '/usr/local/bin/claim-address',
+      form: checkedText('an absolute path', addressHookFault),
+      level: 7,
+      change: 'nothing',
+      privilege: (item: string, { name }: RoleSpec) => [
+        { what: 'runs a program as root', item, role: name },
+      ],
     },
   },
 };

@@ -1,8 +1,12 @@
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { planHooks } from '../../plugins/generated/plan.ts';
 import type { Listener } from './plan-hooks.ts';
+import type { PluginSettings } from '../../crdt/plugin-schema.ts';
 
 /** Returns the ports on which the plugins listen. */
-export function declaredListeners(inputs: PlanInputs): readonly Listener[] {
-  return planHooks.flatMap((hooks) => hooks.ports?.(inputs) ?? []);
+export function declaredListeners(
+  inputs: PlanInputs,
+  settings: PluginSettings = {},
+): readonly Listener[] {
+  return planHooks.flatMap((hooks) => hooks.ports?.(inputs, settings) ?? []);
 }

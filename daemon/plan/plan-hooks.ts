@@ -6,10 +6,11 @@ import type { CommittedPlan, FactEntry } from '../node-api.ts';
 import type { LiveInstance } from './render/render-input.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { PlannedService } from './explain/planned-services.ts';
+import type { PluginSettings } from '../../crdt/plugin-schema.ts';
 
 export interface PlanHooks {
-  /** Declares the TCP ports on which the plugin listens, so that the firewall opens them. */
-  ports?(inputs: PlanInputs): readonly Listener[];
+  /** Declares the ports on which the plugin listens, so that the firewall opens them. */
+  ports?(inputs: PlanInputs, settings: PluginSettings): readonly Listener[];
   /** Adds the plugin's fields to a host's desired state. */
   render?(context: RenderContext): Partial<DesiredView>;
   /** Describes the plugin's objects that a plan changes. `before` is null if no plan was ever committed. */
@@ -28,7 +29,9 @@ export interface Listener {
   readonly name: string;
   readonly role: string;
   readonly ports: readonly number[];
-  /** The networks that may connect. By default everyone may. */
+  /** Defaults to TCP. */
+  readonly protocol?: 'tcp' | 'udp';
+  /** The networks that may connect in addition to the environment's hosts. By default everyone may. */
   readonly allow?: readonly string[] | undefined;
   /** The service port to which the listener forwards connections, as '<service>/<port>'. */
   readonly backend?: string | undefined;

@@ -357,7 +357,7 @@ export class Planning {
       ...own,
       document: this.#options.envView(),
       hosts: this.#options.hosts(),
-      listeners: declaredListeners(own.committed.inputs),
+      listeners: declaredListeners(own.committed.inputs, this.#options.envView()),
       facts: (topic) => this.#options.factsOf?.(topic) ?? [],
     };
     return planHooks.reduce((view, hooks) => ({ ...view, ...hooks.render?.(context) }), own.view);

@@ -1,6 +1,7 @@
 /** Generated from `plugins/list.ts` by `npm run generate`. */
 import sites from '../sites/schema.ts';
 import firewall from '../firewall/schema.ts';
+import servers from '../servers/schema.ts';
 import clones from '../clones/schema.ts';
 import reboots from '../reboots/schema.ts';
 import accounts from '../accounts/schema.ts';
@@ -12,6 +13,7 @@ import promotion from '../promotion/schema.ts';
 export const pluginSchemas = [
   sites,
   firewall,
+  servers,
   clones,
   reboots,
   accounts,

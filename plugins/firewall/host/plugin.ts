@@ -269,7 +269,7 @@ export class RunningFirewall implements RunningPlugin {
       ({ desired, from }) => desired.kind === 'site' && from !== null,
     );
     const ports = (this.#desired?.rules ?? [])
-      .filter(({ kind }) => kind === 'site')
+      .filter(({ kind, protocol }) => kind === 'site' && protocol === 'tcp')
       .filter(
         ({ port, from }) =>
           from === undefined || guarded?.some((one) => one.port === port) === true,

@@ -65,7 +65,7 @@ function ruleRow(rule: Rule, { desired, policy, opened, isClosing }: ReportInput
     ...(at === null ? {} : { at }),
     // The load balancer enforces a site's allowlist itself, and makes no exception for cluster members.
     from:
-      from !== null && rule.desired.kind === 'site'
+      from !== null && from.networks.length > 0 && rule.desired.kind === 'site'
         ? from.networks
         : from === null || isExempt || !isClosing
           ? everybody

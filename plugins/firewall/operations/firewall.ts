@@ -87,7 +87,7 @@ function previewFirewall(node: NodeApi, policy: FirewallPolicy): DesiredFirewall
     advertise: selfHost(node).address ?? '',
     settings: { ...firewall, policy },
     inputs,
-    listeners: declaredListeners(inputs),
+    listeners: declaredListeners(inputs, node.envView()),
     addresses,
     hosts: node.hosts(),
     instances: [...node.effectivePlacements(), ...running],

@@ -67,13 +67,16 @@ function listenerRules({ inputs, self, listeners }: FirewallInputs): readonly De
   const roles = inputs.hosts.find(({ id }) => id === self)?.roles ?? [];
   const own = listeners
     .filter(({ role }) => roles.includes(role))
-    .flatMap((listener) => listener.ports.map((port) => ({ ...listener, port })));
-  return [...Map.groupBy(own, ({ port }) => port)].map(([port, sharing]) => {
+    .flatMap((listener) =>
+      listener.ports.map((port) => ({ protocol: 'tcp' as const, ...listener, port })),
+    );
+  return [...Map.groupBy(own, portKey).values()].map((sharing) => {
+    const { protocol, port } = sharing[0]!;
     const networks = sharing.find(({ allow }) => allow !== undefined)?.allow;
     const names = sharing.map(({ name }) => name);
     return {
       kind: 'site',
-      protocol: 'tcp',
+      protocol,
       port,
       ...(networks === undefined ? {} : { from: { group: membersGroup, networks } }),
       askedBy: `${sharing[0]?.kind} ${firstOf(names, 1)}`,
@@ -112,7 +115,7 @@ function fixedRules(world: FirewallInputs, others: OthersPorts): readonly Desire
   return [...rules.own, ...rules.everywhere.filter((rule) => !wholly.has(portKey(rule)))];
 }
 
-function portKey({ protocol, port }: DesiredRule): string {
+function portKey({ protocol, port }: Pick<DesiredRule, 'protocol' | 'port'>): string {
   return `${protocol}/${port}`;
 }
 
