@@ -113,6 +113,24 @@ stop_balancer() {
   [ ! -e "$state/plugins/balancer/unit-switched-off" ] || systemctl enable --quiet --now haproxy.service
 }
 
+# Stops keepalived and the DNS, time and mail servers, which are also independent of the daemon.
+stop_servers() {
+  rm -f "$state/plugins/address/start.sh" "$state"/plugins/servers/*/start.sh
+  for server in address/keepalived dns/dnsmasq time/chronyd mail/exim; do
+    unit=trellis-${server%/*}
+    if [ -e "$units/$unit.service" ]; then
+      remove_systemd_unit "$unit.service"
+      rm -f "/etc/needrestart/conf.d/$unit.conf"
+      systemctl daemon-reload
+      if [ "$unit" = trellis-time ] && systemctl is-enabled --quiet chronyd; then systemctl start chronyd; fi
+    elif [ -s "$run/$server.pid" ]; then stop_process "$(cat "$run/$server.pid")" "${server#*/}"; fi
+  done
+  [ -e "$state/plugins/servers/used" ] || return 0
+  for client in systemd-resolved:systemd/resolved.conf.d/trellis.conf systemd-timesyncd:systemd/timesyncd.conf.d/trellis.conf chrony:chrony/sources.d/trellis.sources; do
+    if rm "/etc/${client#*:}" 2>/dev/null; then systemctl try-restart "${client%:*}" || true; fi
+  done
+}
+
 # Stops the daemon and removes its service definitions. Containers keep running.
 stop_service() {
   case $(service_kind) in

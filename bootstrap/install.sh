@@ -153,6 +153,7 @@ uninstall_host() {
     remove_systemd_unit "$rollback_unit"
   fi
   stop_service
+  stop_servers
   stop_balancer
   if [ "$(readlink "$link" 2>/dev/null | cut -c "1-${#prefix}")" = "$prefix" ]; then rm -f "$link"; fi
   rm -rf "$state" "$run" "$etc"

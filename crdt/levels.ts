@@ -89,6 +89,7 @@ const fieldLevels: readonly FieldLevel[] = [
   { of: 'settings', path: ['approvals'], level: approvalLevel },
   { of: 'settings', path: ['acme', 'dnsSecret'], level: 7 },
   { of: 'settings', path: ['seenBy'], level: 7 },
+  { of: 'settings', path: ['outgoing'], level: 7 },
   { of: 'settings', path: ['hosts', '*', 'drain'], level: 5 },
   ...pluginSchemas.flatMap(({ settings: { privileges = {}, level = firstLevel } = {} }) =>
     Object.keys(privileges).map((at) => ({

@@ -106,6 +106,7 @@ export class Daemon implements Lifecycle, MachineControl {
   async start(): Promise<void> {
     const { paths, log } = this.#settings;
     await mkdir(paths.run, { recursive: true, mode: 0o755 });
+    for (const plugin of daemonPlugins) plugin.beforeStart?.(paths);
     await this.#api.openSocket(paths.socket);
     await this.#transition(() => this.#load());
     for (const plugin of daemonPlugins) plugin.onStart?.(paths, log);

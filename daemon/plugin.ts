@@ -16,6 +16,8 @@ export interface DaemonPlugin {
   operations?(tools: HostTools): readonly Operation[];
   /** Returns files and image manifests that the configuration needs, so that they are not garbage-collected. */
   neededBlobs?(node: NodeApi): readonly string[];
+  /** Runs before the daemon contacts any other host. */
+  beforeStart?(paths: Paths): void;
   /** Runs each time the daemon starts, whether or not this host is in a cluster. */
   onStart?(paths: Paths, log: Log): void;
   /** Runs in place of `host` while this machine is quarantined. Returns a function that stops the work. */

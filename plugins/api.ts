@@ -545,4 +545,6 @@ export interface SiteRequest {
 export interface SiteName {
   readonly name: string;
   readonly address: string;
+  /** The floating address of the site's load balancers, if they have one. */
+  readonly floating?: string;
 }

@@ -5,6 +5,7 @@ export const plugins: readonly string[] = [
   'storage', // Storage replication and snapshots
   'files', // Configuration values and files
   'firewall', // Port filtering
+  'address', // Floating addresses of roles
   'servers', // DNS, time and mail servers
   'clones', // Quarantine of copied hosts, and preparing disk images
   'reboots', // Reboot alerts, and one release of secrets per boot

@@ -38,6 +38,7 @@ purge() {
   deb-systemd-helper purge @UNITS@ >/dev/null
   [ ! -e "$state/cluster.json" ] || remove_services
   stop_service
+  stop_servers
   stop_balancer
   rm -rf --one-file-system "$state" "$run" "$etc"
 }

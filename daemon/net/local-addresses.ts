@@ -24,6 +24,13 @@ const virtualInterface =
 const cacheMs = 500;
 let cached: { readonly list: readonly LocalAddress[]; readonly atMs: number } | null = null;
 
+let floating: readonly string[] = [];
+
+/** Declares the addresses that move between hosts, which must never be advertised as this host's own. */
+export function setFloatingAddresses(addresses: readonly string[]): void {
+  floating = addresses;
+}
+
 /**
  * Returns the usable addresses, sorted with IPv4 first. Loopback, link-local and container networks are excluded. The
  * result may be up to half a second old.
@@ -41,6 +48,7 @@ function readAddresses(): readonly LocalAddress[] {
     if (virtualInterface.test(name)) continue;
     for (const { address, family, internal } of entries ?? []) {
       if (internal || address.startsWith('169.254.') || address.startsWith('fe80:')) continue;
+      if (floating.includes(address)) continue;
       out.push({ interface: name, address, family: family === 'IPv6' ? 'ip6' : 'ip4' });
     }
   }

@@ -8,3 +8,7 @@ export function bridgeNameOf(self: {
 }): string {
   return `tr-${self.clusterId.slice(0, 8)}${self.hostId.slice(0, 4)}`;
 }
+
+export function isContainerBridge(name: string): boolean {
+  return /^(docker0|(br|tr)-[0-9a-f]{12})$/.test(name);
+}

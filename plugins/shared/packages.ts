@@ -34,6 +34,9 @@ export function packageOf(program: string, manager: string | null): string {
   if (program === 'nft') return 'nftables';
   if (program === 'ssh' && manager === 'apt-get') return 'openssh-client';
   if (program === 'ssh') return manager === 'pacman' ? 'openssh' : 'openssh-clients';
+  if (program === 'chronyd') return 'chrony';
+  if (program === 'dnsmasq' && manager === 'apt-get') return 'dnsmasq-base';
+  if (program === 'exim' && manager === 'apt-get') return 'exim4-daemon-light';
   if (program === 'btrfs') return 'btrfs-progs';
   if (program === 'dockerd') return engines[manager ?? ''] ?? 'docker';
   if (program === 'ip' || program === 'bridge')

@@ -315,6 +315,10 @@ export const leaseCommands = section('leases', {
       'to its load balancers and the services that list it in `dependsOn`. `firewall closed` also closes all other host ports, ' +
       'except those that are currently listening. `firewall off` disables the firewall. Add `potential` to allow all hosts that may run a service, or ' +
       '`actual` to allow only those that currently do.\n\n' +
+      '`outgoing.deny dns mail all` rejects these kinds of traffic from hosts and containers to other networks, except to `outgoing.allow NETWORKS` ' +
+      'and from the hosts of `outgoing.role ROLES`.\n\n' +
+      '`dns.role ROLE`, `time.role ROLE` and `mail.role ROLE` run that server on the hosts of a role. `dns.upstream SERVERS` names the servers that it ' +
+      'forwards to, and `dns.local ADDRESSES` existing servers for the hosts to use instead; `time` and `mail` have the same keys.\n\n' +
       '`host-lifetime 90d` raises an alert for each host that joined longer ago than that and is due for rebuilding. `host-lifetime off` ends this.\n\n' +
       '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL` and `acme.profile NAME` control where and how certificates are ordered. ' +
       '`acme.dnsHook PROGRAM` names a program that sets DNS records for wildcard certificates, and `acme.dnsSecret NAME` a secret with KEY=value lines for its environment. ' +
@@ -335,6 +339,18 @@ export const leaseCommands = section('leases', {
           'reboots',
           'release',
           'firewall',
+'outgoing.deny',
+'outgoing.allow',
+'outgoing.role',
+'dns.role',
+'dns.upstream',
+'dns.local',
+'time.role',
+'time.upstream',
+'time.local',
+'mail.role',
+'mail.upstream',
+'mail.local',
           'host-lifetime',
           'acme.email',
           'acme.directory',

@@ -3,7 +3,6 @@ import { useSignal } from '@preact/signals';
 import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
 import { Check, Field } from '../../../daemon/ui/add/field.tsx';
-import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { Badge } from '../../../daemon/ui/parts/badge.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
@@ -11,6 +10,7 @@ import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { Reason } from '../../../daemon/ui/parts/reason.tsx';
 import type { AccountRow } from '../operations/answers.ts';
 import { parseKeys } from '../schema/keys.ts';
+import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
 
 const pollIntervalMs = 5_000;
 const keyColumns = ['Comment', 'Fingerprint', 'Actions'];
@@ -48,14 +48,6 @@ export default function Accounts() {
   );
 }
 
-function AdminButton({ label, onClick }: { readonly label: string; readonly onClick: () => void }) {
-  const missing = missingPermission('admin');
-  return (
-    <button type="button" disabled={missing !== undefined} title={missing} onClick={onClick}>
-      {label}
-    </button>
-  );
-}
 
 function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKey: () => void }) {
   const { name, role, hasSudo, keys, hosts, source } = row;

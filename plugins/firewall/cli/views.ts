@@ -1,13 +1,6 @@
 /** Formats the output of the `firewall` commands. */
 import type { FirewallAnswer } from '../operations/firewall-answers.ts';
-import {
-  formatCounters,
-  formatSources,
-  formatOtherFirewall,
-  formatBlocked,
-  formatFirewallState,
-  formatPurpose,
-} from '../operations/format-firewall.ts';
+import { formatCounters, formatSources, formatOtherFirewall, formatBlocked, formatFirewallState, formatPurpose, formatOutgoing } from '../operations/format-firewall.ts';
 import { table } from '../../../daemon/cli/layout.ts';
 import type { Style } from '../../../daemon/cli/terminal.ts';
 import type { ViewContext } from '../../../daemon/cli/view.ts';
@@ -22,6 +15,7 @@ export function firewallReport(data: FirewallAnswer, { style }: ViewContext): st
   return [
     headLine(data, style),
     table(['PORT', 'OPEN TO', 'REQUIRED BY', 'CONNECTION ATTEMPTS'], rows, style).trimEnd(),
+    formatOutgoing(data),
     ...data.refused.map((row) => style.warn(formatBlocked(row))),
     ...data.others.map(formatOtherFirewall),
   ]

@@ -8,6 +8,7 @@ import { reasonOf } from '../../shared/reason.ts';
 import { labelLine } from '../../shared/rule-labels.ts';
 import { validEntries, type AllowlistEntry, type Listener, type Allowlist } from './allowlist.ts';
 import { JsonStateFile } from '../../shared/state-file.ts';
+import { readOutgoing, type OutgoingLimits } from '../schema/outgoing.ts';
 
 export const bootRulesName = 'kept.nft';
 export const bootScriptName = 'restore.sh';
@@ -22,6 +23,8 @@ exec nft -f "$here/${bootRulesName}"
 export interface State {
   /** The last allowlist that was confirmed not to lock anyone out. */
   readonly kept: Allowlist;
+  /** The confirmed restrictions on outgoing traffic. */
+  readonly outgoing?: OutgoingLimits | undefined;
   /** The processes that were listening when the `closed` policy was applied, or null under any other policy. */
   readonly taken: readonly Listener[] | null;
   /** For each member, the addresses that it last reported and those that its connections came from, newest first. */
@@ -72,6 +75,7 @@ function stateOf(value: unknown): State {
   const stored = fieldsOf(value);
   const listOf = <T>(list: unknown): readonly T[] | null => (Array.isArray(list) ? list : null);
   const kept = listOf<AllowlistEntry>(stored['kept']);
+  const { deny, allow } = readOutgoing((key) => fieldsOf(stored['outgoing'])[key]);
   const members = Object.entries(fieldsOf(stored['members'])).map(([host, one]) => {
     const { said: named, seen } = fieldsOf(one);
     return [host, { said: listOf<string>(named) ?? [], seen: listOf<string>(seen) ?? [] }] as const;
@@ -79,6 +83,7 @@ function stateOf(value: unknown): State {
   return {
     ...stored,
     kept: kept && validEntries(kept),
+    outgoing: stored['outgoing'] === undefined ? undefined : { deny, allow },
     taken: listOf(stored['taken']),
     members: Object.fromEntries(members),
     sshPorts: listOf(stored['sshPorts']) ?? [],

@@ -42,7 +42,7 @@ export class HostInspector {
   mark(desired: DesiredFirewall): string {
     const seen = this.#ports.peers().flatMap(({ seenAt }) => seenAt);
     const containers = desired.inside === undefined ? [] : this.#ports.containers();
-    return JSON.stringify([seen, this.#ports.ownPorts(), containers, this.#ports.sharedBridges()]);
+    return JSON.stringify([seen, this.#ports.ownPorts(), containers, this.#ports.sharedBridges(), desired.outgoing && this.#ports.clusterAddresses?.()]);
   }
 
   /** Forces the SSH ports to be detected again on the next check. */
@@ -78,6 +78,7 @@ export class HostInspector {
       memberAddresses: Object.fromEntries(
         members.map(([host, { said, seen }]) => [host, [...said, ...seen]]),
       ),
+      ...(desired.outgoing && { clusterAddresses: this.#ports.clusterAddresses?.() ?? [] }),
       containers: desired.inside === undefined ? [] : this.#ports.containers(),
     };
   }

@@ -29,6 +29,7 @@ import type { FirewallReport, Kept } from './report-types.ts';
 import { Trials } from './trial.ts';
 import { Witness } from './witness.ts';
 import { conflict } from '../../shared/network-rules.ts';
+import { blocksMore } from './outgoing.ts';
 
 export const firewallName: PluginKey<RunningFirewall> = 'firewall';
 
@@ -133,7 +134,9 @@ export class RunningFirewall implements RunningPlugin {
   async describe(): Promise<FirewallReport | null> {
     if (this.#desired === undefined) return null;
     const listed = await describeActive(this.#parts, this.#desired, this.#reconciler.activeRules);
-    return { ...this.#status(), ...listed };
+    const { trials, state } = this.#parts;
+ const outgoing = this.#reconciler.activeRules && (trials.running ?? state.now).outgoing;
+    return { ...this.#status(), ...listed, ...(outgoing && { outgoing }) };
   }
 
   /** Previews a policy without changing anything. Rejects with TOOL_MISSING or COMMAND_FAILED. */
@@ -297,8 +300,10 @@ export class RunningFirewall implements RunningPlugin {
     const { running, hasLapsed, doubt } = this.#parts.trials;
     if (hasLapsed) {
       const why = doubt === null ? '' : `: ${doubt.reason}`;
-      const todo =
-        'allow the port with `trellis firewall allow PORT`, or try the rules again with `trellis firewall keep`';
+      const remedy = blocksMore(this.#desired?.outgoing?.limits, this.#parts.state.now.outgoing)
+        ? 'allow the networks that this host needs with `trellis env set outgoing.allow`'
+        : 'allow the port with `trellis firewall allow PORT`';
+      const todo = `${remedy}, or try the rules again with \`trellis firewall keep\``;
       const reason = `new firewall rules were reverted because they were not confirmed${why}`;
       return [conflict('firewall-trial', reason, todo)];
     }
@@ -338,7 +343,7 @@ export class RunningFirewall implements RunningPlugin {
 function hasCustomRules(desired: DesiredFirewall | undefined): boolean {
   if (desired === undefined || desired.policy === 'off') return false;
   return (
-    desired.policy !== 'own' ||
+    desired.policy !== 'own' || desired.outgoing !== undefined ||
     desired.rules.some(({ kind, from }) => kind !== 'number' && from !== undefined)
   );
 }

@@ -7,6 +7,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { DesiredFirewall, DesiredInside, DesiredRule } from '../schema/desired.ts';
 import { addressOf, distinctNetworks, isIpv6 } from './networks.ts';
 import { isPort } from '../../shared/network-rules.ts';
+import { isContainerBridge } from '../../shared/bridge.ts';
 
 export type Protocol = 'tcp' | 'udp';
 
@@ -71,6 +72,8 @@ export interface HostState {
   readonly sshPorts: readonly number[];
   /** All known addresses of each member, including those that its connections come from. */
   readonly memberAddresses: Readonly<Record<HostId, readonly string[]>>;
+  /** The addresses of the hosts of all environments. Omitted unless outgoing traffic is restricted. */
+  readonly clusterAddresses?: readonly string[];
   /** The Trellis containers on this host. */
   readonly containers: readonly { readonly instance: string; readonly address: string }[];
 }
@@ -88,12 +91,8 @@ const rulesMax = 21_000;
 export const usualPorts = [7440, 7441, 8443];
 const usualSshPort = 22;
 
-const containerBridge = /^(docker0|(br|tr)-[0-9a-f]{12})$/;
 const interfaceName = /^[\w.-]{1,15}$/;
 
-export function isContainerBridge(name: string): boolean {
-  return containerBridge.test(name);
-}
 
 export function isProtocol(text: unknown): text is Protocol {
   return text === 'tcp' || text === 'udp';
@@ -105,6 +104,14 @@ export function ownAddresses(interfaces: readonly Interface[]): ReadonlySet<stri
       addresses.flatMap((one) => addressOf(one.split('/')[0] ?? '') ?? []),
     ),
   );
+}
+
+export function strangeBridgesOf(around: HostState): readonly string[] {
+return around.interfaces
+      .map(({ name }) => name.split(':')[0] ?? name)
+      .filter((name) => /^(br|tr)-/.test(name) && !isContainerBridge(name))
+      .filter((name) => interfaceName.test(name))
+      .toSorted();
 }
 
 export function policyOf(desired: DesiredFirewall, around: HostState): Policy {
@@ -121,11 +128,7 @@ export function policyOf(desired: DesiredFirewall, around: HostState): Policy {
     neverClosed: [...new Set(open.filter(isPort))].toSorted((a, b) => a - b),
     bridge,
     bridges: [bridge, ...(around.sharedBridges ?? []).filter(isContainerBridge).toSorted()],
-    strangeBridges: around.interfaces
-      .map(({ name }) => name.split(':')[0] ?? name)
-      .filter((name) => /^(br|tr)-/.test(name) && !isContainerBridge(name))
-      .filter((name) => interfaceName.test(name))
-      .toSorted(),
+    strangeBridges: strangeBridgesOf(around),
     serviceAddresses: ipv4Of(desired.serviceAddresses),
     groups: desired.groups.map((hosts) =>
       distinctNetworks(

@@ -23,5 +23,7 @@ export interface FirewallPorts {
   ownPorts(): readonly number[];
   /** Returns the bridges of shared container networks, or null until the engine has reported them. */
   sharedBridges(): readonly string[] | null;
+  /** Returns the addresses of the hosts of all environments. */
+  clusterAddresses?(): readonly string[];
   containers(): HostState['containers'];
 }

@@ -17,6 +17,7 @@ import type { LockoutRisk, Trial, Trials } from './trial.ts';
 import { changedPorts, filterOf, type Attempt } from './verdict.ts';
 import { isNarrower, unmanagedListeners, buildAllowlist, type Allowlist } from './allowlist.ts';
 import type { Witness } from './witness.ts';
+import { blocksMore, outgoingChains } from './outgoing.ts';
 
 export interface Parts {
   readonly context: PluginContext;
@@ -71,13 +72,13 @@ export class FirewallReconciler {
     const world = JSON.stringify([desired, around]);
     const known = world === this.#keys.world ? this.activeRules?.policy : undefined;
     const policy = known ?? policyOf(desired, around);
-    if (!isClosed && !closesAnything(policy)) return this.remove();
+    if (!isClosed && !closesAnything(policy) && desired.outgoing === undefined) return this.remove();
     if (!isClosed) await state.save({ taken: null });
     else if (state.now.taken === null)
       await state.save({
         taken: unmanagedListeners(await listenersOf(this.#parts.machine), policy),
       });
-    await trials.want(isClosed ? buildAllowlist(state.now.taken ?? [], desired.hostPorts) : null);
+    await trials.want(isClosed ? buildAllowlist(state.now.taken ?? [], desired.hostPorts) : null, desired.outgoing?.limits);
     const wanted = { desired, policy, around };
     const changes = await this.#load(wanted, world);
     const trial = trials.running;
@@ -124,14 +125,15 @@ export class FirewallReconciler {
     wanted: Omit<ActiveRules, 'kept' | 'trial'>,
     world: string,
   ): Promise<readonly string[]> {
-    const { policy } = wanted;
+    const { policy, desired, around } = wanted;
     const { table, trials, state } = this.#parts;
-    const [{ kept }, trial, before] = [state.now, trials.running, this.activeRules];
-    const walls = JSON.stringify([kept, trial?.id]);
+    const [{ kept, outgoing }, trial, before] = [state.now, trials.running, this.activeRules];
+    const walls = JSON.stringify([kept, outgoing, trial?.id]);
     const isSame = world === this.#keys.world && walls === this.#keys.walls;
     if (before !== null && isSame && table.isTrusted) return [];
-    const atBoot = tableOf(policy, kept);
-    const now = trial === null ? atBoot : tableOf(policy, kept, trial.wall);
+    const exceptions = desired.outgoing?.exceptions ?? [];
+    const atBoot = tableOf(policy, kept, null, outgoingChains(exceptions, around, outgoing));
+    const now = trial === null ? atBoot : tableOf(policy, kept, trial.wall, outgoingChains(exceptions, around, outgoing, trial.outgoing));
     this.#mayHaveTable = true;
     const loaded = await table.keep({ table: now, atBoot, trial }).catch((error: unknown) => {
       // The new rules never became active, so discard their confirmation period. The next attempt starts a new one.
@@ -148,7 +150,7 @@ export class FirewallReconciler {
         ? null
         : [...this.#unswept, ...changedPorts(before.policy, policy)].slice(0, unsweptMax);
     if (trial !== null && trial !== before?.trial)
-      return ['closed the ports that are not explicitly allowed, pending confirmation'];
+      return [`${blocksMore(trial.outgoing, outgoing) ? 'restricted outgoing traffic' : 'closed the ports that are not explicitly allowed'}, pending confirmation`];
     if (trial === null && before?.trial != null)
       return [
         trials.hasLapsed
@@ -211,9 +213,15 @@ export class FirewallReconciler {
         reason: `${tunnel.source} uses port ${tunnel.port}/udp, which would be closed and may carry an SSH session`,
         mayPass: false,
       };
+    const vpn = around.interfaces.find(({ name }) => vpnInterface.test(name));
+    const isCutOff = trial.outgoing?.deny.includes('all') === true && blocksMore(trial.outgoing, state.now.outgoing);
+    if (isCutOff && vpn !== undefined)
+      return { reason: `the VPN on ${vpn.name} may need outgoing connections`, mayPass: false };
     return isReached ? null : unreached;
   }
 }
+
+const vpnInterface = /^(wg|tun\d|tailscale|zt|nebula|wt\d)/;
 
 function isSshOf({ sshPorts }: HostState): (one: Connection) => boolean {
   const ports = sshPorts.length > 0 ? sshPorts : [22];

@@ -18,6 +18,8 @@ export interface FirewallReport {
   readonly refused: readonly RefusedRow[];
   /** Other firewalls' chains that drop traffic by default, in the form 'table inet filter, chain input'. */
   readonly others: readonly string[];
+  /** The active restrictions on outgoing traffic. Omitted if there are none. */
+  readonly outgoing?: { readonly deny: readonly string[]; readonly allow: readonly string[] };
   /** In a preview, the ports that SSH listens on now or will after its next start. */
   readonly sshPorts?: readonly number[];
 }

@@ -66,7 +66,7 @@ class Numbered {
  * Builds the nftables table. `kept` is the confirmed allowlist. `tried` is a new, unconfirmed one, which applies
  * instead until the elements of the `trial` set time out.
  */
-export function tableOf(policy: Policy, kept: Allowlist, tried: Allowlist = null): Table {
+export function tableOf(policy: Policy, kept: Allowlist, tried: Allowlist = null, outgoing: Readonly<Record<string, readonly string[]>> = {}): Table {
   const numbered = new Numbered();
   const chains = {
     outside: outsideRules(policy, numbered),
@@ -74,6 +74,7 @@ export function tableOf(policy: Policy, kept: Allowlist, tried: Allowlist = null
     kept: allowlistRules(kept),
     tried: allowlistRules(tried),
     ...verdictChains,
+    ...outgoing,
   };
   const body = [
     ...Object.entries(chains).map(([name, rules]) => chainText(name, rules.join('\n'))),

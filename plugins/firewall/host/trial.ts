@@ -1,16 +1,20 @@
 /**
- * Protects against lockouts when the firewall's allowlist changes. A change that only opens ports is confirmed
+ * Protects against lockouts when the firewall's allowlist or its outgoing rules change.
+ * A change that only opens ports is confirmed
  * immediately. A stricter allowlist gets a trial: it applies only until a timeout in the kernel expires, so the
  * previous one returns automatically unless the new one is confirmed.
  */
 import { randomBytes } from 'node:crypto';
 import type { PluginContext } from '../../api.ts';
 import type { StateFile } from './files.ts';
-import { isNarrower, type AllowlistEntry, type Allowlist } from './allowlist.ts';
+import { isNarrower, type Allowlist } from './allowlist.ts';
+import type { OutgoingLimits } from '../schema/outgoing.ts';
+import { blocksMore } from './outgoing.ts';
 
 export interface Trial {
   readonly id: string;
-  readonly wall: readonly AllowlistEntry[];
+  readonly wall: Allowlist;
+  readonly outgoing: OutgoingLimits | undefined;
   leftMs(): number;
 }
 
@@ -51,14 +55,16 @@ export class Trials {
     return this.#lapsed !== null;
   }
 
-  async want(wall: Allowlist): Promise<void> {
-    if (wall === null || !isNarrower(wall, this.#state.now.kept)) {
-      await this.#state.save({ kept: wall });
+  async want(wall: Allowlist, outgoing?: OutgoingLimits): Promise<void> {
+    const closesMore = wall !== null && isNarrower(wall, this.#state.now.kept);
+    const deniesMore = blocksMore(outgoing, this.#state.now.outgoing);
+    await this.#state.save({ ...(!closesMore && { kept: wall }), ...(!deniesMore && { outgoing }) });
+    if (!closesMore && !deniesMore) {
       this.#trial = this.#lapsed = this.doubt = null;
       return;
     }
-    const [text, nowMs] = [JSON.stringify(wall), this.#clock.monotonicMs()];
-    if (JSON.stringify(this.#trial?.wall) === text) {
+    const [text, nowMs] = [JSON.stringify([wall, outgoing]), this.#clock.monotonicMs()];
+    if (JSON.stringify([this.#trial?.wall, this.#trial?.outgoing]) === text) {
       if (this.#trial?.leftMs() !== 0) return;
       this.#trial = null;
       this.#lapsed = { wall: text, atMs: nowMs };
@@ -66,7 +72,7 @@ export class Trials {
     const isDue = nowMs - (this.#lapsed?.atMs ?? 0) > this.#trialMs * repeatFactor;
     if (this.#lapsed?.wall === text && !(isDue && this.doubt?.mayPass !== false)) return;
     const leftMs = (): number => Math.max(0, nowMs + this.#trialMs - this.#clock.monotonicMs());
-    this.#trial = { id: randomBytes(8).toString('hex'), wall, leftMs };
+    this.#trial = { id: randomBytes(8).toString('hex'), wall, outgoing, leftMs };
     this.#lapsed = this.doubt = null;
   }
 
@@ -76,7 +82,7 @@ export class Trials {
    */
   async confirm(): Promise<boolean> {
     if (this.#trial === null || this.#trial.leftMs() === 0) return false;
-    await this.#state.save({ kept: this.#trial.wall });
+    await this.#state.save({ kept: this.#trial.wall, outgoing: this.#trial.outgoing });
     this.#trial = this.doubt = null;
     return true;
   }

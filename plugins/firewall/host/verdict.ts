@@ -1,9 +1,10 @@
 /** Predicts whether the firewall table would accept an existing connection if it were opened now. No side effects. */
 import { distinctNetworks, isIpv6, matcherOf } from './networks.ts';
-import { callersByDestination, isContainerBridge, ownAddresses, ruleKey } from './policy.ts';
+import { callersByDestination,  ownAddresses, ruleKey } from './policy.ts';
 import type { Interface, Policy, Protocol, Rule } from './policy.ts';
 import { dhcpPorts, type Allowlist } from './allowlist.ts';
 import { hasPort } from '../schema/settings.ts';
+import { isContainerBridge } from '../../shared/bridge.ts';
 
 /** A connection attempt as the client sent it, before address translation. */
 export interface Attempt {

@@ -72,3 +72,9 @@ export function formatKeepOutcome({ host, outcome }: FirewallKeptAnswer): string
     nothing: `no firewall rules are on trial (waiting for confirmation) on ${host}`,
   }[outcome];
 }
+
+export function formatOutgoing({ outgoing }: FirewallAnswer): string {
+  if (outgoing === undefined) return '';
+  const except = outgoing.allow.length === 0 ? '' : `, except to ${outgoing.allow.join(', ')}`;
+  return `Outgoing traffic denied: ${outgoing.deny.join(', ')}${except}`;
+}

@@ -19,7 +19,7 @@ import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type commands from '../commands.ts';
-import { editFirewall } from './edit-firewall.ts';
+import { editSettings } from '../../../daemon/operations/environments/edit-settings.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 import type { FirewallAnswer } from './firewall-answers.ts';
 
@@ -76,7 +76,7 @@ export async function setHostPort(
     ...obstacles,
     ...(from === null && !isKnown ? await unknownPortWarnings(context, given, range) : []),
   ];
-  return editFirewall(context, given, { message, puts }, warnings);
+  return editSettings(context, given, { message, puts }, warnings);
 }
 
 function scopeOf(

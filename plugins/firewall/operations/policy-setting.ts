@@ -20,7 +20,7 @@ import { runOn } from '../../../daemon/operations/find-host.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { EditOptions } from '../../../daemon/operations/planning/planning.ts';
-import { editFirewall } from './edit-firewall.ts';
+import { editSettings } from '../../../daemon/operations/environments/edit-settings.ts';
 import type { FirewallAnswer } from './firewall-answers.ts';
 import { formatProgram } from './format-firewall.ts';
 
@@ -61,6 +61,8 @@ export async function setFirewall(
     ...put(countedHostsPointer, hosts, firewallDefaults.hosts),
   ];
   const view = node.envView();
+  if (policy === 'off' && (view.outgoing?.deny.length ?? 0) > 0)
+    throw new ClusterError('CONFLICT', { reason: 'the firewall restricts outgoing traffic', todo: 'run `trellis env set outgoing.deny off` first' });
   const isNew = policy !== undefined && policy !== (view.firewall ?? firewallDefaults).policy;
   const { warnings, unaffected = [] }: Preview =
     (view.needs ?? firstLevel) < firewallLevel
@@ -73,7 +75,7 @@ export async function setFirewall(
         ? await consequencesOf(context, policy)
         : { warnings: [] };
   const message = `environment ${node.env}: firewall ${words.join(' ')}`;
-  const answer = await editFirewall(context, options, { message, puts }, warnings);
+  const answer = await editSettings(context, options, { message, puts }, warnings);
   if (options.dryRun !== true || unaffected.length === 0) return answer;
   const note = `no recent connection would be blocked on ${listed(unaffected, itemsShown)}`;
   return { ...answer, plan: [...(answer.plan ?? []), note] };

@@ -21,6 +21,7 @@ import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import { callersOf } from './callers.ts';
 import { isChosen, numberedPorts, type FirewallInputs } from './firewall-inputs.ts';
 import { portRules } from './port-rules.ts';
+import { outgoingOf } from './outgoing.ts';
 
 export function renderFirewall(around: RenderContext): Pick<DesiredView, 'firewall'> {
   const { self, view, committed, document, hosts, live } = around;
@@ -41,7 +42,10 @@ export function renderFirewall(around: RenderContext): Pick<DesiredView, 'firewa
     listeners: around.listeners,
     facts: (topic) => around.facts(topic),
   });
-  return { firewall };
+  const outgoing = outgoingOf(around);
+  if (outgoing === undefined) return { firewall };
+  // Any operator can turn the firewall off, which must not lift an admin's restrictions.
+  return { firewall: { ...firewall, outgoing, policy: firewall.policy === 'off' ? 'own' : firewall.policy } };
 }
 
 export function firewallOf(world: FirewallInputs): DesiredFirewall {

@@ -1,6 +1,7 @@
 /** The part of a host's desired state that defines who may connect to it. Like `api.ts`, this file imports only types. */
 import type { FirewallPolicy, PortRange } from './settings.ts';
 import type { HostId } from '../../../crdt/ids.ts';
+import type { OutgoingLimits } from './outgoing.ts';
 
 export interface DesiredFirewall {
   readonly policy: FirewallPolicy;
@@ -21,6 +22,18 @@ export interface DesiredFirewall {
    * `closed` firewall policy.
    */
   readonly hostPorts: readonly DesiredHostPort[];
+  /** Omitted if this host may connect anywhere. */
+  readonly outgoing?: { readonly limits: OutgoingLimits; readonly exceptions: readonly Destination[] };
+}
+
+/** A server that stays reachable when outgoing traffic is restricted. */
+export interface Destination {
+  /** An IP address or a host name. Names can resolve to any address, so they open the port for all destinations. */
+  readonly host: string;
+  /** If omitted, all traffic to the address passes. */
+  readonly port?: number;
+  /** Set if containers may connect too. */
+  readonly isShared?: true;
 }
 
 export interface FirewallMember {

@@ -4,14 +4,7 @@
  */
 import type { FirewallRow } from '../host/report-types.ts';
 import type { FirewallAnswer } from '../operations/firewall-answers.ts';
-import {
-  formatCounters,
-  formatSources,
-  formatOtherFirewall,
-  formatBlocked,
-  formatFirewallState,
-  formatPurpose,
-} from '../operations/format-firewall.ts';
+import { formatCounters, formatSources, formatOtherFirewall, formatBlocked, formatFirewallState, formatPurpose, formatOutgoing } from '../operations/format-firewall.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { Badge } from '../../../daemon/ui/parts/badge.tsx';
@@ -76,6 +69,7 @@ function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isSt
       <p>
         <b>Policy: {policy}.</b> {policies[policy]}
       </p>
+      {data.outgoing !== undefined && <p>{formatOutgoing(data)}.</p>}
       {reason !== undefined && (
         <p>
           <MessageText text={sentence(reason)} />

@@ -9,7 +9,7 @@ import { writeIfChanged } from '../../shared/atomic-file.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { mustRunTool, runTool } from '../../shared/tools.ts';
 import { namedFilesStamp } from './adopted-files.ts';
-import { hasSystemd, signal } from './process.ts';
+import { hasSystemd, signal } from '../../shared/unit.ts';
 
 const fileBytesMax = 4 << 20;
 const unit = 'haproxy.service';

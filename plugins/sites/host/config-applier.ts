@@ -13,8 +13,8 @@ import { Counts } from './stats.ts';
 import type { Files, Generations } from './generations.ts';
 import { updateTlsFiles } from './live-certificates.ts';
 import { cannotBind, type BalancerProcess } from './process.ts';
-import { balancerError } from './program.ts';
 import { count } from '../../../crdt/listed.ts';
+import { hostError } from '../../shared/host-error.ts';
 
 /** Changes within this time after a reload are batched into one further reload. */
 const reloadGapMs = 2_000;
@@ -164,7 +164,7 @@ export class ConfigApplier {
     const { pid, description } = await this.#untilNew(before, signal);
     // If haproxy was already starting before the new files were written, it may have read the previous configuration.
     if (parseFingerprint(description).structure !== draft.mark.structure)
-      throw balancerError(
+      throw hostError(
         'haproxy started with an outdated configuration',
         `check ${process.logPlace}`,
       );
@@ -190,7 +190,7 @@ export class ConfigApplier {
     }
     const what = before === null ? 'failed to start' : 'is still using its previous configuration';
     const alert = await process.lastAlert();
-    throw balancerError(
+    throw hostError(
       `haproxy ${what}${alert === '' ? '' : `: ${alert}`}`,
       `check ${process.logPlace}`,
     );

@@ -10,8 +10,8 @@ import { blamedSite, draftFiles, computeFingerprint } from './draft.ts';
 import type { DraftInput, Fingerprint } from './draft.ts';
 import type { Files } from './generations.ts';
 import { digest, files } from './labels.ts';
-import { balancerError } from './program.ts';
 import { buildTlsFiles, type CertificateSource } from './tls-files.ts';
+import { hostError } from '../../shared/host-error.ts';
 
 export interface BalancerInput {
   readonly balancer: DesiredBalancer;
@@ -69,7 +69,7 @@ export class ConfigValidator {
       const isGood = 'text' in read && refusal === null && !isRefused(balancer.adopted, read.text);
       adopted = isGood ? read.text : lastGood;
       if (adopted === null)
-        throw balancerError(
+        throw hostError(
           `cannot use ${balancer.adopted}: ${refusals.get(balancer.adopted)}`,
           'fix the file, or stop using it with `trellis lb adopt --off`',
         );
@@ -95,7 +95,7 @@ export class ConfigValidator {
       if (known > rememberedMax) this.#rejected.clear();
       for (const message of refusal.split('\n')) this.#blame(message, draft, all, wish);
       if (this.#rejected.size === known || round === roundsMax)
-        throw balancerError(
+        throw hostError(
           `haproxy rejected the new configuration and keeps the previous one: ${refusal.split('\n')[0]?.slice(0, 300)}`,
           wish.balancer.adopted === null
             ? 'undo the last site change, which `trellis history` shows'

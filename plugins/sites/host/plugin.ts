@@ -36,8 +36,9 @@ import { Generations } from './generations.ts';
 import { files } from './labels.ts';
 import { takenPorts, describePortConflict } from './listeners.ts';
 import { BalancerProcess, unitName } from './process.ts';
-import { findProgram, programStamp, Installation, type Program } from './program.ts';
+import { findProgram, programStamp, type Program } from './program.ts';
 import { tryOut, type Trial } from './dry-run.ts';
+import { Installation } from '../../shared/installation.ts';
 
 /** What the load balancer plugin needs from the daemon in addition to the desired state. */
 interface BalancerPorts {
@@ -123,7 +124,7 @@ export class RunningBalancer implements RunningPlugin {
     const generations = (this.#generations = new Generations(stateDir));
     const process = (this.#process = new BalancerProcess({ stateDir, runDir: ports.runDir }));
     this.#administrator = new AdoptedHaproxy(stateDir);
-    this.#installation = new Installation(context);
+    this.#installation = new Installation(context, { program: 'haproxy', purpose: 'serve sites', units: ['haproxy.service'] });
     this.#applier = new ConfigApplier({ context, control, generations, process });
   }
 

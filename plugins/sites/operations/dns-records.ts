@@ -31,10 +31,14 @@ function isPrivate(address: string): boolean {
 
 export async function namesInDns(
   node: NodeApi,
-  one: Pick<ResolvedSite, 'place' | 'site'>,
+  one: Pick<ResolvedSite, 'place' | 'site' | 'role'>,
   balancers: readonly HostView[],
 ): Promise<readonly NameInDns[]> {
-  const records = balancers.flatMap((host) => recordsOf(node, host));
+  const floating = node.envView().roles.get(one.role)?.address;
+  const records: readonly DnsRecordRow[] =
+    floating === undefined
+      ? balancers.flatMap((host) => recordsOf(node, host))
+      : [{ type: floating.includes(':') ? 'AAAA' : 'A', value: floating, host: `role ${one.role}`, isPrivate: isPrivate(floating) }];
   const own = new Set([
     ...records.map(({ value }) => value),
     ...balancers.flatMap((host) => addressesOfHost(node, host)),

@@ -71,7 +71,7 @@ export interface NameInDns {
   readonly leadsTo: readonly string[] | null;
   /** Whether every resolved address belongs to one of the site's load balancers. */
   readonly isRight: boolean;
-  /** The DNS records to set: one for each load balancer and address family. */
+  /** The DNS records to set: the floating address, or else one for each load balancer and address family. */
   readonly records: readonly DnsRecordRow[];
 }
 

@@ -199,7 +199,9 @@ function siteNames(sites: readonly ResolvedSite[], around: RenderContext): reado
     const address = addresses.get(role) ?? nearest(role, around);
     addresses.set(role, address);
     const names = domainsOf(one).filter((name) => !isWildcard(name) && !isAddressName(name));
-    return address === null ? [] : names.map((name) => ({ name, address }));
+    const floating = around.committed.inputs.roles.find(({ name }) => name === role)?.address;
+    const more = floating === undefined ? {} : { floating };
+    return address === null ? [] : names.map((name) => ({ name, address, ...more }));
   });
 }
 

@@ -1,0 +1,47 @@
+/**
+ * Writes settings that take effect without a new plan. If other configuration changes are waiting to be
+ * applied, no plan is created, because it would apply them too.
+ */
+import type { Edit } from '../../../crdt/document/leaves.ts';
+import type { EditAnswer } from '../edit-answers.ts';
+import { nodeOf } from '../member-access.ts';
+import type { OperationContext } from '../operation.ts';
+import {
+  commit,
+  editAndPlan,
+  isPlanStale,
+  proposePresent,
+  type EditOptions,
+} from '../planning/planning.ts';
+import { ClusterError } from '../../errors.ts';
+import type { NodeApi } from '../../node-api.ts';
+
+export async function editSettings(
+  context: OperationContext,
+  options: EditOptions,
+  edit: Edit,
+  warnings: readonly string[],
+): Promise<EditAnswer> {
+  const node = nodeOf(context, options);
+  const noPlan = isPlanStale(node);
+  const answer = await editAndPlan(context, { ...options, noPlan }, edit);
+  // Hosts change nothing until the environment has a plan, so commit a first plan now, even if it is
+  // empty.
+  const isFirst = node.committedPlan() === null;
+  if (isFirst && !noPlan && options.dryRun !== true) await commit(context, proposePresent(node));
+  const waits =
+    isFirst && noPlan ? ['hosts will apply this change after the first `trellis plan apply`'] : [];
+  return { ...answer, warnings: [...warnings, ...waits, ...(answer.warnings ?? [])] };
+}
+
+/** Splits a setting's value into distinct items. `off` is the empty list. */
+export function settingItems(words: readonly string[]): readonly string[] {
+  const items = [...new Set(words.join(' ').replace(/,$/, '').split(/[\s,]+/))];
+  return items.join() === 'off' ? [] : items;
+}
+
+/** Throws NOT_FOUND unless the role is defined or a host has it. */
+export function assertRole(node: NodeApi, name: string): void {
+  if (node.envView().roles.has(name) || node.hosts().some(({ roles }) => roles.includes(name))) return;
+  throw new ClusterError('NOT_FOUND', { kind: 'role', name, list: 'trellis role ls' });
+}

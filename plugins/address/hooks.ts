@@ -1,0 +1,36 @@
+/** Reports addresses without exactly one holder, and makes addresses take part in `apply`. */
+import { ClusterError } from '../../daemon/errors.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
+import { addressRows, holderProblem } from './status.ts';
+import { addressConflicts, waitForHolders } from './verify.ts';
+
+export default defineHooks({
+  checks: [
+    {
+      code: 'floating-address',
+      severity: 'alarm',
+      holdMs: 10_000,
+      find: (node) => [
+        ...addressRows(node).flatMap((row) => holderProblem(row) ?? []),
+        ...addressConflicts(node, node.committedPlan()?.inputs.roles ?? []).map(({ role, reason }) => ({
+          subject: `address conflict of role ${role}`,
+          text: `the address of role ${role} is not usable: ${reason}`,
+          todo: 'give the role another address',
+        })),
+      ],
+    },
+  ],
+  validate: (context, { roles }, fileName) => {
+    const node = nodeOf(context);
+    const before = node.envView().roles;
+    // Judge only the addresses that change, so that an existing conflict does not block other files.
+    const kept = roles.filter(({ name, address }) => before.get(name)?.address === address);
+    const changed = roles.filter((role) => !kept.includes(role));
+    const found = addressConflicts(node, [...kept, ...changed]).find(({ role }) => changed.some(({ name }) => name === role));
+    if (found === undefined) return Promise.resolve();
+    const reason = `${fileName}: roles.${found.role}.address: ${found.reason}`;
+    return Promise.reject(new ClusterError('INVALID', { reason }));
+  },
+  waitUntilReady: (context, { roles }, timeoutMs) => waitForHolders(context, roles.map(({ name }) => name), timeoutMs),
+});

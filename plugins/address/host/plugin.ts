@@ -1,0 +1,204 @@
+/** Runs keepalived for the floating addresses of this host's roles, and publishes which of them it holds. See ADR 32. */
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { readdir, rm } from 'node:fs/promises';
+import { networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
+import { readNetwork } from '../../../crdt/addresses/networks.ts';
+import type { DesiredView, ItemFailure, Plugin, PluginContext, ReconcileOutcome, RunningPlugin } from '../../api.ts';
+import { isHere } from '../../shared/addresses.ts';
+import { readJson, writeIfChanged } from '../../shared/atomic-file.ts';
+import { hostError, hostFailure } from '../../shared/host-error.ts';
+import { interfaceAddresses, type InterfaceAddress } from '../../shared/interfaces.ts';
+import { ManagedProgram } from '../../shared/managed-program.ts';
+import { conflict } from '../../shared/network-rules.ts';
+import { reasonOf } from '../../shared/reason.ts';
+import { mustRunTool } from '../../shared/tools.ts';
+import type { UnitDirs } from '../../shared/unit.ts';
+import { addressTopic, type AddressStatus, type DesiredAddress } from '../schema/status.ts';
+import { Holder } from './holder.ts';
+import { helperScript, keepalivedConfig, keepalivedSpec, unitPrograms, type Instance } from './keepalived.ts';
+
+const pollMs = 1_000;
+
+type Declare = (addresses: readonly string[]) => void;
+
+/** `declare` receives the floating addresses before keepalived can add them. */
+export function addressPlugin(runDir: string, declare: Declare): Plugin {
+  return {
+    name: addressTopic,
+    start: (context) => Promise.resolve(new RunningAddresses(context, runDir, declare)),
+  };
+}
+
+/** Returns the addresses that keepalived may have added to this host. No other address is ever removed. */
+export function recordedAddresses(stateDir: string): readonly string[] {
+  const path = join(stateDir, 'addresses');
+  return existsSync(path) ? readFileSync(path, 'utf8').split('\n').filter(isHostAddress) : [];
+}
+
+class RunningAddresses implements RunningPlugin {
+  readonly #context: PluginContext;
+  readonly #dirs: UnitDirs;
+  readonly #declare: Declare;
+  readonly #keepalived: ManagedProgram;
+  readonly #holders = new Map<string, Holder>();
+  #recorded: readonly string[];
+  #held: readonly string[];
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(context: PluginContext, runDir: string, declare: Declare) {
+    this.#context = context;
+    this.#dirs = { stateDir: context.stateDir, runDir };
+    this.#declare = declare;
+    this.#keepalived = new ManagedProgram(context, keepalivedSpec(context.stateDir), this.#dirs);
+    this.#recorded = recordedAddresses(context.stateDir);
+    this.#held = this.#recorded.filter(isHere);
+  }
+
+  async reconcile({ floating = [], isEarly }: DesiredView): Promise<ReconcileOutcome> {
+    if (isEarly === true) await this.#keepalived.resume();
+    else if (floating.length > 0) return await this.#keep(floating);
+    else if (this.#recorded.length + this.#holders.size > 0 || this.#keepalived.isSetUp) {
+      await this.purge();
+      this.#context.publish({});
+      return { changes: ['removed the floating addresses'], failures: [] };
+    }
+    return { changes: [], failures: [] };
+  }
+
+  stop(): Promise<void> {
+    clearInterval(this.#timer);
+    return Promise.resolve();
+  }
+
+  async purge(): Promise<void> {
+    const { stateDir } = this.#dirs;
+    await this.stop();
+    await this.#release();
+    for (const name of await readdir(stateDir)) await rm(join(stateDir, name));
+    this.#holders.clear();
+    this.#declare((this.#recorded = this.#held = []));
+  }
+
+  async #release(): Promise<void> {
+    if (this.#keepalived.isSetUp) await this.#keepalived.remove();
+    if (this.#recorded.length > 0) await mustRunTool('sh', [join(this.#dirs.stateDir, 'helper.sh'), 'release']);
+  }
+
+  async #keep(floating: readonly DesiredAddress[]): Promise<ReconcileOutcome> {
+    const seen = this.#observe();
+    clearInterval(this.#timer);
+    this.#timer = setInterval(() => {
+      if (JSON.stringify(this.#observe()) !== JSON.stringify(seen))
+        this.#context.requestReconcile('a floating address or one of its servers changed');
+    }, pollMs).unref();
+    const { held, running } = seen;
+    for (const one of floating) await this.#holder(one).steer(one, held.includes(one.address));
+    const failures: ItemFailure[] = [];
+    const unready = await this.#configure(floating, failures);
+    const fact: Record<string, AddressStatus> = {};
+    for (const one of floating) {
+      const [{ address }, holder] = [one, this.#holder(one)];
+      const isHeld = held.includes(address);
+      const reason = unready.get(address) ?? holder.obstacle(one, running);
+      fact[address] = { isReady: !unready.has(address), isHeld, takenAtMs: this.#modifiedMs(`${address}.taken`), running, reason };
+      const failure = holder.isBlocked ? blockedFailure(address) : await holder.repeatHook(one, isHeld);
+      if (failure !== null) failures.push(failure);
+    }
+    this.#context.publish(fact);
+    const changes = [
+      ...held.filter((one) => !this.#held.includes(one)).map((one) => `took over the address ${one}`),
+      ...this.#held.filter((one) => !held.includes(one)).map((one) => `released the address ${one}`),
+    ];
+    this.#held = held;
+    return { changes, failures };
+  }
+
+  /** Runs keepalived with the usable addresses, and returns the reason for each address that is not ready. */
+  async #configure(floating: readonly DesiredAddress[], failures: ItemFailure[]): Promise<ReadonlyMap<string, string>> {
+    const own = await interfaceAddresses();
+    const unready = new Map<string, string>();
+    const instances: Instance[] = [];
+    for (const one of floating) {
+      try {
+        if (!this.#recorded.includes(one.address)) await assertUnused(one.address, own);
+        instances.push(instanceOf(one, own));
+      } catch (error) {
+        failures.push(hostFailure(`address ${one.address}`, error));
+        unready.set(one.address, reasonOf(error));
+      }
+    }
+    // An address stays recorded until keepalived has dropped it.
+    const kept = this.#recorded.filter((address) => [...own, ...floating].some((one) => one.address === address));
+    this.#declare((this.#recorded = [...new Set([...kept, ...instances.map(({ address }) => address)])]));
+    const { stateDir } = this.#dirs;
+    await writeIfChanged(join(stateDir, 'helper.sh'), helperScript, 0o600);
+    await writeIfChanged(join(stateDir, 'addresses'), this.#recorded.map((one) => `${one}\n`).join(''), 0o600);
+    try {
+      const state = await (instances.length === 0 ? this.#release() : this.#keepalived.keep(keepalivedConfig(instances, this.#dirs)));
+      const reason = `keepalived is ${state === 'installing' ? 'being installed' : 'starting'}`;
+      if (state !== 'running') for (const { address } of instances) unready.set(address, reason);
+    } catch (error) {
+      failures.push(hostFailure('keepalived', error));
+      for (const { address } of instances) unready.set(address, reasonOf(error));
+    }
+    return unready;
+  }
+
+  #holder({ address }: DesiredAddress): Holder {
+    const holder = this.#holders.get(address) ?? new Holder(this.#context, this.#dirs.runDir);
+    this.#holders.set(address, holder);
+    return holder;
+  }
+
+  /** Reads everything that changes without the daemon. It runs no program. */
+  #observe(): { held: readonly string[]; running: readonly string[]; other: readonly unknown[] } {
+    const isRunning = (unit: string, program: string): boolean =>
+      existsSync(`/proc/${Number(readJson(join(this.#dirs.runDir, '..', unit, `${program}.pid`)))}`);
+    const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
+    return {
+      held: this.#recorded.filter((address) => own.includes(address)),
+      running: Object.entries(unitPrograms).flatMap(([unit, program]) => (isRunning(unit, program) ? unit : [])),
+      other: [
+        isRunning('address', 'keepalived'),
+        own.filter(isHostAddress),
+        ...[...this.#holders].map(([address, { isBlocked }]) => [isBlocked, this.#modifiedMs(`${address}.exit`)]),
+      ],
+    };
+  }
+
+  #modifiedMs(file: string): number {
+    return Math.round(statSync(join(this.#dirs.runDir, file), { throwIfNoEntry: false })?.mtimeMs ?? 0);
+  }
+}
+
+async function assertUnused(address: string, own: readonly InterfaceAddress[]): Promise<void> {
+  if (own.some((one) => one.address === address))
+    throw hostError(`${address} is already configured on this host`, 'remove it there, or give the role another address');
+  const family = address.includes(':') ? '-6' : '-4';
+  if ((await mustRunTool('ip', [family, 'route', 'show', 'via', address])) !== '')
+    throw hostError(`${address} is a gateway of this host`, 'give the role an unused address');
+}
+
+function instanceOf(desired: DesiredAddress, own: readonly InterfaceAddress[]): Instance {
+  const { address, source } = desired;
+  const link = own.find((one) => one.address === source)?.link;
+  if (link === undefined)
+    throw hostError(
+      `this host needs an IPv${address.includes(':') ? 6 : 4} address of its own to hold ${address}`,
+      'check its network configuration',
+    );
+  const attached = own.find(
+    (one) => one.address !== address && readNetwork(`${address}/${one.network.split('/')[1]}`) === one.network,
+  );
+  return { ...desired, link, device: attached?.link ?? link };
+}
+
+function blockedFailure(address: string): ItemFailure {
+  return conflict(
+    `address ${address}`,
+    `this host released ${address} because another host held it too, so failover is slow and needs the daemon`,
+    "allow VRRP (IP protocol 112) between the role's hosts; Trellis tests it again every 5 minutes",
+  );
+}

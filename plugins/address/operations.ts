@@ -1,0 +1,67 @@
+/** The operations behind the `trellis address` commands. */
+import { addressFault, addressHookFault } from '../../crdt/kinds/role.ts';
+import { commandSource } from '../../crdt/kinds/object.ts';
+import type { Role } from '../../crdt/objects.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
+import { newRolePuts } from '../../daemon/operations/hosts/first-role.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { objectIds } from '../../daemon/operations/object-ids.ts';
+import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import commands from './commands.ts';
+import { addressRows } from './status.ts';
+import { addressConflicts, waitForHolders } from './verify.ts';
+import { assertRole } from '../../daemon/operations/environments/edit-settings.ts';
+
+export const addressOperations: readonly Operation[] = [
+  handle(commands['address ls'], (context, given) => addressRows(nodeOf(context, given))),
+  handle(commands['address set'], set),
+  handle(commands['address rm'], (context, given) => {
+    const role = editable(nodeOf(context, given), given.role);
+    if (role?.address === undefined)
+      throw new ClusterError('NOT_FOUND', { kind: 'address of role', name: given.role, list: 'trellis address ls' });
+    const puts = ['/address', '/addressHook'].map((pointer) => ({ object: role.id, pointer, value: null }));
+    const message = `remove the address ${role.address} from role ${role.name}`;
+    return editAndPlan(context, given, { message, puts });
+  }),
+];
+
+async function set(
+  context: OperationContext,
+  given: ParamsOf<(typeof commands)['address set']>,
+): Promise<EditAnswer> {
+  const node = nodeOf(context, given);
+  const { role: name, address } = given;
+  const role = editable(node, name);
+  assertRole(node, name);
+  const hook = given.hook === 'off' ? undefined : (given.hook ?? role?.addressHook);
+  const faults = { 'the address': addressFault(address), '--hook': hook === undefined ? null : addressHookFault(hook) };
+  for (const [what, fault] of Object.entries(faults))
+    if (fault !== null) throw new ClusterError('INVALID', { reason: `${what} ${fault}` });
+  const others = [...node.envView().roles.values()].filter((one) => one !== role);
+  const conflict = addressConflicts(node, [...others, { name, address }]).find((one) => one.role === name);
+  if (conflict !== undefined) throw new ClusterError('INVALID', { reason: conflict.reason });
+  const puts =
+    role === undefined
+      ? newRolePuts(objectIds(context, node)('role', name), { name, address, ...(hook !== undefined && { addressHook: hook }) })
+      : [
+          { object: role.id, pointer: '/address', value: address },
+          { object: role.id, pointer: '/addressHook', value: hook ?? null },
+        ];
+  const answer = await editAndPlan(context, given, { message: `set the address of role ${name} to ${address}`, puts });
+  if (given.wait && !given.dryRun) await waitForHolders(context, [name], given.timeoutMs);
+  return answer;
+}
+
+/** Finds a role that commands may change. Throws CONFLICT if a file declares it. */
+function editable(node: NodeApi, name: string): Role | undefined {
+  const role = node.envView().roles.get(name);
+  if (role === undefined || role.source === commandSource) return role;
+  throw new ClusterError('CONFLICT', {
+    reason: `role ${name} belongs to ${role.source}`,
+    todo: 'change its `address` in that file, and run `trellis apply`',
+  });
+}

@@ -1,0 +1,16 @@
+import { handle } from '../../daemon/operations/handle.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { definePlugin } from '../../daemon/plugin.ts';
+import commands from './commands.ts';
+import { serversPlugin } from './host/plugin.ts';
+import { serverRows } from './status.ts';
+
+export default definePlugin({
+  operations: () => [handle(commands['server ls'], (context, given) => serverRows(nodeOf(context, given)))],
+  host: ({ runDir }) => ({
+    plugin: serversPlugin(runDir),
+    opens: ['site'],
+    privateFields: ['servers'],
+    ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
+  }),
+});

@@ -1,0 +1,72 @@
+/** Points this host's resolver and time client at the environment's servers. It writes only drop-in files. */
+import { existsSync } from 'node:fs';
+import { chmod, mkdir, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { readText, writeIfChanged } from '../../shared/atomic-file.ts';
+import { hostError } from '../../shared/host-error.ts';
+import { mustRunTool, runTool } from '../../shared/tools.ts';
+
+interface DropIn {
+  readonly path: string;
+  readonly unit: string;
+}
+
+const resolved = { path: '/etc/systemd/resolved.conf.d/trellis.conf', unit: 'systemd-resolved' };
+const timesyncd = { path: '/etc/systemd/timesyncd.conf.d/trellis.conf', unit: 'systemd-timesyncd' };
+const chrony = { path: '/etc/chrony/sources.d/trellis.sources', unit: 'chrony' };
+
+/** Sends the queries for `domain` to these servers. Rejects with CONFLICT if that needs a manual change. */
+export async function useDns(addresses: readonly string[], domain: string): Promise<void> {
+  if (addresses.length === 0) return await place(resolved, []);
+  if (await isInUse(resolved))
+    return await place(resolved, ['[Resolve]', `DNS=${addresses.join(' ')}`, `Domains=~${domain}`]);
+  if (await mentions(['/etc/resolv.conf'], addresses)) return;
+  throw hostError(
+    "this host does not use the environment's DNS server, because it does not run systemd-resolved",
+    `put \`nameserver ${addresses[0]}\` first in /etc/resolv.conf, or in the settings that generate this file`,
+  );
+}
+
+/** Synchronizes the clock with these servers. Rejects with CONFLICT if that needs a manual change. */
+export async function useTime(addresses: readonly string[]): Promise<void> {
+  if (addresses.length === 0) {
+    await place(chrony, []);
+    return await place(timesyncd, []);
+  }
+  const lines = addresses.map((address) => `server ${address} iburst prefer`);
+  if (existsSync(dirname(chrony.path)) && (await isInUse(chrony))) return await place(chrony, lines);
+  if (await isInUse(timesyncd)) return await place(timesyncd, ['[Time]', 'NTP=', `NTP=${addresses.join(' ')}`]);
+  const files = ['chrony.conf', 'chrony/chrony.conf', 'ntp.conf', 'ntpsec/ntp.conf'];
+  if (await mentions(files.map((name) => `/etc/${name}`), addresses)) return;
+  throw hostError(
+    "this host does not use the environment's time server, because it has no time client that Trellis can configure",
+    `enable systemd-timesyncd, or add \`${lines[0]}\` to the configuration of chrony or ntpd`,
+  );
+}
+
+export async function isInUse({ unit }: Pick<DropIn, 'unit'>): Promise<boolean> {
+  return (await runTool('systemctl', ['is-enabled', '--quiet', unit])).code === 0;
+}
+
+async function mentions(paths: readonly string[], addresses: readonly string[]): Promise<boolean> {
+  const text = (await Promise.all(paths.map(readText))).join('\n');
+  return [...text.matchAll(/^\s*(?:name)?server\s+(\S+)/gm)].some(([, one]) => addresses.includes(one!));
+}
+
+/** Writes a drop-in, or removes it if there are no lines. */
+async function place({ path, unit }: DropIn, lines: readonly string[]): Promise<void> {
+  if (lines.length === 0) {
+    if (!existsSync(path)) return;
+    await rm(path);
+    // The unit may have been uninstalled since.
+    if (!(await isInUse({ unit }))) return;
+  } else {
+    // The services do not run as root, so the modes must not depend on the daemon's umask.
+    if ((await mkdir(dirname(path), { recursive: true })) !== undefined) await chmod(dirname(path), 0o755);
+    if (!(await writeIfChanged(path, `# Written by Trellis.\n${lines.join('\n')}\n`, 0o644))) return;
+    await chmod(path, 0o644);
+  }
+  // Without this, several changes in a row would exceed systemd's start limit and leave the service stopped.
+  await runTool('systemctl', ['reset-failed', unit]);
+  await mustRunTool('systemctl', ['try-restart', unit]);
+}

@@ -1,0 +1,108 @@
+/** The Network view: floating addresses, the DNS, time and mail servers, and the restrictions on outgoing traffic. */
+import { useSignal } from '@preact/signals';
+import type { EnvDetails } from '../../../daemon/operations/environments/env-answers.ts';
+import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
+import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
+import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
+import type { FloatingAddressRow } from '../../address/service.ts';
+import type { NetworkServerRow } from '../answers.ts';
+import { AddressDialog, SettingDialog } from './dialogs.tsx';
+
+const pollIntervalMs = 3_000;
+
+const tones = {
+  holding: 'ok',
+  running: 'ok',
+  standby: 'idle',
+  installing: 'warn',
+  starting: 'warn',
+  unavailable: 'warn',
+  failed: 'bad',
+  unknown: 'unknown',
+} as const;
+
+const serverKeys = {
+  role: 'The role whose hosts run the server',
+  upstream: 'The servers that it relies on',
+  local: 'Existing servers to use instead',
+};
+
+const groups = [
+  ['dns', 'DNS', serverKeys],
+  ['time', 'Time', serverKeys],
+  ['mail', 'Mail relay', serverKeys],
+  ['outgoing', 'Outgoing traffic', { deny: 'Traffic to reject: dns, mail or all', allow: 'Networks that stay reachable', role: 'Roles whose hosts are exempt' }],
+] as const;
+
+function useList<Answer>(call: string) {
+  return usePolled<Answer>(call, {}, pollIntervalMs, notice.value?.hash ?? '');
+}
+
+export default function Network() {
+  const addresses = useList<readonly FloatingAddressRow[]>('address/ls');
+  const servers = useList<readonly NetworkServerRow[]>('server/ls').data;
+  const env = useList<EnvDetails>('env/show').data;
+  const editing = useSignal<{ name: string; hint: string; value: string } | null>(null);
+  return (
+    <>
+      <PageHead title="Network" of={addresses} />
+      {addresses.data !== null && <Addresses rows={addresses.data} />}
+      {env !== null &&
+        groups.map(([group, title, keys]) => (
+          <section key={group} class="card" aria-label={title}>
+            <h2>{title}</h2>
+            <Hosts hosts={servers?.find(({ kind }) => kind === group)?.hosts ?? []} />
+            <DataTable label={`${title} settings`} columns={['Setting', 'Value', 'Details', 'Actions']}>
+              {Object.entries(keys).map(([key, hint]) => {
+                const name = `${group}.${key}`;
+                const value = env.settings?.[name] ?? '';
+                const edit = <AdminButton label="Edit" onClick={() => (editing.value = { name, hint, value })} />;
+                return <Row key={key} cells={[name, value || 'Not set', hint, edit]} />;
+              })}
+            </DataTable>
+          </section>
+        ))}
+      {editing.value !== null && <SettingDialog {...editing.value} onClose={() => (editing.value = null)} />}
+    </>
+  );
+}
+
+function Addresses({ rows }: { readonly rows: readonly FloatingAddressRow[] }) {
+  const isAdding = useSignal(false);
+  const remove = ({ role, address }: FloatingAddressRow): void =>
+    confirmAction({ title: `Remove ${address} from role ${role}`, call: 'address/rm', params: { role }, word: 'Remove address', done: `Removed ${address}` });
+  return (
+    <section class="card" aria-label="Floating addresses">
+      <h2>Floating addresses</h2>
+      {rows.length === 0 ? (
+        <p>A floating address moves to another host of its role when the host that holds it fails.</p>
+      ) : (
+        <DataTable label="Addresses" columns={['Address', 'Role', 'Hosts', 'Actions']}>
+          {rows.map((row) => (
+            <Row key={row.role} cells={[row.address, row.role, <Hosts hosts={row.hosts} />, <AdminButton label="Remove" onClick={() => remove(row)} />]} />
+          ))}
+        </DataTable>
+      )}
+      <div class="buttons">
+        <AdminButton label="Set address" onClick={() => (isAdding.value = true)} />
+      </div>
+      {isAdding.value && <AddressDialog onClose={() => (isAdding.value = false)} />}
+    </section>
+  );
+}
+
+function Hosts({ hosts }: Pick<FloatingAddressRow | NetworkServerRow, 'hosts'>) {
+  return (
+    <>
+      {hosts.map(({ name, state, reason }) => (
+        <p key={name}>
+          {name} <Badge tone={tones[state]} label={capitalize(state)} /> <MessageText text={reason} />
+        </p>
+      ))}
+    </>
+  );
+}
