@@ -7,7 +7,8 @@ import { addressTopic } from './schema/status.ts';
 
 export default definePlugin({
   operations: () => addressOperations,
-  beforeStart: ({ state }) => setFloatingAddresses(recordedAddresses(join(state, 'plugins', addressTopic))),
+  beforeStart: ({ state }) =>
+    setFloatingAddresses(recordedAddresses(join(state, 'plugins', addressTopic))),
   host: ({ runDir }) => ({
     plugin: addressPlugin(join(runDir, 'address'), setFloatingAddresses),
     privateFields: ['floating'],

@@ -13,11 +13,13 @@ export default defineHooks({
       holdMs: 10_000,
       find: (node) => [
         ...addressRows(node).flatMap((row) => holderProblem(row) ?? []),
-        ...addressConflicts(node, node.committedPlan()?.inputs.roles ?? []).map(({ role, reason }) => ({
-          subject: `address conflict of role ${role}`,
-          text: `the address of role ${role} is not usable: ${reason}`,
-          todo: 'give the role another address',
-        })),
+        ...addressConflicts(node, node.committedPlan()?.inputs.roles ?? []).map(
+          ({ role, reason }) => ({
+            subject: `address conflict of role ${role}`,
+            text: `the address of role ${role} is not usable: ${reason}`,
+            todo: 'give the role another address',
+          }),
+        ),
       ],
     },
   ],
@@ -27,10 +29,17 @@ export default defineHooks({
     // Judge only the addresses that change, so that an existing conflict does not block other files.
     const kept = roles.filter(({ name, address }) => before.get(name)?.address === address);
     const changed = roles.filter((role) => !kept.includes(role));
-    const found = addressConflicts(node, [...kept, ...changed]).find(({ role }) => changed.some(({ name }) => name === role));
+    const found = addressConflicts(node, [...kept, ...changed]).find(({ role }) =>
+      changed.some(({ name }) => name === role),
+    );
     if (found === undefined) return Promise.resolve();
     const reason = `${fileName}: roles.${found.role}.address: ${found.reason}`;
     return Promise.reject(new ClusterError('INVALID', { reason }));
   },
-  waitUntilReady: (context, { roles }, timeoutMs) => waitForHolders(context, roles.map(({ name }) => name), timeoutMs),
+  waitUntilReady: (context, { roles }, timeoutMs) =>
+    waitForHolders(
+      context,
+      roles.map(({ name }) => name),
+      timeoutMs,
+    ),
 });

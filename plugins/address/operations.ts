@@ -22,8 +22,16 @@ export const addressOperations: readonly Operation[] = [
   handle(commands['address rm'], (context, given) => {
     const role = editable(nodeOf(context, given), given.role);
     if (role?.address === undefined)
-      throw new ClusterError('NOT_FOUND', { kind: 'address of role', name: given.role, list: 'trellis address ls' });
-    const puts = ['/address', '/addressHook'].map((pointer) => ({ object: role.id, pointer, value: null }));
+      throw new ClusterError('NOT_FOUND', {
+        kind: 'address of role',
+        name: given.role,
+        list: 'trellis address ls',
+      });
+    const puts = ['/address', '/addressHook'].map((pointer) => ({
+      object: role.id,
+      pointer,
+      value: null,
+    }));
     const message = `remove the address ${role.address} from role ${role.name}`;
     return editAndPlan(context, given, { message, puts });
   }),
@@ -38,20 +46,32 @@ async function set(
   const role = editable(node, name);
   assertRole(node, name);
   const hook = given.hook === 'off' ? undefined : (given.hook ?? role?.addressHook);
-  const faults = { 'the address': addressFault(address), '--hook': hook === undefined ? null : addressHookFault(hook) };
+  const faults = {
+    'the address': addressFault(address),
+    '--hook': hook === undefined ? null : addressHookFault(hook),
+  };
   for (const [what, fault] of Object.entries(faults))
     if (fault !== null) throw new ClusterError('INVALID', { reason: `${what} ${fault}` });
   const others = [...node.envView().roles.values()].filter((one) => one !== role);
-  const conflict = addressConflicts(node, [...others, { name, address }]).find((one) => one.role === name);
+  const conflict = addressConflicts(node, [...others, { name, address }]).find(
+    (one) => one.role === name,
+  );
   if (conflict !== undefined) throw new ClusterError('INVALID', { reason: conflict.reason });
   const puts =
     role === undefined
-      ? newRolePuts(objectIds(context, node)('role', name), { name, address, ...(hook !== undefined && { addressHook: hook }) })
+      ? newRolePuts(objectIds(context, node)('role', name), {
+          name,
+          address,
+          ...(hook !== undefined && { addressHook: hook }),
+        })
       : [
           { object: role.id, pointer: '/address', value: address },
           { object: role.id, pointer: '/addressHook', value: hook ?? null },
         ];
-  const answer = await editAndPlan(context, given, { message: `set the address of role ${name} to ${address}`, puts });
+  const answer = await editAndPlan(context, given, {
+    message: `set the address of role ${name} to ${address}`,
+    puts,
+  });
   if (given.wait && !given.dryRun) await waitForHolders(context, [name], given.timeoutMs);
   return answer;
 }

@@ -23,8 +23,14 @@ export default definePlanHooks({
     const [was, is] = [before === null ? [] : floatingRoles(before), floatingRoles(after)];
     const changes = (from: typeof is, to: typeof is, verb: string, how: string) =>
       to
-        .filter(({ name, address }) => !from.some((one) => one.name === name && one.address === address))
-        .map(({ name, address }) => ({ name: `role ${name}`, what: `${verb} the address ${address}`, how }));
+        .filter(
+          ({ name, address }) => !from.some((one) => one.name === name && one.address === address),
+        )
+        .map(({ name, address }) => ({
+          name: `role ${name}`,
+          what: `${verb} the address ${address}`,
+          how,
+        }));
     return [
       ...changes(is, was, 'loses', ''),
       ...changes(was, is, 'gets', 'its hosts install and run keepalived'),
@@ -32,7 +38,11 @@ export default definePlanHooks({
   },
 });
 
-function desiredAddress(context: RenderContext, role: FloatingRole, routerId: number): DesiredAddress {
+function desiredAddress(
+  context: RenderContext,
+  role: FloatingRole,
+  routerId: number,
+): DesiredAddress {
   const { self, listeners, document } = context;
   const { address, name } = role;
   const factOf = (topic: string, { node }: HostView): unknown =>

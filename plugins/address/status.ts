@@ -8,20 +8,26 @@ import { floatingRoles, type FloatingAddressRow } from './service.ts';
 
 export function addressRows(node: NodeApi): readonly FloatingAddressRow[] {
   const inputs = node.committedPlan()?.inputs;
-  return (inputs === undefined ? [] : floatingRoles(inputs)).map(({ name: role, address, hook, hosts }) => ({
-    role,
-    address,
-    hook,
-    hosts: envMembers(node)
-      .filter(({ id }) => hosts.includes(id))
-      .map(({ name, node: owner, liveness }) => {
-        if (liveness !== 'alive') return { name, state: 'unknown', reason: 'the daemon does not respond' };
-        const { isReady, isHeld, reason } = readAddressStatus(node.fact(addressTopic, owner)?.value, address);
-        if (isHeld) return { name, state: 'holding', reason: '' };
-        if (isReady && reason === '') return { name, state: 'standby', reason };
-        return { name, state: 'unavailable', reason: reason || 'keepalived is starting' };
-      }),
-  }));
+  return (inputs === undefined ? [] : floatingRoles(inputs)).map(
+    ({ name: role, address, hook, hosts }) => ({
+      role,
+      address,
+      hook,
+      hosts: envMembers(node)
+        .filter(({ id }) => hosts.includes(id))
+        .map(({ name, node: owner, liveness }) => {
+          if (liveness !== 'alive')
+            return { name, state: 'unknown', reason: 'the daemon does not respond' };
+          const { isReady, isHeld, reason } = readAddressStatus(
+            node.fact(addressTopic, owner)?.value,
+            address,
+          );
+          if (isHeld) return { name, state: 'holding', reason: '' };
+          if (isReady && reason === '') return { name, state: 'standby', reason };
+          return { name, state: 'unavailable', reason: reason || 'keepalived is starting' };
+        }),
+    }),
+  );
 }
 
 /** Returns the problem of an address that does not have exactly one holder. */

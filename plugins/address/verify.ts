@@ -22,9 +22,12 @@ export function addressConflicts(
   }
   return floating.flatMap(({ name: role, address }, index) => {
     const owner = owners.get(address);
-    if (owner !== undefined) return { role, reason: `${address} is already an address of ${owner}` };
+    if (owner !== undefined)
+      return { role, reason: `${address} is already an address of ${owner}` };
     owners.set(address, `role ${role}`);
-    return index < addressesMax ? [] : { role, reason: `at most ${addressesMax} roles can have an address` };
+    return index < addressesMax
+      ? []
+      : { role, reason: `at most ${addressesMax} roles can have an address` };
   });
 }
 

@@ -81,7 +81,10 @@ function firewallPorts(
         );
       return [network.port(), ...[node.self, ...beside].flatMap((one) => portsOf(one.node))];
     },
-    clusterAddresses: () => node.allHosts().flatMap(({ address, liveness }) => (liveness === 'left' ? [] : (address ?? []))),
+    clusterAddresses: () =>
+      node
+        .allHosts()
+        .flatMap(({ address, liveness }) => (liveness === 'left' ? [] : (address ?? []))),
     sharedBridges: () => docker()?.sharedBridges() ?? null,
     containers: () =>
       Object.entries(docker()?.addresses() ?? {}).map(([place, address]) => ({

@@ -14,12 +14,20 @@ declare module '../../crdt/plugin-schema.ts' {
 export default defineSchema({
   settings: {
     level: firewallLevel,
-    privileges: { '/firewall': 'none', ...Object.fromEntries(outgoingKeys.map((key) => [`/outgoing/${key}`, `outgoing.${key} changes where hosts may connect`])) },
+    privileges: {
+      '/firewall': 'none',
+      ...Object.fromEntries(
+        outgoingKeys.map((key) => [
+          `/outgoing/${key}`,
+          `outgoing.${key} changes where hosts may connect`,
+        ]),
+      ),
+    },
     read: (leaves) => {
       const firewall = readFirewallSettings(leaves);
       const outgoing = readOutgoing((key) => leaves.get(`/outgoing/${key}`));
- const isSet = outgoingKeys.some((key) => outgoing[key].length > 0);
- return { ...(firewall && { firewall }), ...(isSet && { outgoing }) };
+      const isSet = outgoingKeys.some((key) => outgoing[key].length > 0);
+      return { ...(firewall && { firewall }), ...(isSet && { outgoing }) };
     },
   },
 });

@@ -4,6 +4,8 @@ import sites from '../sites/commands.ts';
 import storage from '../storage/commands.ts';
 import files from '../files/commands.ts';
 import firewall from '../firewall/commands.ts';
+import address from '../address/commands.ts';
+import servers from '../servers/commands.ts';
 import clones from '../clones/commands.ts';
 import reboots from '../reboots/commands.ts';
 import secrets from '../secrets/commands.ts';
@@ -20,6 +22,8 @@ export const pluginCommands = [
   storage,
   files,
   firewall,
+  address,
+  servers,
   clones,
   reboots,
   secrets,

@@ -4,6 +4,8 @@ import sites from '../sites/daemon.ts';
 import storage from '../storage/daemon.ts';
 import files from '../files/daemon.ts';
 import firewall from '../firewall/daemon.ts';
+import address from '../address/daemon.ts';
+import servers from '../servers/daemon.ts';
 import clones from '../clones/daemon.ts';
 import reboots from '../reboots/daemon.ts';
 import secrets from '../secrets/daemon.ts';
@@ -20,6 +22,8 @@ export const daemonPlugins = [
   storage,
   files,
   firewall,
+  address,
+  servers,
   clones,
   reboots,
   secrets,

@@ -3,6 +3,8 @@ import sites from '../sites/hooks.ts';
 import storage from '../storage/hooks.ts';
 import files from '../files/hooks.ts';
 import firewall from '../firewall/hooks.ts';
+import address from '../address/hooks.ts';
+import servers from '../servers/hooks.ts';
 import clones from '../clones/hooks.ts';
 import reboots from '../reboots/hooks.ts';
 import secrets from '../secrets/hooks.ts';
@@ -17,6 +19,8 @@ export const operationHooks = [
   storage,
   files,
   firewall,
+  address,
+  servers,
   clones,
   reboots,
   secrets,

@@ -2,6 +2,8 @@
 import sites from '../sites/plan.ts';
 import files from '../files/plan.ts';
 import firewall from '../firewall/plan.ts';
+import address from '../address/plan.ts';
+import servers from '../servers/plan.ts';
 import secrets from '../secrets/plan.ts';
 import accounts from '../accounts/plan.ts';
 import backups from '../backups/plan.ts';
@@ -10,6 +12,8 @@ export const planHooks = [
   sites,
   files,
   firewall,
+  address,
+  servers,
   secrets,
   accounts,
   backups,

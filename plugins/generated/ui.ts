@@ -3,6 +3,7 @@ import sites from '../sites/ui.ts';
 import storage from '../storage/ui.ts';
 import files from '../files/ui.ts';
 import firewall from '../firewall/ui.ts';
+import servers from '../servers/ui.ts';
 import secrets from '../secrets/ui.ts';
 import accounts from '../accounts/ui.ts';
 import backups from '../backups/ui.ts';
@@ -15,6 +16,7 @@ export const pluginPages = [
   storage,
   files,
   firewall,
+  servers,
   secrets,
   accounts,
   backups,

@@ -16,8 +16,14 @@ export default section('sites', {
         : table(
             ['SERVER', 'ROLE', 'ADDRESSES', 'UPSTREAM', 'HOSTS'],
             rows.map(({ kind, role, addresses, upstream, hosts }) => {
-              const states = hosts.map(({ name, state, reason }) => `${name} ${state}${reason && ` (${reason})`}`);
-              return [kind, role ?? '-', ...[addresses, upstream, states].map((all) => all.join(', ') || '-')];
+              const states = hosts.map(
+                ({ name, state, reason }) => `${name} ${state}${reason && ` (${reason})`}`,
+              );
+              return [
+                kind,
+                role ?? '-',
+                ...[addresses, upstream, states].map((all) => all.join(', ') || '-'),
+              ];
             }),
             style,
           ),

@@ -6,7 +6,9 @@ import { serversPlugin } from './host/plugin.ts';
 import { serverRows } from './status.ts';
 
 export default definePlugin({
-  operations: () => [handle(commands['server ls'], (context, given) => serverRows(nodeOf(context, given)))],
+  operations: () => [
+    handle(commands['server ls'], (context, given) => serverRows(nodeOf(context, given))),
+  ],
   host: ({ runDir }) => ({
     plugin: serversPlugin(runDir),
     opens: ['site'],

@@ -12,7 +12,14 @@ export default definePlanHooks({
     servers.flatMap(({ kind: name, role }) => {
       const { port, protocols } = serverPorts[name];
       if (role === null) return [];
-      return protocols.map((protocol) => ({ kind: 'server', name, role, ports: [port], protocol, allow: [] }));
+      return protocols.map((protocol) => ({
+        kind: 'server',
+        name,
+        role,
+        ports: [port],
+        protocol,
+        allow: [],
+      }));
     }),
   render: (context) => {
     const { servers } = context.document;
@@ -30,32 +37,47 @@ function desiredServers(context: RenderContext, all: readonly ServerSettings[]):
   const { self, hosts, committed, view } = context;
   const roles = hosts.find(({ id }) => id === self)?.roles ?? [];
   const own = all.filter(({ role }) => role !== null && roles.includes(role));
-  const uses = all.map((one) => [one.kind, serverAddresses(one, committed.inputs.roles, hosts)] as const);
+  const uses = all.map(
+    (one) => [one.kind, serverAddresses(one, committed.inputs.roles, hosts)] as const,
+  );
   const records = [
     ...hosts.map(({ name, address }) => ({ name: `${name}.host`, address: address ?? '' })),
-    ...uses.flatMap(([kind, addresses]) => addresses.map((address) => ({ name: `${kind}.server`, address }))),
+    ...uses.flatMap(([kind, addresses]) =>
+      addresses.map((address) => ({ name: `${kind}.server`, address })),
+    ),
   ];
   return {
     runs: Object.fromEntries(own.map((one) => [one.kind, desiredServer(context, one)])),
     uses: Object.fromEntries(uses),
-    isDnsInternal: all.some(({ kind, upstream, local }) => kind === 'dns' && upstream.length + local.length === 0),
+    isDnsInternal: all.some(
+      ({ kind, upstream, local }) => kind === 'dns' && upstream.length + local.length === 0,
+    ),
     isDnsPending: all.some((one) => one.kind === 'dns' && isPending(context, one)),
-    records: records.map(({ name, address }) => ({ name: `${name}.${view.env}.internal`, address })),
+    records: records.map(({ name, address }) => ({
+      name: `${name}.${view.env}.internal`,
+      address,
+    })),
     version: JSON.stringify(all),
   };
 }
 
 function isPending(context: RenderContext, { kind, role, local }: ServerSettings): boolean {
-  const nodes = context.hosts.filter(({ roles }) => role !== null && roles.includes(role)).map(({ node }) => node);
+  const nodes = context.hosts
+    .filter(({ roles }) => role !== null && roles.includes(role))
+    .map(({ node }) => node);
   const isRunning = context
     .facts(serversTopic)
-    .some(({ owner, value }) => nodes.includes(owner) && fieldsOf(fieldsOf(value)[kind])['state'] === 'running');
+    .some(
+      ({ owner, value }) =>
+        nodes.includes(owner) && fieldsOf(fieldsOf(value)[kind])['state'] === 'running',
+    );
   return local.length === 0 && nodes.length > 0 && !isRunning;
 }
 
 function desiredServer(context: RenderContext, { role, upstream }: ServerSettings): DesiredServer {
   const { self, hosts, committed, view } = context;
-  const valid = (all: readonly unknown[]): string[] => [...new Set(all.filter(isHostAddress))].toSorted();
+  const valid = (all: readonly unknown[]): string[] =>
+    [...new Set(all.filter(isHostAddress))].toSorted();
   const facts = new Map(context.facts('host').map(({ owner, value }) => [owner, value]));
   const floating = committed.inputs.roles.find(({ name }) => name === role)?.address;
   const peers = hosts.filter(({ id, roles }) => id !== self && roles.includes(role!));
@@ -65,7 +87,10 @@ function desiredServer(context: RenderContext, { role, upstream }: ServerSetting
     peers: valid(peers.map(({ address }) => address)),
     clients: valid([
       floating,
-      ...hosts.flatMap(({ node, address }) => [address, ...(readHostFact(facts.get(node))?.addresses ?? [])]),
+      ...hosts.flatMap(({ node, address }) => [
+        address,
+        ...(readHostFact(facts.get(node))?.addresses ?? []),
+      ]),
     ]),
   };
 }

@@ -1,9 +1,9 @@
 /** Tells other plugins which servers the hosts use. All functions in this module are pure. */
-import { isHostAddress } from '../../crdt/addresses/host-address.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { Role } from '../../crdt/objects.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import type { ServerSettings } from './schema.ts';
+import { isAddress } from '../../crdt/facts/fact-fields.ts';
 
 /** Returns the addresses that clients use: the `local` setting, or else the role's address, or else those of its hosts. */
 export function serverAddresses(
@@ -15,7 +15,7 @@ export function serverAddresses(
   const own = hosts.filter((host) => host.liveness !== 'left' && host.roles.includes(role));
   const floating = roles.find(({ name }) => name === role)?.address;
   if (floating !== undefined && own.length > 0) return [floating];
-  return own.flatMap(({ address }) => (isHostAddress(address) ? [address] : [])).toSorted();
+  return own.flatMap(({ address }) => (isAddress(address) ? [address] : [])).toSorted();
 }
 
 /** Returns the IP addresses that accept this environment's mail on port 25. Try them in order. */

@@ -2,12 +2,23 @@
 import { readHostAddress } from '../../crdt/addresses/host-address.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
-import { assertRole, editSettings, settingItems } from '../../daemon/operations/environments/edit-settings.ts';
+import {
+  assertRole,
+  editSettings,
+  settingItems,
+} from '../../daemon/operations/environments/edit-settings.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { until } from '../../daemon/operations/until.ts';
-import { formatUpstream, parseUpstream, serverKinds, serverPointer, serversMax, type ServerKind } from './schema.ts';
+import {
+  formatUpstream,
+  parseUpstream,
+  serverKinds,
+  serverPointer,
+  serversMax,
+  type ServerKind,
+} from './schema.ts';
 import { serverRows } from './status.ts';
 
 const keys = ['role', 'upstream', 'local'] as const;
@@ -15,7 +26,10 @@ type Key = (typeof keys)[number];
 
 const effects = {
   dns: ['dnsmasq', 'it answers only for the names of hosts and sites'],
-  time: ['chrony, which replaces systemd-timesyncd and their own chrony settings', 'the hosts agree on a time that may drift'],
+  time: [
+    'chrony, which replaces systemd-timesyncd and their own chrony settings',
+    'the hosts agree on a time that may drift',
+  ],
   mail: ['exim, unless they have another mail server', 'all mail waits in the queue'],
 } as const;
 
@@ -32,35 +46,51 @@ function setting(kind: ServerKind, key: Key): EnvSetting {
       const message = `environment ${node.env}: ${kind}.${key} ${words.join(' ')}`.slice(0, 500);
       // Unlike null, an empty list needs the same permission as any other value.
       const puts = [{ object: 'settings' as const, pointer: serverPointer(kind, key), value }];
-      const warnings = key === 'role' ? value.flatMap((role) => roleWarnings(node, kind, role)) : [];
+      const warnings =
+        key === 'role' ? value.flatMap((role) => roleWarnings(node, kind, role)) : [];
       const answer = await editSettings(context, options, { message, puts }, warnings);
-      if (options.wait && options.dryRun !== true) await waitForServer(context, kind, options.timeoutMs);
+      if (options.wait && options.dryRun !== true)
+        await waitForServer(context, kind, options.timeoutMs);
       return answer;
     },
     show: ({ servers }) => {
-      const { role = null, local = [], upstream = [] } = servers?.find((one) => one.kind === kind) ?? {};
-      const values = { role: [role], local, upstream: upstream.map((one) => formatUpstream(kind, one)) };
+      const {
+        role = null,
+        local = [],
+        upstream = [],
+      } = servers?.find((one) => one.kind === kind) ?? {};
+      const values = {
+        role: [role],
+        local,
+        upstream: upstream.map((one) => formatUpstream(kind, one)),
+      };
       return values[key].join(' ') || undefined;
     },
   };
 }
 
 function validate(node: NodeApi, kind: ServerKind, key: Key, items: readonly string[]): void {
-  const invalid = (rule: string): ClusterError => new ClusterError('INVALID', { reason: `${kind}.${key} takes ${rule}` });
+  const invalid = (rule: string): ClusterError =>
+    new ClusterError('INVALID', { reason: `${kind}.${key} takes ${rule}` });
   if (items.length > (key === 'role' ? 1 : serversMax))
     throw invalid(key === 'role' ? 'one role, or off' : `at most ${serversMax} servers`);
   for (const item of items) {
     const got = `or off; got ${JSON.stringify(item)}`;
     if (key === 'role') assertRole(node, item);
-    else if (key === 'local' && readHostAddress(item) === null) throw invalid(`IP addresses other than loopback, ${got}`);
+    else if (key === 'local' && readHostAddress(item) === null)
+      throw invalid(`IP addresses other than loopback, ${got}`);
     else if (parseUpstream(kind, item) === null)
-      throw invalid(`${kind === 'dns' ? '' : 'host names or '}IP addresses other than loopback, each with an optional :PORT, ${got}`);
+      throw invalid(
+        `${kind === 'dns' ? '' : 'host names or '}IP addresses other than loopback, each with an optional :PORT, ${got}`,
+      );
   }
 }
 
 function roleWarnings(node: NodeApi, kind: ServerKind, role: string): readonly string[] {
   const [program, alone] = effects[kind];
-  const hasUpstream = node.envView().servers?.some((one) => one.kind === kind && one.upstream.length > 0);
+  const hasUpstream = node
+    .envView()
+    .servers?.some((one) => one.kind === kind && one.upstream.length > 0);
   return [
     `the hosts of role ${role} will install and run ${program}`,
     ...(hasUpstream === true ? [] : [`until you set ${kind}.upstream, ${alone}`]),
@@ -68,14 +98,23 @@ function roleWarnings(node: NodeApi, kind: ServerKind, role: string): readonly s
 }
 
 /** Waits until the server runs on all online hosts of its role. Throws SERVICE_FAILED or TIMED_OUT. */
-async function waitForServer(context: OperationContext, kind: ServerKind, timeoutMs: number): Promise<void> {
+async function waitForServer(
+  context: OperationContext,
+  kind: ServerKind,
+  timeoutMs: number,
+): Promise<void> {
   const hosts = () => serverRows(nodeOf(context)).find((row) => row.kind === kind)?.hosts ?? [];
   const todo = 'the change was saved; run `trellis server ls` to check its progress';
   await until(context, {
     timeoutMs,
-    check: () => (hosts().some(({ state }) => state === 'installing' || state === 'starting') ? null : true),
+    check: () =>
+      hosts().some(({ state }) => state === 'installing' || state === 'starting') ? null : true,
     timedOut: () => ({ what: `starting the ${kind} server`, todo }),
   });
   const failed = hosts().find(({ state }) => state === 'failed');
-  if (failed !== undefined) throw new ClusterError('SERVICE_FAILED', { reason: `on ${failed.name}, ${failed.reason}`, todo });
+  if (failed !== undefined)
+    throw new ClusterError('SERVICE_FAILED', {
+      reason: `on ${failed.name}, ${failed.reason}`,
+      todo,
+    });
 }

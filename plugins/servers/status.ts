@@ -20,10 +20,17 @@ export function serverRows(node: NodeApi): readonly NetworkServerRow[] {
       hosts: envMembers(node)
         .filter(({ roles }) => role !== null && roles.includes(role))
         .map(({ name, node: owner, liveness }) => {
-          if (liveness !== 'alive') return { name, state: 'unknown', reason: 'the daemon does not respond' };
+          if (liveness !== 'alive')
+            return { name, state: 'unknown', reason: 'the daemon does not respond' };
           const fact = fieldsOf(node.fact(serversTopic, owner)?.value);
-          const { state, reason } = fieldsOf(fact['version'] === JSON.stringify(servers) && fact[kind]);
-          return { name, state: enumOr(state, serverStates, 'starting'), reason: textOr(reason).slice(0, 400) };
+          const { state, reason } = fieldsOf(
+            fact['version'] === JSON.stringify(servers) && fact[kind],
+          );
+          return {
+            name,
+            state: enumOr(state, serverStates, 'starting'),
+            reason: textOr(reason).slice(0, 400),
+          };
         }),
     };
   });

@@ -56,10 +56,14 @@ export class Installation {
 
 async function install({ program, purpose, units }: Installable): Promise<void> {
   const how = `install it with: ${installCommand([program])}`;
-  if (!canInstall()) throw hostError(`${program} is needed to ${purpose} but is not installed`, how);
+  if (!canInstall())
+    throw hostError(`${program} is needed to ${purpose} but is not installed`, how);
   const lastLine = await installPackage(program);
   if (lastLine !== null)
-    throw hostError(`failed to install ${program}, which is needed to ${purpose}: ${lastLine}`, how);
+    throw hostError(
+      `failed to install ${program}, which is needed to ${purpose}: ${lastLine}`,
+      how,
+    );
   if (hasSystemd())
     for (const unit of units) await runTool('systemctl', ['disable', '--quiet', '--now', unit]);
 }

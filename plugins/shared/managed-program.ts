@@ -45,26 +45,33 @@ echo $$ >"$run/${pidFile}"
 ${spec.command}
 `;
     const serviceLines = ['RestartSec=500ms', ...(spec.serviceLines ?? [])];
-    super({ ...spec, script, pidFile, marker: spec.program, stopSignal: 'SIGTERM', serviceLines }, dirs);
+    super(
+      { ...spec, script, pidFile, marker: spec.program, stopSignal: 'SIGTERM', serviceLines },
+      dirs,
+    );
     this.#context = context;
     this.#spec = spec;
     this.#installation = new Installation(context, spec);
   }
 
   get isInstalling(): boolean {
- return this.#installation.isInProgress;
-}
+    return this.#installation.isInProgress;
+  }
 
   /** Runs the program with this configuration. Rejects with CONFLICT if it cannot be installed or does not start. */
   async keep(config: string): Promise<ProgramState> {
     const { program, purpose, canReload } = this.#spec;
     if (process.getuid?.() !== 0 || !hasNetAdmin())
-      throw hostError(`the daemon lacks the privileges to ${purpose}`, 'run it as root on the host');
+      throw hostError(
+        `the daemon lacks the privileges to ${purpose}`,
+        'run it as root on the host',
+      );
     if (this.isInstalling || programPath(program) === undefined) {
       this.#installation.begin();
       return 'installing';
     }
-    if (await writeIfChanged(join(this.dirs.stateDir, 'config'), config, 0o600)) this.#startedMs = null;
+    if (await writeIfChanged(join(this.dirs.stateDir, 'config'), config, 0o600))
+      this.#startedMs = null;
     await this.limitLog();
     const [pid, nowMs] = [await this.pid(), this.#context.clock.monotonicMs()];
     if (pid !== this.#seen.pid) this.#seen = { pid, atMs: nowMs };
@@ -101,6 +108,9 @@ ${spec.command}
     const line = (await this.recentLog()).trim().split('\n').at(-1)!;
     // A timestamp would make every attempt look like a new problem.
     const cause = line.replace(/^.*?\d\d:\d\d:\d\d\S* /, '').slice(0, 200);
-    throw hostError(`${program} does not start: ${cause || 'it logged nothing'}`, `check ${this.logPlace}`);
+    throw hostError(
+      `${program} does not start: ${cause || 'it logged nothing'}`,
+      `check ${this.logPlace}`,
+    );
   }
 }

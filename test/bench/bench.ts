@@ -31,6 +31,7 @@ import { formatTable } from './table.ts';
 import { upgradeBenches } from './upgrade.ts';
 import { webPageFamily } from './web-page.ts';
 import { secretBenches } from './secrets.ts';
+import { addressBenches } from './address.ts';
 import { environmentFamily } from './environments.ts';
 import { promotionBenches } from './promotion.ts';
 
@@ -51,6 +52,7 @@ const families: readonly BenchGroup[] = [
   storageDatabaseFamily,
   storageLargeFamily,
   backupBenches,
+  addressBenches,
   upgradeBenches,
   promotionBenches,
   webPageFamily,

@@ -113,6 +113,18 @@ export const budgets: readonly Budget[] = [
     budget: '2 s more than without one',
   },
   {
+    id: 'address-failover',
+    what: 'Outage of a floating address when its host is cut off',
+    unit: 'ms',
+    budget: '1.2 s',
+  },
+  {
+    id: 'address-drain',
+    what: 'Outage of a floating address when its host is drained',
+    unit: 'ms',
+    budget: '0.3 s',
+  },
+  {
     id: 'promote-50',
     what: 'Promoting 50 fields among 10,000 services',
     unit: 's',

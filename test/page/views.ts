@@ -127,6 +127,8 @@ export const views: readonly View[] = [
   { name: 'upgrade', path: 'upgrade' },
   { name: 'upgrade-start', path: 'upgrade', open: press('Upgrade hosts') },
   { name: 'links', path: 'links' },
+  { name: 'network', path: 'network' },
+  { name: 'address-new', path: 'network', open: press('Set address') },
   { name: 'accounts-none', path: 'accounts' },
   { name: 'account-new', path: 'accounts', open: press('Add account') },
   { name: 'storage', path: 'storage' },

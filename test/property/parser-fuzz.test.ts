@@ -25,6 +25,7 @@ import { read, service } from '../unit/compose/project.ts';
 import { parseKeys } from '../../plugins/accounts/schema/keys.ts';
 import { parseCredentials } from '../../plugins/backups/credentials.ts';
 import { parseLocation } from '../../plugins/backups/schema/location.ts';
+import { parseUpstream } from '../../plugins/servers/schema.ts';
 import { parseRequest } from '../../plugins/upgrade/request.ts';
 import { sampleKey } from '../unit/accounts/sample-key.ts';
 import { parseChangeFile } from '../../plugins/promotion/model/change-file.ts';
@@ -165,6 +166,11 @@ const parsers: Readonly<Record<string, Parser>> = {
     pieces: ['{"builds":[', '],"hosts":[', ']}', '{}', '["h",0]', '[', ']', ',', 'null', '"a"'],
     charsMax: 64 << 10,
     parse: (input) => (parseRequest(input) === null ? ['invalid request'] : []),
+  },
+  'upstream servers': {
+    pieces: ['a', '.', '-', ':', '[', ']', '1', '::', '192.0.2.1'],
+    charsMax: 1 << 10,
+    parse: (input) => (parseUpstream('mail', input) === null ? ['invalid server'] : []),
   },
   'SSH public keys': {
     pieces: [sampleKey(1), 'ssh-rsa ', 'AAAA', 'command="', '\\"', '"', ',', '=', ' ', '\n', '#'],

@@ -85,6 +85,8 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'daemon/lease': [...journeys, ...leases],
   'plugins/sites/host': ['certificates', 'guides', 'site-options', 'sites', 'systemd'],
   'plugins/accounts': ['accounts'],
+  'plugins/address': ['floating-address', 'servers'],
+  'plugins/servers': ['servers'],
   'plugins/links': ['links'],
   'plugins/backups': backups,
   'plugins/cluster-backup': ['cluster-backup', 'disaster'],

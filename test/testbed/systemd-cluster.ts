@@ -36,6 +36,8 @@ export interface SystemdOptions {
   readonly bundle?: string;
   /** More Debian packages to install on the hosts. */
   readonly packages?: readonly string[];
+  /** Debian packages to put into apt's cache, so that Trellis can install them. */
+  readonly cached?: readonly string[];
 }
 
 const slow = { timeoutMs: 5 * 60_000 };
@@ -44,15 +46,19 @@ export class SystemdCluster extends TestCluster {
   #bundle: Promise<string> | undefined;
 
   /** Boots hosts that have a running Docker engine but no Trellis. */
-  static async boot(hosts: number, packages?: readonly string[]): Promise<SystemdCluster> {
-    const lower = await systemdRoot(packages);
+  static async boot(
+    hosts: number,
+    packages?: readonly string[],
+    cached?: readonly string[],
+  ): Promise<SystemdCluster> {
+    const lower = await systemdRoot(packages, cached);
     const options = { hosts, lower, hostClass: SystemdHost, engines: false, hasTrellis: false };
     return new SystemdCluster(await Testbed.create(options));
   }
 
   /** Boots hosts and installs Trellis on them. Resolves when all are ready and logged in. */
   static async install(options: SystemdOptions): Promise<SystemdCluster> {
-    const cluster = await SystemdCluster.boot(options.hosts, options.packages);
+    const cluster = await SystemdCluster.boot(options.hosts, options.packages, options.cached);
     try {
       await cluster.runInstaller(0, ['--name', 'testbed'], options.bundle);
       await cluster.#joinOthers();

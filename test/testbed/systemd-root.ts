@@ -24,7 +24,13 @@ const maskedUnits = [
   ['console-getty.service', 'fstrim.timer', 'apt-daily.timer', 'apt-daily-upgrade.timer'],
 ].flat();
 
-const buildScript = (extraPackages: readonly string[]): string => `
+const downloadScript = (cached: readonly string[]): string => `rm -f "$root.draft/etc/resolv.conf"
+cp /etc/resolv.conf "$root.draft/etc/resolv.conf"
+chroot "$root.draft" apt-get -qq update
+chroot "$root.draft" apt-get -qq install -y --no-install-recommends --download-only ${cached.join(' ')}
+`;
+
+const buildScript = (extraPackages: readonly string[], cached: readonly string[]): string => `
 root=$1
 [ ! -d "$root" ] || exit 0
 rm -rf --one-file-system "$root.draft"
@@ -32,15 +38,18 @@ mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io --include=${[...p
 chroot "$root.draft" systemctl --quiet enable systemd-networkd.service
 chroot "$root.draft" systemctl --quiet disable haproxy.service
 chroot "$root.draft" systemctl --quiet mask ${maskedUnits.join(' ')}
-ln -sf ../run/systemd/resolve/stub-resolv.conf "$root.draft/etc/resolv.conf"
+${cached.length === 0 ? '' : downloadScript(cached)}ln -sf ../run/systemd/resolve/stub-resolv.conf "$root.draft/etc/resolv.conf"
 mv "$root.draft" "$root"`;
 
 /**
  * Returns the path of the root file system. The first call needs mmdebstrap and a Debian mirror, and takes about a
- * minute. mmdebstrap starts none of the services that it installs.
+ * minute. mmdebstrap starts none of the services that it installs. `cached` packages are only downloaded.
  */
-export async function systemdRoot(extraPackages: readonly string[] = []): Promise<string> {
-  const build = buildScript(extraPackages);
+export async function systemdRoot(
+  extraPackages: readonly string[] = [],
+  cached: readonly string[] = [],
+): Promise<string> {
+  const build = buildScript(extraPackages, cached);
   const recipe = createHash('sha256').update(build).digest('hex').slice(0, 8);
   const root = path.join(rootsDir, `systemd-${recipe}`);
   mkdirSync(rootsDir, { recursive: true });

@@ -36,12 +36,20 @@ export async function editSettings(
 
 /** Splits a setting's value into distinct items. `off` is the empty list. */
 export function settingItems(words: readonly string[]): readonly string[] {
-  const items = [...new Set(words.join(' ').replace(/,$/, '').split(/[\s,]+/))];
+  const items = [
+    ...new Set(
+      words
+        .join(' ')
+        .replace(/,$/, '')
+        .split(/[\s,]+/),
+    ),
+  ];
   return items.join() === 'off' ? [] : items;
 }
 
 /** Throws NOT_FOUND unless the role is defined or a host has it. */
 export function assertRole(node: NodeApi, name: string): void {
-  if (node.envView().roles.has(name) || node.hosts().some(({ roles }) => roles.includes(name))) return;
+  if (node.envView().roles.has(name) || node.hosts().some(({ roles }) => roles.includes(name)))
+    return;
   throw new ClusterError('NOT_FOUND', { kind: 'role', name, list: 'trellis role ls' });
 }

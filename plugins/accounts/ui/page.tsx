@@ -48,7 +48,6 @@ export default function Accounts() {
   );
 }
 
-
 function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKey: () => void }) {
   const { name, role, hasSudo, keys, hosts, source } = row;
   const isEditable = source === 'command';

@@ -36,12 +36,20 @@ export class Holder {
   }
 
   /** Writes the files that keepalived watches. */
-  async steer({ address, needs, isDrained, rival }: DesiredAddress, isHeld: boolean): Promise<void> {
+  async steer(
+    { address, needs, isDrained, rival }: DesiredAddress,
+    isHeld: boolean,
+  ): Promise<void> {
     const { stateDir, clock } = this.#context;
-    const isDuplicate = rival === 'senior' && (isHeld || this.isBlocked) && this.#duplicateAgeMs() < blockedMs;
+    const isDuplicate =
+      rival === 'senior' && (isHeld || this.isBlocked) && this.#duplicateAgeMs() < blockedMs;
     this.#duplicateMs = isDuplicate ? (this.#duplicateMs ?? clock.monotonicMs()) : null;
     const pidFiles = needs.map((unit) => `${unit}/${unitPrograms[unit]}.pid\n`).join('');
-    await writeIfChanged(join(stateDir, `${address}.yield`), isDrained || this.isBlocked ? '1\n' : '0\n', 0o600);
+    await writeIfChanged(
+      join(stateDir, `${address}.yield`),
+      isDrained || this.isBlocked ? '1\n' : '0\n',
+      0o600,
+    );
     await writeIfChanged(join(stateDir, `${address}.needs`), pidFiles, 0o600);
   }
 
@@ -57,7 +65,10 @@ export class Holder {
    * Runs the hook again if it failed, or if another host has run it since. keepalived runs it only on a takeover, which
    * the host that keeps the address after a network partition does not have.
    */
-  async repeatHook({ address, hook, rival, takeovers }: DesiredAddress, isHeld: boolean): Promise<ItemFailure | null> {
+  async repeatHook(
+    { address, hook, rival, takeovers }: DesiredAddress,
+    isHeld: boolean,
+  ): Promise<ItemFailure | null> {
     const { stateDir, clock } = this.#context;
     const claim = `${hook} ${takeovers}`;
     if (!isHeld || hook === null) {
@@ -70,10 +81,12 @@ export class Holder {
     if (isDue && rival === 'none') {
       [this.#claimed, this.#hookMs] = [claim, Infinity];
       const args = [join(stateDir, 'helper.sh'), 'taken', this.#runDir, address, hook];
-      void launch('sh', args, { timeoutMs: hookSecondsMax * 2_000, charsMax: 10_000 }).finally(() => {
-        this.#hookMs = clock.monotonicMs();
-        this.#context.requestReconcile('the address hook has finished');
-      });
+      void launch('sh', args, { timeoutMs: hookSecondsMax * 2_000, charsMax: 10_000 }).finally(
+        () => {
+          this.#hookMs = clock.monotonicMs();
+          this.#context.requestReconcile('the address hook has finished');
+        },
+      );
     }
     if (code === 0) return null;
     return conflict(

@@ -50,7 +50,11 @@ export function keepalivedSpec(stateDir: string): ProgramSpec {
     purpose: 'hold a floating address',
     units: ['keepalived.service'],
     canReload: true,
-    unitLines: [`After=${Object.keys(unitPrograms).map((name) => `trellis-${name}.service`).join(' ')}`],
+    unitLines: [
+      `After=${Object.keys(unitPrograms)
+        .map((name) => `trellis-${name}.service`)
+        .join(' ')}`,
+    ],
     serviceLines: [`ExecStopPost=/bin/sh ${unitWord(`${stateDir}/helper.sh`)} release`],
     command: `sh ./helper.sh release
 rm -f "$run/parent.pid" "$run/vrrp.pid"
@@ -79,7 +83,8 @@ ${instances.map((one) => instanceText(one, dirs)).join('')}`;
 function instanceText(instance: Instance, { stateDir, runDir }: UnitDirs): string {
   const { address, peers, source } = instance;
   const name = address.replaceAll(/\W/g, '_');
-  const helper = (verb: string): string => `/bin/sh '${stateDir}/helper.sh' ${verb} '${runDir}' ${address}`;
+  const helper = (verb: string): string =>
+    `/bin/sh '${stateDir}/helper.sh' ${verb} '${runDir}' ${address}`;
   const transport =
     peers.length === 0
       ? `mcast_src_ip ${source}`

@@ -5,7 +5,14 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { readNetwork } from '../../../crdt/addresses/networks.ts';
-import type { DesiredView, ItemFailure, Plugin, PluginContext, ReconcileOutcome, RunningPlugin } from '../../api.ts';
+import type {
+  DesiredView,
+  ItemFailure,
+  Plugin,
+  PluginContext,
+  ReconcileOutcome,
+  RunningPlugin,
+} from '../../api.ts';
 import { isHere } from '../../shared/addresses.ts';
 import { readJson, writeIfChanged } from '../../shared/atomic-file.ts';
 import { hostError, hostFailure } from '../../shared/host-error.ts';
@@ -17,7 +24,13 @@ import { mustRunTool } from '../../shared/tools.ts';
 import type { UnitDirs } from '../../shared/unit.ts';
 import { addressTopic, type AddressStatus, type DesiredAddress } from '../schema/status.ts';
 import { Holder } from './holder.ts';
-import { helperScript, keepalivedConfig, keepalivedSpec, unitPrograms, type Instance } from './keepalived.ts';
+import {
+  helperScript,
+  keepalivedConfig,
+  keepalivedSpec,
+  unitPrograms,
+  type Instance,
+} from './keepalived.ts';
 
 const pollMs = 1_000;
 
@@ -83,7 +96,8 @@ class RunningAddresses implements RunningPlugin {
 
   async #release(): Promise<void> {
     if (this.#keepalived.isSetUp) await this.#keepalived.remove();
-    if (this.#recorded.length > 0) await mustRunTool('sh', [join(this.#dirs.stateDir, 'helper.sh'), 'release']);
+    if (this.#recorded.length > 0)
+      await mustRunTool('sh', [join(this.#dirs.stateDir, 'helper.sh'), 'release']);
   }
 
   async #keep(floating: readonly DesiredAddress[]): Promise<ReconcileOutcome> {
@@ -102,21 +116,36 @@ class RunningAddresses implements RunningPlugin {
       const [{ address }, holder] = [one, this.#holder(one)];
       const isHeld = held.includes(address);
       const reason = unready.get(address) ?? holder.obstacle(one, running);
-      fact[address] = { isReady: !unready.has(address), isHeld, takenAtMs: this.#modifiedMs(`${address}.taken`), running, reason };
-      const failure = holder.isBlocked ? blockedFailure(address) : await holder.repeatHook(one, isHeld);
+      fact[address] = {
+        isReady: !unready.has(address),
+        isHeld,
+        takenAtMs: this.#modifiedMs(`${address}.taken`),
+        running,
+        reason,
+      };
+      const failure = holder.isBlocked
+        ? blockedFailure(address)
+        : await holder.repeatHook(one, isHeld);
       if (failure !== null) failures.push(failure);
     }
     this.#context.publish(fact);
     const changes = [
-      ...held.filter((one) => !this.#held.includes(one)).map((one) => `took over the address ${one}`),
-      ...this.#held.filter((one) => !held.includes(one)).map((one) => `released the address ${one}`),
+      ...held
+        .filter((one) => !this.#held.includes(one))
+        .map((one) => `took over the address ${one}`),
+      ...this.#held
+        .filter((one) => !held.includes(one))
+        .map((one) => `released the address ${one}`),
     ];
     this.#held = held;
     return { changes, failures };
   }
 
   /** Runs keepalived with the usable addresses, and returns the reason for each address that is not ready. */
-  async #configure(floating: readonly DesiredAddress[], failures: ItemFailure[]): Promise<ReadonlyMap<string, string>> {
+  async #configure(
+    floating: readonly DesiredAddress[],
+    failures: ItemFailure[],
+  ): Promise<ReadonlyMap<string, string>> {
     const own = await interfaceAddresses();
     const unready = new Map<string, string>();
     const instances: Instance[] = [];
@@ -130,13 +159,23 @@ class RunningAddresses implements RunningPlugin {
       }
     }
     // An address stays recorded until keepalived has dropped it.
-    const kept = this.#recorded.filter((address) => [...own, ...floating].some((one) => one.address === address));
-    this.#declare((this.#recorded = [...new Set([...kept, ...instances.map(({ address }) => address)])]));
+    const kept = this.#recorded.filter((address) =>
+      [...own, ...floating].some((one) => one.address === address),
+    );
+    this.#declare(
+      (this.#recorded = [...new Set([...kept, ...instances.map(({ address }) => address)])]),
+    );
     const { stateDir } = this.#dirs;
     await writeIfChanged(join(stateDir, 'helper.sh'), helperScript, 0o600);
-    await writeIfChanged(join(stateDir, 'addresses'), this.#recorded.map((one) => `${one}\n`).join(''), 0o600);
+    await writeIfChanged(
+      join(stateDir, 'addresses'),
+      this.#recorded.map((one) => `${one}\n`).join(''),
+      0o600,
+    );
     try {
-      const state = await (instances.length === 0 ? this.#release() : this.#keepalived.keep(keepalivedConfig(instances, this.#dirs)));
+      const state = await (instances.length === 0
+        ? this.#release()
+        : this.#keepalived.keep(keepalivedConfig(instances, this.#dirs)));
       const reason = `keepalived is ${state === 'installing' ? 'being installed' : 'starting'}`;
       if (state !== 'running') for (const { address } of instances) unready.set(address, reason);
     } catch (error) {
@@ -155,27 +194,41 @@ class RunningAddresses implements RunningPlugin {
   /** Reads everything that changes without the daemon. It runs no program. */
   #observe(): { held: readonly string[]; running: readonly string[]; other: readonly unknown[] } {
     const isRunning = (unit: string, program: string): boolean =>
-      existsSync(`/proc/${Number(readJson(join(this.#dirs.runDir, '..', unit, `${program}.pid`)))}`);
-    const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
+      existsSync(
+        `/proc/${Number(readJson(join(this.#dirs.runDir, '..', unit, `${program}.pid`)))}`,
+      );
+    const own = Object.values(networkInterfaces()).flatMap((all = []) =>
+      all.map(({ address }) => address),
+    );
     return {
       held: this.#recorded.filter((address) => own.includes(address)),
-      running: Object.entries(unitPrograms).flatMap(([unit, program]) => (isRunning(unit, program) ? unit : [])),
+      running: Object.entries(unitPrograms).flatMap(([unit, program]) =>
+        isRunning(unit, program) ? unit : [],
+      ),
       other: [
         isRunning('address', 'keepalived'),
         own.filter(isHostAddress),
-        ...[...this.#holders].map(([address, { isBlocked }]) => [isBlocked, this.#modifiedMs(`${address}.exit`)]),
+        ...[...this.#holders].map(([address, { isBlocked }]) => [
+          isBlocked,
+          this.#modifiedMs(`${address}.exit`),
+        ]),
       ],
     };
   }
 
   #modifiedMs(file: string): number {
-    return Math.round(statSync(join(this.#dirs.runDir, file), { throwIfNoEntry: false })?.mtimeMs ?? 0);
+    return Math.round(
+      statSync(join(this.#dirs.runDir, file), { throwIfNoEntry: false })?.mtimeMs ?? 0,
+    );
   }
 }
 
 async function assertUnused(address: string, own: readonly InterfaceAddress[]): Promise<void> {
   if (own.some((one) => one.address === address))
-    throw hostError(`${address} is already configured on this host`, 'remove it there, or give the role another address');
+    throw hostError(
+      `${address} is already configured on this host`,
+      'remove it there, or give the role another address',
+    );
   const family = address.includes(':') ? '-6' : '-4';
   if ((await mustRunTool('ip', [family, 'route', 'show', 'via', address])) !== '')
     throw hostError(`${address} is a gateway of this host`, 'give the role an unused address');
@@ -190,7 +243,9 @@ function instanceOf(desired: DesiredAddress, own: readonly InterfaceAddress[]): 
       'check its network configuration',
     );
   const attached = own.find(
-    (one) => one.address !== address && readNetwork(`${address}/${one.network.split('/')[1]}`) === one.network,
+    (one) =>
+      one.address !== address &&
+      readNetwork(`${address}/${one.network.split('/')[1]}`) === one.network,
   );
   return { ...desired, link, device: attached?.link ?? link };
 }

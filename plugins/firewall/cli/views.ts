@@ -1,6 +1,14 @@
 /** Formats the output of the `firewall` commands. */
 import type { FirewallAnswer } from '../operations/firewall-answers.ts';
-import { formatCounters, formatSources, formatOtherFirewall, formatBlocked, formatFirewallState, formatPurpose, formatOutgoing } from '../operations/format-firewall.ts';
+import {
+  formatCounters,
+  formatSources,
+  formatOtherFirewall,
+  formatBlocked,
+  formatFirewallState,
+  formatPurpose,
+  formatOutgoing,
+} from '../operations/format-firewall.ts';
 import { table } from '../../../daemon/cli/layout.ts';
 import type { Style } from '../../../daemon/cli/terminal.ts';
 import type { ViewContext } from '../../../daemon/cli/view.ts';

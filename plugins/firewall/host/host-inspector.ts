@@ -42,7 +42,13 @@ export class HostInspector {
   mark(desired: DesiredFirewall): string {
     const seen = this.#ports.peers().flatMap(({ seenAt }) => seenAt);
     const containers = desired.inside === undefined ? [] : this.#ports.containers();
-    return JSON.stringify([seen, this.#ports.ownPorts(), containers, this.#ports.sharedBridges(), desired.outgoing && this.#ports.clusterAddresses?.()]);
+    return JSON.stringify([
+      seen,
+      this.#ports.ownPorts(),
+      containers,
+      this.#ports.sharedBridges(),
+      desired.outgoing && this.#ports.clusterAddresses?.(),
+    ]);
   }
 
   /** Forces the SSH ports to be detected again on the next check. */

@@ -16,9 +16,13 @@ const linkScope = ['224.0.0.0/24', '255.255.255.255', 'fe80::/10', 'ff02::/16'];
 const anyPort = 'meta l4proto { tcp, udp } th dport';
 
 /** Whether `next` may block something that `before` allows. */
-export function blocksMore(next: OutgoingLimits | undefined, before: OutgoingLimits | undefined): boolean {
+export function blocksMore(
+  next: OutgoingLimits | undefined,
+  before: OutgoingLimits | undefined,
+): boolean {
   if (next === undefined || before === undefined) return next !== undefined;
-  const deniesMore = !before.deny.includes('all') && next.deny.some((kind) => !before.deny.includes(kind));
+  const deniesMore =
+    !before.deny.includes('all') && next.deny.some((kind) => !before.deny.includes(kind));
   return deniesMore || before.allow.some((network) => !next.allow.includes(network));
 }
 
@@ -30,9 +34,18 @@ export function outgoingChains(
   tried?: OutgoingLimits,
 ): Readonly<Record<string, readonly string[]>> {
   if (kept === undefined && tried === undefined) return {};
-  const members = [...Object.values(around.memberAddresses).flat(), ...(around.clusterAddresses ?? [])];
-  const attached = around.interfaces.filter(({ name }) => !isContainerBridge(name)).flatMap(({ addresses }) => addresses);
-  const base = (hook: string): string[] => [`type filter hook ${hook} priority 10; policy accept;`, 'ct direction reply accept', 'ct state related accept'];
+  const members = [
+    ...Object.values(around.memberAddresses).flat(),
+    ...(around.clusterAddresses ?? []),
+  ];
+  const attached = around.interfaces
+    .filter(({ name }) => !isContainerBridge(name))
+    .flatMap(({ addresses }) => addresses);
+  const base = (hook: string): string[] => [
+    `type filter hook ${hook} priority 10; policy accept;`,
+    'ct direction reply accept',
+    'ct state related accept',
+  ];
   return {
     out_host: [
       ...base('output'),
@@ -44,7 +57,11 @@ export function outgoingChains(
     ],
     out_forwarded: [...base('forward'), 'goto out'],
     out: [
-      ...acceptRules([...members.flatMap((one) => addressOf(one) ?? []), ...attached, ...linkScope]),
+      ...acceptRules([
+        ...members.flatMap((one) => addressOf(one) ?? []),
+        ...attached,
+        ...linkScope,
+      ]),
       ...exceptions.filter(({ isShared }) => isShared === true).flatMap(exceptionRules),
       // Service names and published ports lead to containers. Queries to former DNS servers are translated too, but leave.
       'ct status dnat meta l4proto { tcp, udp } th dport != 53 accept',
@@ -55,7 +72,11 @@ export function outgoingChains(
     out_external: ['meta nfproto @trial goto out_tried', ...limitRules(kept)],
     out_tried: limitRules(tried),
     // A reset in response to a stray packet could end a healthy connection.
-    out_reject: ['ct state invalid drop', 'meta l4proto tcp reject with tcp reset', 'reject with icmpx type admin-prohibited'],
+    out_reject: [
+      'ct state invalid drop',
+      'meta l4proto tcp reject with tcp reset',
+      'reject with icmpx type admin-prohibited',
+    ],
   };
 }
 

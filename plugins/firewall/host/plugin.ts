@@ -135,7 +135,7 @@ export class RunningFirewall implements RunningPlugin {
     if (this.#desired === undefined) return null;
     const listed = await describeActive(this.#parts, this.#desired, this.#reconciler.activeRules);
     const { trials, state } = this.#parts;
- const outgoing = this.#reconciler.activeRules && (trials.running ?? state.now).outgoing;
+    const outgoing = this.#reconciler.activeRules && (trials.running ?? state.now).outgoing;
     return { ...this.#status(), ...listed, ...(outgoing && { outgoing }) };
   }
 
@@ -343,7 +343,8 @@ export class RunningFirewall implements RunningPlugin {
 function hasCustomRules(desired: DesiredFirewall | undefined): boolean {
   if (desired === undefined || desired.policy === 'off') return false;
   return (
-    desired.policy !== 'own' || desired.outgoing !== undefined ||
+    desired.policy !== 'own' ||
+    desired.outgoing !== undefined ||
     desired.rules.some(({ kind, from }) => kind !== 'number' && from !== undefined)
   );
 }

@@ -93,7 +93,6 @@ const usualSshPort = 22;
 
 const interfaceName = /^[\w.-]{1,15}$/;
 
-
 export function isProtocol(text: unknown): text is Protocol {
   return text === 'tcp' || text === 'udp';
 }
@@ -107,11 +106,11 @@ export function ownAddresses(interfaces: readonly Interface[]): ReadonlySet<stri
 }
 
 export function strangeBridgesOf(around: HostState): readonly string[] {
-return around.interfaces
-      .map(({ name }) => name.split(':')[0] ?? name)
-      .filter((name) => /^(br|tr)-/.test(name) && !isContainerBridge(name))
-      .filter((name) => interfaceName.test(name))
-      .toSorted();
+  return around.interfaces
+    .map(({ name }) => name.split(':')[0] ?? name)
+    .filter((name) => /^(br|tr)-/.test(name) && !isContainerBridge(name))
+    .filter((name) => interfaceName.test(name))
+    .toSorted();
 }
 
 export function policyOf(desired: DesiredFirewall, around: HostState): Policy {

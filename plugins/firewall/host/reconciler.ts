@@ -72,13 +72,17 @@ export class FirewallReconciler {
     const world = JSON.stringify([desired, around]);
     const known = world === this.#keys.world ? this.activeRules?.policy : undefined;
     const policy = known ?? policyOf(desired, around);
-    if (!isClosed && !closesAnything(policy) && desired.outgoing === undefined) return this.remove();
+    if (!isClosed && !closesAnything(policy) && desired.outgoing === undefined)
+      return this.remove();
     if (!isClosed) await state.save({ taken: null });
     else if (state.now.taken === null)
       await state.save({
         taken: unmanagedListeners(await listenersOf(this.#parts.machine), policy),
       });
-    await trials.want(isClosed ? buildAllowlist(state.now.taken ?? [], desired.hostPorts) : null, desired.outgoing?.limits);
+    await trials.want(
+      isClosed ? buildAllowlist(state.now.taken ?? [], desired.hostPorts) : null,
+      desired.outgoing?.limits,
+    );
     const wanted = { desired, policy, around };
     const changes = await this.#load(wanted, world);
     const trial = trials.running;
@@ -133,7 +137,15 @@ export class FirewallReconciler {
     if (before !== null && isSame && table.isTrusted) return [];
     const exceptions = desired.outgoing?.exceptions ?? [];
     const atBoot = tableOf(policy, kept, null, outgoingChains(exceptions, around, outgoing));
-    const now = trial === null ? atBoot : tableOf(policy, kept, trial.wall, outgoingChains(exceptions, around, outgoing, trial.outgoing));
+    const now =
+      trial === null
+        ? atBoot
+        : tableOf(
+            policy,
+            kept,
+            trial.wall,
+            outgoingChains(exceptions, around, outgoing, trial.outgoing),
+          );
     this.#mayHaveTable = true;
     const loaded = await table.keep({ table: now, atBoot, trial }).catch((error: unknown) => {
       // The new rules never became active, so discard their confirmation period. The next attempt starts a new one.
@@ -150,7 +162,9 @@ export class FirewallReconciler {
         ? null
         : [...this.#unswept, ...changedPorts(before.policy, policy)].slice(0, unsweptMax);
     if (trial !== null && trial !== before?.trial)
-      return [`${blocksMore(trial.outgoing, outgoing) ? 'restricted outgoing traffic' : 'closed the ports that are not explicitly allowed'}, pending confirmation`];
+      return [
+        `${blocksMore(trial.outgoing, outgoing) ? 'restricted outgoing traffic' : 'closed the ports that are not explicitly allowed'}, pending confirmation`,
+      ];
     if (trial === null && before?.trial != null)
       return [
         trials.hasLapsed
@@ -214,7 +228,9 @@ export class FirewallReconciler {
         mayPass: false,
       };
     const vpn = around.interfaces.find(({ name }) => vpnInterface.test(name));
-    const isCutOff = trial.outgoing?.deny.includes('all') === true && blocksMore(trial.outgoing, state.now.outgoing);
+    const isCutOff =
+      trial.outgoing?.deny.includes('all') === true &&
+      blocksMore(trial.outgoing, state.now.outgoing);
     if (isCutOff && vpn !== undefined)
       return { reason: `the VPN on ${vpn.name} may need outgoing connections`, mayPass: false };
     return isReached ? null : unreached;

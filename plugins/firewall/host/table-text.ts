@@ -66,7 +66,12 @@ class Numbered {
  * Builds the nftables table. `kept` is the confirmed allowlist. `tried` is a new, unconfirmed one, which applies
  * instead until the elements of the `trial` set time out.
  */
-export function tableOf(policy: Policy, kept: Allowlist, tried: Allowlist = null, outgoing: Readonly<Record<string, readonly string[]>> = {}): Table {
+export function tableOf(
+  policy: Policy,
+  kept: Allowlist,
+  tried: Allowlist = null,
+  outgoing: Readonly<Record<string, readonly string[]>> = {},
+): Table {
   const numbered = new Numbered();
   const chains = {
     outside: outsideRules(policy, numbered),

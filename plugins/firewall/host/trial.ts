@@ -58,7 +58,10 @@ export class Trials {
   async want(wall: Allowlist, outgoing?: OutgoingLimits): Promise<void> {
     const closesMore = wall !== null && isNarrower(wall, this.#state.now.kept);
     const deniesMore = blocksMore(outgoing, this.#state.now.outgoing);
-    await this.#state.save({ ...(!closesMore && { kept: wall }), ...(!deniesMore && { outgoing }) });
+    await this.#state.save({
+      ...(!closesMore && { kept: wall }),
+      ...(!deniesMore && { outgoing }),
+    });
     if (!closesMore && !deniesMore) {
       this.#trial = this.#lapsed = this.doubt = null;
       return;

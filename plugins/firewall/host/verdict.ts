@@ -1,6 +1,6 @@
 /** Predicts whether the firewall table would accept an existing connection if it were opened now. No side effects. */
 import { distinctNetworks, isIpv6, matcherOf } from './networks.ts';
-import { callersByDestination,  ownAddresses, ruleKey } from './policy.ts';
+import { callersByDestination, ownAddresses, ruleKey } from './policy.ts';
 import type { Interface, Policy, Protocol, Rule } from './policy.ts';
 import { dhcpPorts, type Allowlist } from './allowlist.ts';
 import { hasPort } from '../schema/settings.ts';

@@ -4,7 +4,11 @@ import { firstOf } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
-import { assertRole, editSettings, settingItems } from '../../../daemon/operations/environments/edit-settings.ts';
+import {
+  assertRole,
+  editSettings,
+  settingItems,
+} from '../../../daemon/operations/environments/edit-settings.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { EnvSetting } from '../../../daemon/operations/operation-hooks.ts';
 import { orderingBalancers } from '../../sites/service.ts';
@@ -22,14 +26,24 @@ function setting(key: Key): EnvSetting {
       const node = nodeOf(context, options);
       const value = settingItems(words).map((item) => parse(node, key, item));
       if (value.length > outgoingNetworksMax)
-        throw new ClusterError('INVALID', { reason: `outgoing.${key} takes at most ${outgoingNetworksMax} values` });
+        throw new ClusterError('INVALID', {
+          reason: `outgoing.${key} takes at most ${outgoingNetworksMax} values`,
+        });
       const isDenying = key === 'deny' && value.length > 0;
       if (isDenying && node.envView().firewall?.policy === 'off')
-        throw new ClusterError('CONFLICT', { reason: 'the firewall is off', todo: 'run `trellis env set firewall own` first' });
+        throw new ClusterError('CONFLICT', {
+          reason: 'the firewall is off',
+          todo: 'run `trellis env set firewall own` first',
+        });
       const message = `environment ${node.env}: outgoing.${key} ${words.join(' ')}`.slice(0, 500);
       // Unlike null, an empty list needs the same permission as any other value.
       const puts = [{ object: 'settings' as const, pointer: `/outgoing/${key}`, value }];
-      return editSettings(context, options, { message, puts }, isDenying ? consequences(node, value) : []);
+      return editSettings(
+        context,
+        options,
+        { message, puts },
+        isDenying ? consequences(node, value) : [],
+      );
     },
     show: ({ outgoing }) => (outgoing?.[key] ?? []).join(' ') || undefined,
   };
@@ -37,17 +51,24 @@ function setting(key: Key): EnvSetting {
 
 function parse(node: NodeApi, key: Key, item: string): string {
   if (key === 'role') assertRole(node, item);
-  const value = { role: item, allow: readNetwork(item), deny: trafficKinds.find((kind) => kind === item) }[key];
+  const value = {
+    role: item,
+    allow: readNetwork(item),
+    deny: trafficKinds.find((kind) => kind === item),
+  }[key];
   if (typeof value === 'string') return value;
   const expected = key === 'deny' ? 'dns, mail, all or off' : networkHint;
-  throw new ClusterError('INVALID', { reason: `outgoing.${key} takes ${expected}; got ${JSON.stringify(item)}` });
+  throw new ClusterError('INVALID', {
+    reason: `outgoing.${key} takes ${expected}; got ${JSON.stringify(item)}`,
+  });
 }
 
 function consequences(node: NodeApi, deny: readonly string[]): readonly string[] {
   const view = node.envView();
   const isAll = deny.includes('all');
   const lacks = (kind: string): boolean => (isAll || deny.includes(kind)) && !hasServer(view, kind);
-  const named = (what: string, names: readonly string[]): string[] => (names.length === 0 ? [] : [`${what} ${firstOf([...new Set(names)])}`]);
+  const named = (what: string, names: readonly string[]): string[] =>
+    names.length === 0 ? [] : [`${what} ${firstOf([...new Set(names)])}`];
   const broken = [
     ...(lacks('dns') ? ['DNS lookups'] : []),
     ...(lacks('time') ? ['time synchronization'] : []),
@@ -55,17 +76,30 @@ function consequences(node: NodeApi, deny: readonly string[]): readonly string[]
   ];
   if (isAll)
     broken.push(
-      ...named('pulling', [...view.services.values()].map(({ image }) => image).filter((image) => !view.images.has(image))),
-      ...(orderingBalancers(node.planInputs()).size > 0 ? ['ordering and renewing certificates'] : []),
+      ...named(
+        'pulling',
+        [...view.services.values()]
+          .map(({ image }) => image)
+          .filter((image) => !view.images.has(image)),
+      ),
+      ...(orderingBalancers(node.planInputs()).size > 0
+        ? ['ordering and renewing certificates']
+        : []),
       ...named('backups to', [...view.repositories.keys()]),
       'installing packages',
     );
   return [
-    ...broken.map((what) => `${what} will fail unless the server is in an attached network or in outgoing.allow`),
+    ...broken.map(
+      (what) =>
+        `${what} will fail unless the server is in an attached network or in outgoing.allow`,
+    ),
     'a host that loses contact with the cluster, or that may depend on a VPN, reverts the rules after one minute: check `trellis firewall show`',
   ];
 }
 
 function hasServer({ servers = [] }: EnvView, kind: string): boolean {
-  return servers.some((one) => one.kind === kind && (one.local.length > 0 || (one.role !== null && one.upstream.length > 0)));
+  return servers.some(
+    (one) =>
+      one.kind === kind && (one.local.length > 0 || (one.role !== null && one.upstream.length > 0)),
+  );
 }

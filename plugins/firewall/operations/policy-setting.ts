@@ -62,7 +62,10 @@ export async function setFirewall(
   ];
   const view = node.envView();
   if (policy === 'off' && (view.outgoing?.deny.length ?? 0) > 0)
-    throw new ClusterError('CONFLICT', { reason: 'the firewall restricts outgoing traffic', todo: 'run `trellis env set outgoing.deny off` first' });
+    throw new ClusterError('CONFLICT', {
+      reason: 'the firewall restricts outgoing traffic',
+      todo: 'run `trellis env set outgoing.deny off` first',
+    });
   const isNew = policy !== undefined && policy !== (view.firewall ?? firewallDefaults).policy;
   const { warnings, unaffected = [] }: Preview =
     (view.needs ?? firstLevel) < firewallLevel

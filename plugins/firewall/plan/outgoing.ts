@@ -3,7 +3,11 @@ import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import { serverPorts } from '../../servers/schema.ts';
 import type { DesiredFirewall, Destination } from '../schema/desired.ts';
 
-export function outgoingOf({ self, document, committed }: RenderContext): DesiredFirewall['outgoing'] {
+export function outgoingOf({
+  self,
+  document,
+  committed,
+}: RenderContext): DesiredFirewall['outgoing'] {
   const { deny = [], allow = [], role: exempt = [] } = document.outgoing ?? {};
   if (deny.length === 0) return undefined;
   const roles = committed.inputs.hosts.find(({ id }) => id === self)?.roles ?? [];

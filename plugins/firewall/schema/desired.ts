@@ -23,7 +23,10 @@ export interface DesiredFirewall {
    */
   readonly hostPorts: readonly DesiredHostPort[];
   /** Omitted if this host may connect anywhere. */
-  readonly outgoing?: { readonly limits: OutgoingLimits; readonly exceptions: readonly Destination[] };
+  readonly outgoing?: {
+    readonly limits: OutgoingLimits;
+    readonly exceptions: readonly Destination[];
+  };
 }
 
 /** A server that stays reachable when outgoing traffic is restricted. */

@@ -19,7 +19,9 @@ export interface OutgoingSettings extends OutgoingLimits {
 
 /** Reads the settings, ignoring invalid values. */
 export function readOutgoing(get: (key: string) => unknown): OutgoingSettings {
-  const [deny = [], allow = [], role = []] = outgoingKeys.map(get).map((value) => (isTexts(value) ? value : []));
+  const [deny = [], allow = [], role = []] = outgoingKeys
+    .map(get)
+    .map((value) => (isTexts(value) ? value : []));
   return {
     deny: trafficKinds.filter((kind) => deny.includes(kind)),
     allow: allow.filter(isNetwork).slice(0, outgoingNetworksMax),

@@ -4,7 +4,15 @@
  */
 import type { FirewallRow } from '../host/report-types.ts';
 import type { FirewallAnswer } from '../operations/firewall-answers.ts';
-import { formatCounters, formatSources, formatOtherFirewall, formatBlocked, formatFirewallState, formatPurpose, formatOutgoing } from '../operations/format-firewall.ts';
+import {
+  formatCounters,
+  formatSources,
+  formatOtherFirewall,
+  formatBlocked,
+  formatFirewallState,
+  formatPurpose,
+  formatOutgoing,
+} from '../operations/format-firewall.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { Badge } from '../../../daemon/ui/parts/badge.tsx';

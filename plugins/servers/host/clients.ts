@@ -34,10 +34,18 @@ export async function useTime(addresses: readonly string[]): Promise<void> {
     return await place(timesyncd, []);
   }
   const lines = addresses.map((address) => `server ${address} iburst prefer`);
-  if (existsSync(dirname(chrony.path)) && (await isInUse(chrony))) return await place(chrony, lines);
-  if (await isInUse(timesyncd)) return await place(timesyncd, ['[Time]', 'NTP=', `NTP=${addresses.join(' ')}`]);
+  if (existsSync(dirname(chrony.path)) && (await isInUse(chrony)))
+    return await place(chrony, lines);
+  if (await isInUse(timesyncd))
+    return await place(timesyncd, ['[Time]', 'NTP=', `NTP=${addresses.join(' ')}`]);
   const files = ['chrony.conf', 'chrony/chrony.conf', 'ntp.conf', 'ntpsec/ntp.conf'];
-  if (await mentions(files.map((name) => `/etc/${name}`), addresses)) return;
+  if (
+    await mentions(
+      files.map((name) => `/etc/${name}`),
+      addresses,
+    )
+  )
+    return;
   throw hostError(
     "this host does not use the environment's time server, because it has no time client that Trellis can configure",
     `enable systemd-timesyncd, or add \`${lines[0]}\` to the configuration of chrony or ntpd`,
@@ -50,7 +58,9 @@ export async function isInUse({ unit }: Pick<DropIn, 'unit'>): Promise<boolean> 
 
 async function mentions(paths: readonly string[], addresses: readonly string[]): Promise<boolean> {
   const text = (await Promise.all(paths.map(readText))).join('\n');
-  return [...text.matchAll(/^\s*(?:name)?server\s+(\S+)/gm)].some(([, one]) => addresses.includes(one!));
+  return [...text.matchAll(/^\s*(?:name)?server\s+(\S+)/gm)].some(([, one]) =>
+    addresses.includes(one!),
+  );
 }
 
 /** Writes a drop-in, or removes it if there are no lines. */
@@ -62,8 +72,10 @@ async function place({ path, unit }: DropIn, lines: readonly string[]): Promise<
     if (!(await isInUse({ unit }))) return;
   } else {
     // The services do not run as root, so the modes must not depend on the daemon's umask.
-    if ((await mkdir(dirname(path), { recursive: true })) !== undefined) await chmod(dirname(path), 0o755);
-    if (!(await writeIfChanged(path, `# Written by Trellis.\n${lines.join('\n')}\n`, 0o644))) return;
+    if ((await mkdir(dirname(path), { recursive: true })) !== undefined)
+      await chmod(dirname(path), 0o755);
+    if (!(await writeIfChanged(path, `# Written by Trellis.\n${lines.join('\n')}\n`, 0o644)))
+      return;
     await chmod(path, 0o644);
   }
   // Without this, several changes in a row would exceed systemd's start limit and leave the service stopped.

@@ -2,7 +2,14 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { DesiredView, ItemFailure, Plugin, PluginContext, ReconcileOutcome, RunningPlugin } from '../../api.ts';
+import type {
+  DesiredView,
+  ItemFailure,
+  Plugin,
+  PluginContext,
+  ReconcileOutcome,
+  RunningPlugin,
+} from '../../api.ts';
 import { writeIfChanged } from '../../shared/atomic-file.ts';
 import { hostError, hostFailure } from '../../shared/host-error.ts';
 import { programPath } from '../../shared/install-package.ts';
@@ -19,7 +26,10 @@ import { isContainerBridge } from '../../shared/bridge.ts';
 type View = Pick<DesiredView, 'env' | 'hostName' | 'servers' | 'siteNames' | 'isEarly'>;
 
 export function serversPlugin(runDir: string): Plugin {
-  return { name: serversTopic, start: (context) => Promise.resolve(new RunningServers(context, runDir)) };
+  return {
+    name: serversTopic,
+    start: (context) => Promise.resolve(new RunningServers(context, runDir)),
+  };
 }
 
 class RunningServers implements RunningPlugin {
@@ -40,7 +50,8 @@ class RunningServers implements RunningPlugin {
   }
 
   async reconcile(view: View): Promise<ReconcileOutcome> {
-    if (view.isEarly === true) for (const program of this.#programs.values()) await program.resume();
+    if (view.isEarly === true)
+      for (const program of this.#programs.values()) await program.resume();
     else if (view.servers !== undefined || existsSync(this.#usedFile)) {
       const { fact, ...outcome } = await this.#apply(view);
       this.#context.publish(fact);
@@ -69,18 +80,25 @@ class RunningServers implements RunningPlugin {
       try {
         if (server !== undefined) {
           if (!wasSetUp) await assertNoOtherServer(kind, program);
-          states[kind] = { state: await program.keep(await configOf(kind, server, view)), reason: '' };
+          states[kind] = {
+            state: await program.keep(await configOf(kind, server, view)),
+            reason: '',
+          };
         } else if (wasSetUp) await remove(kind, program);
       } catch (error) {
         failures.push(hostFailure(programs[kind].description, error));
         states[kind] = { state: 'failed', reason: failures.at(-1)!.message };
       }
-      if (program.isSetUp !== wasSetUp) changes.push(`${wasSetUp ? 'removed' : 'set up'} the ${programs[kind].description}`);
+      if (program.isSetUp !== wasSetUp)
+        changes.push(`${wasSetUp ? 'removed' : 'set up'} the ${programs[kind].description}`);
     }
-    const report = (item: string) => (error: unknown) => void failures.push(hostFailure(item, error));
+    const report = (item: string) => (error: unknown) =>
+      void failures.push(hostFailure(item, error));
     // Keep the present resolver until the new one works, which the installation of dnsmasq itself depends on.
     if (view.servers?.isDnsPending !== true)
-      await useDns(uses.dns ?? [], isDnsInternal ? `${view.env}.internal` : '.').catch(report('DNS client'));
+      await useDns(uses.dns ?? [], isDnsInternal ? `${view.env}.internal` : '.').catch(
+        report('DNS client'),
+      );
     await useTime(runs.time === undefined ? (uses.time ?? []) : []).catch(report('time client'));
     if (view.servers === undefined && failures.length === 0) await rm(this.#usedFile);
     return { changes, failures, fact: { ...states, version } };
@@ -102,12 +120,17 @@ async function assertNoOtherServer(kind: ServerKind, program: ManagedProgram): P
   if (other !== undefined && programPath(programs[kind].program) === undefined)
     throw hostError(`another ${kind} server is installed (${other})`, `uninstall it, ${todo}`);
   const owner = kind === 'mail' ? await listenerOn(25) : null;
-  if (owner !== null) throw hostError(`port 25 is in use by ${owner.name}`, `stop and disable that mail server, ${todo}`);
+  if (owner !== null)
+    throw hostError(
+      `port 25 is in use by ${owner.name}`,
+      `stop and disable that mail server, ${todo}`,
+    );
 }
 
 async function remove(kind: ServerKind, program: ManagedProgram): Promise<void> {
   await program.remove();
   if (kind !== 'time') return;
   for (const unit of timeUnits)
-    if (await isInUse({ unit })) return void (await mustRunTool('systemctl', ['start', '--no-block', unit]));
+    if (await isInUse({ unit }))
+      return void (await mustRunTool('systemctl', ['start', '--no-block', unit]));
 }

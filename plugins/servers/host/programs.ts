@@ -16,7 +16,8 @@ export const programs: Readonly<Record<ServerKind, ProgramSpec>> = {
     program: 'dnsmasq',
     purpose: 'serve DNS',
     units: ['dnsmasq.service'],
-    command: 'exec dnsmasq --keep-in-foreground --log-facility=- --pid-file --conf-file="$run/config"',
+    command:
+      'exec dnsmasq --keep-in-foreground --log-facility=- --pid-file --conf-file="$run/config"',
   },
   time: {
     name: 'time',
@@ -56,7 +57,10 @@ function text(lines: readonly string[]): string {
 }
 
 export function dnsmasqConfig({ listen, upstream }: DesiredServer, view: Names): string {
-  const sites = (view.siteNames ?? []).map(({ name, address, floating }) => ({ name, address: floating ?? address }));
+  const sites = (view.siteNames ?? []).map(({ name, address, floating }) => ({
+    name,
+    address: floating ?? address,
+  }));
   const records = [...(view.servers?.records ?? []), ...sites].filter(
     ({ name, address }) => plainName.test(name) && isHostAddress(address),
   );
@@ -81,20 +85,36 @@ export function chronyConfig({ upstream, peers, clients }: DesiredServer): strin
     'maxslewrate 500',
     'rtcsync',
     'cmdport 0',
-    ...upstream.map(({ host, port }) => `${isHostAddress(host) ? 'server' : 'pool'} ${host} port ${port} iburst`),
-    ...(upstream.length > 0 ? [] : ['local stratum 10 orphan', ...peers.map((peer) => `server ${peer} iburst`)]),
+    ...upstream.map(
+      ({ host, port }) => `${isHostAddress(host) ? 'server' : 'pool'} ${host} port ${port} iburst`,
+    ),
+    ...(upstream.length > 0
+      ? []
+      : ['local stratum 10 orphan', ...peers.map((peer) => `server ${peer} iburst`)]),
     ...clients.map((address) => `allow ${address}`),
   ]);
 }
 
 /** `networks` are those of this host's containers. */
-export function eximConfig({ upstream, clients }: DesiredServer, view: Names, networks: readonly string[]): string {
+export function eximConfig(
+  { upstream, clients }: DesiredServer,
+  view: Names,
+  networks: readonly string[],
+): string {
   const name = `${view.hostName}.host.${view.env}.internal`;
-  const targets = upstream.map(({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:${port}`);
+  const targets = upstream.map(
+    ({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:${port}`,
+  );
   const route =
     targets.length === 0
       ? ['driver = redirect', 'allow_defer', 'data = :defer: mail.upstream is not set']
-      : ['driver = manualroute', `route_list = * "<, ${targets.join(' , ')}" byname`, 'host_find_failed = ignore', 'host_all_ignored = defer', 'transport = smtp'];
+      : [
+          'driver = manualroute',
+          `route_list = * "<, ${targets.join(' , ')}" byname`,
+          'host_find_failed = ignore',
+          'host_all_ignored = defer',
+          'transport = smtp',
+        ];
   return `primary_hostname = ${plainName.test(name) ? name : 'localhost'}
 spool_directory = ${mailDir}/queue
 pid_file_path = ${mailDir}/queue/exim.pid

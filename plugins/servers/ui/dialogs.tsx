@@ -13,26 +13,58 @@ interface Closable {
 export function AddressDialog({ onClose }: Closable) {
   const [role, address] = [useSignal(''), useSignal('')];
   const params = { role: role.value.trim(), address: address.value.trim() };
-  const action = { title: 'Set a floating address', call: 'address/set', params, word: 'Save', done: `Saved the address of role ${params.role}` };
+  const action = {
+    title: 'Set a floating address',
+    call: 'address/set',
+    params,
+    word: 'Save',
+    done: `Saved the address of role ${params.role}`,
+  };
   return (
     <Form action={action} onClose={onClose}>
-      <Field label="Role" text={role} choices={[...new Set(store.hosts.all().flatMap(({ roles }) => roles))]} />
-      <Field label="Address" text={address} hint="An unused IP address in the network of the hosts" />
+      <Field
+        label="Role"
+        text={role}
+        choices={[...new Set(store.hosts.all().flatMap(({ roles }) => roles))]}
+      />
+      <Field
+        label="Address"
+        text={address}
+        hint="An unused IP address in the network of the hosts"
+      />
     </Form>
   );
 }
 
-export function SettingDialog({ name, hint, value, onClose }: Closable & Record<'name' | 'hint' | 'value', string>) {
+export function SettingDialog({
+  name,
+  hint,
+  value,
+  onClose,
+}: Closable & Record<'name' | 'hint' | 'value', string>) {
   const text = useSignal(value);
   const params = { key: name, value: (text.value.trim() || 'off').split(/\s+/) };
   return (
-    <Form action={{ title: `Change ${name}`, call: 'env/set', params, word: 'Save', done: `Saved ${name}` }} onClose={onClose}>
+    <Form
+      action={{
+        title: `Change ${name}`,
+        call: 'env/set',
+        params,
+        word: 'Save',
+        done: `Saved ${name}`,
+      }}
+      onClose={onClose}
+    >
       <Field label="Value" text={text} hint={`${hint}. Leave empty to clear the setting.`} />
     </Form>
   );
 }
 
-function Form({ action, onClose, children }: Closable & { readonly action: Action; readonly children: ComponentChildren }) {
+function Form({
+  action,
+  onClose,
+  children,
+}: Closable & { readonly action: Action; readonly children: ComponentChildren }) {
   const submit = (event: Event): void => {
     event.preventDefault();
     onClose();

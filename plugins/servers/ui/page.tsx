@@ -35,7 +35,15 @@ const groups = [
   ['dns', 'DNS', serverKeys],
   ['time', 'Time', serverKeys],
   ['mail', 'Mail relay', serverKeys],
-  ['outgoing', 'Outgoing traffic', { deny: 'Traffic to reject: dns, mail or all', allow: 'Networks that stay reachable', role: 'Roles whose hosts are exempt' }],
+  [
+    'outgoing',
+    'Outgoing traffic',
+    {
+      deny: 'Traffic to reject: dns, mail or all',
+      allow: 'Networks that stay reachable',
+      role: 'Roles whose hosts are exempt',
+    },
+  ],
 ] as const;
 
 function useList<Answer>(call: string) {
@@ -56,17 +64,27 @@ export default function Network() {
           <section key={group} class="card" aria-label={title}>
             <h2>{title}</h2>
             <Hosts hosts={servers?.find(({ kind }) => kind === group)?.hosts ?? []} />
-            <DataTable label={`${title} settings`} columns={['Setting', 'Value', 'Details', 'Actions']}>
+            <DataTable
+              label={`${title} settings`}
+              columns={['Setting', 'Value', 'Details', 'Actions']}
+            >
               {Object.entries(keys).map(([key, hint]) => {
                 const name = `${group}.${key}`;
                 const value = env.settings?.[name] ?? '';
-                const edit = <AdminButton label="Edit" onClick={() => (editing.value = { name, hint, value })} />;
+                const edit = (
+                  <AdminButton
+                    label="Edit"
+                    onClick={() => (editing.value = { name, hint, value })}
+                  />
+                );
                 return <Row key={key} cells={[name, value || 'Not set', hint, edit]} />;
               })}
             </DataTable>
           </section>
         ))}
-      {editing.value !== null && <SettingDialog {...editing.value} onClose={() => (editing.value = null)} />}
+      {editing.value !== null && (
+        <SettingDialog {...editing.value} onClose={() => (editing.value = null)} />
+      )}
     </>
   );
 }
@@ -74,16 +92,32 @@ export default function Network() {
 function Addresses({ rows }: { readonly rows: readonly FloatingAddressRow[] }) {
   const isAdding = useSignal(false);
   const remove = ({ role, address }: FloatingAddressRow): void =>
-    confirmAction({ title: `Remove ${address} from role ${role}`, call: 'address/rm', params: { role }, word: 'Remove address', done: `Removed ${address}` });
+    confirmAction({
+      title: `Remove ${address} from role ${role}`,
+      call: 'address/rm',
+      params: { role },
+      word: 'Remove address',
+      done: `Removed ${address}`,
+    });
   return (
     <section class="card" aria-label="Floating addresses">
       <h2>Floating addresses</h2>
       {rows.length === 0 ? (
-        <p>A floating address moves to another host of its role when the host that holds it fails.</p>
+        <p>
+          A floating address moves to another host of its role when the host that holds it fails.
+        </p>
       ) : (
         <DataTable label="Addresses" columns={['Address', 'Role', 'Hosts', 'Actions']}>
           {rows.map((row) => (
-            <Row key={row.role} cells={[row.address, row.role, <Hosts hosts={row.hosts} />, <AdminButton label="Remove" onClick={() => remove(row)} />]} />
+            <Row
+              key={row.role}
+              cells={[
+                row.address,
+                row.role,
+                <Hosts hosts={row.hosts} />,
+                <AdminButton label="Remove" onClick={() => remove(row)} />,
+              ]}
+            />
           ))}
         </DataTable>
       )}
@@ -100,7 +134,8 @@ function Hosts({ hosts }: Pick<FloatingAddressRow | NetworkServerRow, 'hosts'>) 
     <>
       {hosts.map(({ name, state, reason }) => (
         <p key={name}>
-          {name} <Badge tone={tones[state]} label={capitalize(state)} /> <MessageText text={reason} />
+          {name} <Badge tone={tones[state]} label={capitalize(state)} />{' '}
+          <MessageText text={reason} />
         </p>
       ))}
     </>

@@ -124,7 +124,11 @@ export class RunningBalancer implements RunningPlugin {
     const generations = (this.#generations = new Generations(stateDir));
     const process = (this.#process = new BalancerProcess({ stateDir, runDir: ports.runDir }));
     this.#administrator = new AdoptedHaproxy(stateDir);
-    this.#installation = new Installation(context, { program: 'haproxy', purpose: 'serve sites', units: ['haproxy.service'] });
+    this.#installation = new Installation(context, {
+      program: 'haproxy',
+      purpose: 'serve sites',
+      units: ['haproxy.service'],
+    });
     this.#applier = new ConfigApplier({ context, control, generations, process });
   }
 

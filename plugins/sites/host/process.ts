@@ -65,8 +65,7 @@ export class BalancerProcess extends Unit {
    * the administrator's own configuration expects /dev/log inside haproxy's chroot.
    */
   async prepare(logSocket: string | null): Promise<void> {
-    if (!this.#isSelinuxDone && existsSync(selinuxSwitch))
-      await allowInSelinux(this.dirs);
+    if (!this.#isSelinuxDone && existsSync(selinuxSwitch)) await allowInSelinux(this.dirs);
     this.#isSelinuxDone = true;
     if (!this.isSystemd || (logSocket === null && !existsSync(logDropIn))) return;
     if (logSocket === null) await rm(logDropIn);

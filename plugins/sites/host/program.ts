@@ -31,10 +31,7 @@ export async function findProgram(): Promise<Program | null> {
     /(\d+)\.(\d+)/.exec(await mustRunTool('haproxy', ['-v'])) ?? [];
   const release = Number(major) * 100 + Number(minor);
   if (!(release >= releaseMin))
-    throw hostError(
-      `haproxy ${version} is too old to serve sites`,
-      'install haproxy 2.4 or later',
-    );
+    throw hostError(`haproxy ${version} is too old to serve sites`, 'install haproxy 2.4 or later');
   known = { stamp, release, user: await userOf() };
   return known;
 }
@@ -45,6 +42,3 @@ async function userOf(): Promise<Program['user']> {
     /^haproxy:[^:]*:(\d+):(\d+):/m.exec(await readFile('/etc/passwd', 'utf8')) ?? [];
   return uid === undefined ? nobody : { uid: Number(uid), gid: Number(gid) };
 }
-
-
-

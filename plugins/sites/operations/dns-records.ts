@@ -38,7 +38,14 @@ export async function namesInDns(
   const records: readonly DnsRecordRow[] =
     floating === undefined
       ? balancers.flatMap((host) => recordsOf(node, host))
-      : [{ type: floating.includes(':') ? 'AAAA' : 'A', value: floating, host: `role ${one.role}`, isPrivate: isPrivate(floating) }];
+      : [
+          {
+            type: floating.includes(':') ? 'AAAA' : 'A',
+            value: floating,
+            host: `role ${one.role}`,
+            isPrivate: isPrivate(floating),
+          },
+        ];
   const own = new Set([
     ...records.map(({ value }) => value),
     ...balancers.flatMap((host) => addressesOfHost(node, host)),

@@ -1,0 +1,45 @@
+/** Tests the Network view of the web UI. */
+import type { Browser } from 'playwright-core';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { launch, pageOf } from './browser.ts';
+import { PageWorld } from './world.ts';
+
+let world: PageWorld;
+let base: string;
+let browser: Browser;
+
+beforeAll(async () => {
+  const options = { hostCount: 2, roles: ['web'], startWallMs: Date.now() };
+  [world, browser] = await Promise.all([PageWorld.make('shop', options), launch()]);
+  base = await world.open();
+});
+
+afterAll(async () => {
+  await browser?.close();
+  await world?.stop();
+});
+
+test('sets and removes an address, and changes a setting after showing its effects', async () => {
+  const { page, go, errors } = await pageOf(browser, { world, base });
+  const dialog = page.getByRole('dialog');
+  const press = (name: string) => dialog.getByRole('button', { name }).click();
+  await go('network');
+  await page.getByRole('button', { name: 'Set address' }).click();
+  await dialog.getByLabel('Role').fill('web');
+  await dialog.getByLabel(/^Address/).fill('192.0.2.100');
+  await press('Show plan');
+  await press('Save');
+  await page.getByRole('table', { name: 'Addresses' }).getByText('192.0.2.100').waitFor();
+  const row = page.getByRole('row').filter({ hasText: 'time.role' });
+  await row.getByRole('button', { name: 'Edit' }).click();
+  await dialog.getByLabel('Value').fill('web');
+  await press('Show plan');
+  await dialog.getByText(/replaces systemd-timesyncd/).waitFor();
+  await press('Save');
+  await row.getByText('web', { exact: true }).waitFor();
+  await page.screenshot({ path: '/tmp/net/page.png', fullPage: true });
+  await page.getByRole('button', { name: 'Remove' }).click();
+  await press('Remove address');
+  await page.getByText('A floating address moves').waitFor();
+  expect(errors).toEqual([]);
+});
