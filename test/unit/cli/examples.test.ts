@@ -81,6 +81,7 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
 /** Commands that run before an example, to create what it refers to. */
 const preparations: readonly (readonly [RegExp, string])[] = [
   [/^role add --all-but/, 'role create lb'],
+  [/^address set/, 'role create edge'],
   [/^firewall allow .*gateway/, 'role create gateway'],
   [/^(exec db|lease release db)/, 'lease switch db --to h2 --yes'],
   [/^link rm/, `link allow dev ${'1'.repeat(32)}`],
