@@ -29,8 +29,11 @@ export function formatJournalLine(
   event: string,
   values: Readonly<Record<string, unknown>> = {},
 ): string {
-  const words = [event.replaceAll(/\p{Cc}+/gu, ' '), ...formatPairs(values, '')];
-  return `<${priorities[level]}>${words.join(' ')}\n`;
+  return `<${priorities[level]}>${formatEvent(event, values)}\n`;
+}
+
+export function formatEvent(event: string, values: Readonly<Record<string, unknown>>): string {
+  return [event.replaceAll(/\p{Cc}+/gu, ' '), ...formatPairs(values, '')].join(' ');
 }
 
 /** Formats values as `key=value` pairs. Nested objects become dotted keys, such as `error.code=ENOSPC`. */

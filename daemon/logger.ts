@@ -5,13 +5,14 @@
  */
 import { pino, type DestinationStream, type LevelWithSilent } from 'pino';
 import { formatJournalLine, type LogLevel } from './journal.ts';
-import type { Log } from './ports.ts';
+import type { Log, LoggedEvent } from './ports.ts';
 
 const secretKey =
   /pass(word|phrase)|secret|token|seed|private|credential|authorization|cookie|^code$|inviteCode|recovery/i;
 const textCharsMax = 2_000;
 const itemsMax = 50;
 const depthMax = 5;
+const unseenMax = 200;
 
 export interface LoggerOptions {
   /** The minimum level to log: 'debug', 'info' (default), 'warn', 'error' or 'silent'. */
@@ -36,16 +37,29 @@ export function createLog(options: LoggerOptions = {}): Log {
     },
     destination,
   );
+  const unseen: LoggedEvent[] = [];
+  const remember = (event: LoggedEvent): void => {
+    if (unseen.push(event) > unseenMax) unseen.shift();
+  };
+  let listener = remember;
+  const follow: Log['follow'] = (next) => {
+    listener = next;
+    for (const event of unseen.splice(0)) next(event);
+    return () => (listener = remember);
+  };
   const at =
     (level: LogLevel) =>
     (event: string, values?: Record<string, unknown>): void => {
-      if (!logger.isLevelEnabled(level)) return;
-      const cleaned = values === undefined ? {} : (clean(values, 0) as object);
+      const isEnabled = logger.isLevelEnabled(level);
+      if (level === 'debug' && !isEnabled) return;
+      const cleaned = clean(values ?? {}, 0) as LoggedEvent['values'];
+      if (level !== 'debug') listener({ atMs: Date.now(), level, event, values: cleaned });
+      if (!isEnabled) return;
       if (options.format === 'journal')
         destination.write(formatJournalLine(level, event, { ...options.base, ...cleaned }));
       else logger[level](cleaned, event);
     };
-  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), follow };
 }
 
 /** A logger that discards all messages. */

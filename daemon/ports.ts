@@ -97,4 +97,17 @@ export interface Log {
   info(event: string, values?: Record<string, unknown>): void;
   warn(event: string, values?: Record<string, unknown>): void;
   error(event: string, values?: Record<string, unknown>): void;
+  /**
+   * Sets the single listener for everything above `debug`, which first gets the latest events that no listener has seen.
+   * Returns a function that removes it. Only the daemon's root logger has this method.
+   */
+  follow?(listener: (event: LoggedEvent) => void): () => void;
+}
+
+export interface LoggedEvent {
+  readonly atMs: number;
+  readonly level: 'info' | 'warn' | 'error';
+  readonly event: string;
+  /** Already redacted. */
+  readonly values: Readonly<Record<string, unknown>>;
 }

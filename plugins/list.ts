@@ -10,6 +10,7 @@ export const plugins: readonly string[] = [
   'clones', // Quarantine of copied hosts, and preparing disk images
   'reboots', // Reboot alerts, and one release of secrets per boot
   'secrets', // The vault and the delivery of secrets
+  'logs', // The stored log of all hosts, and syslog
   'accounts', // Users, SSH keys and sudo on hosts
   'backups', // Backups of storage with restic
   'links', // Promotion and management across clusters

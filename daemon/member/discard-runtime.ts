@@ -14,12 +14,12 @@ export function silenceGuard(paths: Paths): void {
   if (disarmGuard(join(paths.state, 'lease'))) endGuard(guardPid(paths));
 }
 
-/** Removes the guard with its state, and the logins and secrets that are in memory. */
+/** Removes the guard with its state, and the logins, logs and secrets that are in memory. */
 export async function discardRuntime(paths: Paths, { hostId, nodeId }: Identity): Promise<void> {
   const pid = guardPid(paths);
   const secrets = join(paths.run, 'secrets', nodeId.slice(0, 8));
   const inState = ['lease', 'lease-founded'].map((name) => join(paths.state, name));
-  const inRun = ['guard', hostId.slice(0, 8)].map((name) => join(paths.run, name));
+  const inRun = ['guard', 'logs', hostId.slice(0, 8)].map((name) => join(paths.run, name));
   for (const path of [...inState, ...inRun]) rmSync(path, { recursive: true, force: true });
   endGuard(pid);
   if (!existsSync(secrets)) return;

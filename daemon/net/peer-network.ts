@@ -385,6 +385,7 @@ export class PeerNetwork implements Network {
       ['keys', few, (node, stream) => this.#rpc.serveStream(node, stream, 'keys')],
       ['secrets', many, (node, stream) => this.#rpc.serveStream(node, stream, 'secrets')],
       ['boots', many, (node, stream) => this.#rpc.serveStream(node, stream, 'boots')],
+      ['logs', many, (node, stream) => this.#rpc.serveStream(node, stream, 'logs')],
       ['blob', many, (node, stream) => this.blobs.answer(node, stream)],
     ];
     for (const [name, streamsMax, serve] of protocols) {

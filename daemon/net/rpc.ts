@@ -25,11 +25,12 @@ const streamProtocols = {
   keys: 'keys',
   secrets: 'secrets',
   boots: 'boots',
+  logs: 'logs',
 } as const;
 
 /**
  * What a stream is used for: `calls` (the default) for remote logs and exec, `copies` for storage replication, which is
- * rate limited, `keys` for the keys of site certificates, and `secrets` and `boots` for those plugins' requests.
+ * rate limited, `keys` for the keys of site certificates, and the others for the requests of plugins.
  */
 export type StreamPurpose = keyof typeof streamProtocols;
 

@@ -39,7 +39,9 @@ export class EventLog {
     const atWallMs = Math.round(clock.wallMs());
     const entry: EventEntry = { host: self.host, seq: ++this.#seq, atWallMs, ...event };
     this.#own = [...this.#own, entry].slice(-keptMax);
-    log[event.severity === 'info' ? 'info' : 'warn'](event.kind, { text: event.text });
+    // The stored log recognizes events by `eventSeverity`.
+    const values = { text: event.text, eventSeverity: event.severity };
+    log[event.severity === 'info' ? 'info' : 'warn'](event.kind, values);
     if (this.#timer !== null || this.#isStopped) return;
     this.#timer = clock.setTimer(flushMs, () => {
       this.#timer = null;

@@ -50,6 +50,7 @@ import { mkdirSync } from 'node:fs';
 import { findEngineProblems } from './engine/engine-client.ts';
 import { hostFilter } from './labels.ts';
 import type { BaseParts } from './parts.ts';
+import { logFilesOf, type ContainerLogFiles } from './logs/log-files.ts';
 import { maskLines, maskPieces } from './logs/masking.ts';
 
 export interface RunningDocker extends RunningPlugin {
@@ -62,6 +63,8 @@ export interface RunningDocker extends RunningPlugin {
    * published.
    */
   engineState(): EngineState;
+  /** Returns the log files of this host's containers without calling the engine, or null while they are unknown. */
+  logFiles(): ContainerLogFiles | null;
   readonly exclusive: ExclusiveControl;
   /**
    * Removes the containers that this machine created before it rejoined the cluster under a new host ID, and resolves
@@ -135,6 +138,7 @@ async function start(
     runtime: runtimeOf(parts),
     facts: () => observer.fact(),
     engineState: () => engine.state,
+    logFiles: () => logFilesOf(engine, observer),
     removePreviousMembership: async () => {
       await parts.formerLife.end();
       return parts.formerLife.ended;
@@ -252,6 +256,8 @@ async function afterScan(parts: Parts): Promise<void> {
   const { network, context, view } = parts;
   await parts.volumes.look();
   parts.observer.changed();
+  // `logFiles` needs the engine's data directory.
+  await parts.engine.setup();
   // Check that the network still exists. `docker network prune` removes it if it only has stopped standby containers,
   // which would then fail to start.
   if ((view()?.instances.length ?? 0) > 0 && !(await network.isThere()))

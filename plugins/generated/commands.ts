@@ -9,6 +9,7 @@ import servers from '../servers/commands.ts';
 import clones from '../clones/commands.ts';
 import reboots from '../reboots/commands.ts';
 import secrets from '../secrets/commands.ts';
+import logs from '../logs/commands.ts';
 import accounts from '../accounts/commands.ts';
 import backups from '../backups/commands.ts';
 import links from '../links/commands.ts';
@@ -27,6 +28,7 @@ export const pluginCommands = [
   clones,
   reboots,
   secrets,
+  logs,
   accounts,
   backups,
   links,

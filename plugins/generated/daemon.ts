@@ -9,6 +9,7 @@ import servers from '../servers/daemon.ts';
 import clones from '../clones/daemon.ts';
 import reboots from '../reboots/daemon.ts';
 import secrets from '../secrets/daemon.ts';
+import logs from '../logs/daemon.ts';
 import accounts from '../accounts/daemon.ts';
 import backups from '../backups/daemon.ts';
 import links from '../links/daemon.ts';
@@ -27,6 +28,7 @@ export const daemonPlugins = [
   clones,
   reboots,
   secrets,
+  logs,
   accounts,
   backups,
   links,

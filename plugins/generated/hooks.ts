@@ -8,6 +8,7 @@ import servers from '../servers/hooks.ts';
 import clones from '../clones/hooks.ts';
 import reboots from '../reboots/hooks.ts';
 import secrets from '../secrets/hooks.ts';
+import logs from '../logs/hooks.ts';
 import accounts from '../accounts/hooks.ts';
 import backups from '../backups/hooks.ts';
 import clusterBackup from '../cluster-backup/hooks.ts';
@@ -24,6 +25,7 @@ export const operationHooks = [
   clones,
   reboots,
   secrets,
+  logs,
   accounts,
   backups,
   clusterBackup,

@@ -5,6 +5,7 @@ import firewall from '../firewall/plan.ts';
 import address from '../address/plan.ts';
 import servers from '../servers/plan.ts';
 import secrets from '../secrets/plan.ts';
+import logs from '../logs/plan.ts';
 import accounts from '../accounts/plan.ts';
 import backups from '../backups/plan.ts';
 
@@ -15,6 +16,7 @@ export const planHooks = [
   address,
   servers,
   secrets,
+  logs,
   accounts,
   backups,
 ] as const;

@@ -4,6 +4,7 @@ import firewall from '../firewall/schema.ts';
 import servers from '../servers/schema.ts';
 import clones from '../clones/schema.ts';
 import reboots from '../reboots/schema.ts';
+import logs from '../logs/schema.ts';
 import accounts from '../accounts/schema.ts';
 import backups from '../backups/schema.ts';
 import clusterBackup from '../cluster-backup/schema.ts';
@@ -16,6 +17,7 @@ export const pluginSchemas = [
   servers,
   clones,
   reboots,
+  logs,
   accounts,
   backups,
   clusterBackup,

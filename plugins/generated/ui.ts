@@ -5,6 +5,7 @@ import files from '../files/ui.ts';
 import firewall from '../firewall/ui.ts';
 import servers from '../servers/ui.ts';
 import secrets from '../secrets/ui.ts';
+import logs from '../logs/ui.ts';
 import accounts from '../accounts/ui.ts';
 import backups from '../backups/ui.ts';
 import links from '../links/ui.ts';
@@ -18,6 +19,7 @@ export const pluginPages = [
   firewall,
   servers,
   secrets,
+  logs,
   accounts,
   backups,
   links,

@@ -1,5 +1,6 @@
 /** What the logs plugin offers to other plugins. Look it up when you need it, not while the plugins are being created. */
 import type { HostId } from '../../crdt/ids.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
 import type { PluginKey } from '../api.ts';
 
 export const logsKey: PluginKey<Logs> = 'log-store';
@@ -47,6 +48,8 @@ export interface LogSearch {
   readonly hosts?: readonly HostId[];
   /** Matches this source and those below it: 'task' matches 'task/7f3a91c2'. */
   readonly source?: string;
+  /** Matches exactly these sources. */
+  readonly sources?: readonly string[];
   /** Text that a line must contain, ignoring case. */
   readonly grep?: string;
   /** Wall-clock times. `sinceMs` is inclusive, and `untilMs` exclusive. */
@@ -61,6 +64,8 @@ export interface LogSearchResult {
   readonly lines: readonly FoundLine[];
   /** Names of the hosts whose log could be read neither from them nor from a copy. */
   readonly unread: readonly string[];
+  /** Whether the limit left older lines out. */
+  readonly isTruncated: boolean;
 }
 
 export interface Logs {
@@ -71,6 +76,6 @@ export interface Logs {
   append(series: LogSeries, line: NewLine): void;
   /** Calls `listener` for each line that this host writes. Returns a function that unsubscribes it. */
   onLine(listener: (line: WrittenLine) => void): () => void;
-  /** Searches the hosts, and copies for those that do not respond. It needs no login, so the caller checks permissions. */
-  search(query: LogSearch): Promise<LogSearchResult>;
+  /** Searches the hosts, and copies for those that do not respond. Without the context of a caller, it reads only records. */
+  search(query: LogSearch, context?: OperationContext): Promise<LogSearchResult>;
 }

@@ -13,6 +13,7 @@ import { runCommand } from '../../bootstrap/local-cluster/run-command.ts';
 import { budgets } from './budgets.ts';
 import { BenchContext, loadAverage, type BenchGroup } from './context.ts';
 import { backupBenches } from './backups.ts';
+import { logBenches } from './logs.ts';
 import { composeFamily } from './compose.ts';
 import { documentFamily } from './document.ts';
 import { engineFamily } from './engines.ts';
@@ -51,6 +52,7 @@ const families: readonly BenchGroup[] = [
   composeFamily,
   storageDatabaseFamily,
   storageLargeFamily,
+  logBenches,
   backupBenches,
   addressBenches,
   upgradeBenches,

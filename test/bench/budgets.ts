@@ -137,6 +137,18 @@ export const budgets: readonly Budget[] = [
     budget: '60 s',
   },
   {
+    id: 'log-ingest',
+    what: 'CPU to store 5,000 lines a second from five containers',
+    unit: '% of a core',
+    budget: '25 %, 30 bytes a line, no gap',
+  },
+  {
+    id: 'log-search',
+    what: '`trellis logs --grep` through a million lines of a dead host',
+    unit: 's',
+    budget: '2 s',
+  },
+  {
     id: 'backup-1gb',
     what: '`trellis backup run` of 1 GB to a directory, including the retention',
     unit: 's',

@@ -18,6 +18,7 @@ import type { EditSession } from '../../daemon/node-api.ts';
 import type { TrellisNode } from '../../daemon/node.ts';
 import type { ListedSnapshot } from '../../plugins/storage/host/btrfs/replicator.ts';
 import { createSnapshot } from '../../plugins/storage/host/btrfs/snapshots.ts';
+import { scannerKey, type Scanner } from '../../plugins/logs/search/scan.ts';
 import { balancerTopic } from '../../plugins/sites/schema/balancer-fact.ts';
 import { allOperations } from '../../daemon/operations/all-operations.ts';
 import { holdersOf } from '../../daemon/plan/leases/holders.ts';
@@ -61,7 +62,7 @@ export interface Shared {
   readonly clock: Clock;
   readonly guards: PageGuards;
   readonly vault: PageVault;
-  /** More plugin services, by their keys. */
+  /** More plugin services, by their keys. `KEY HOST_ID` provides one to a single host. */
   readonly services: ReadonlyMap<string, object>;
   readonly streams: PageStreams;
   /** Returns a host's API port. Only the first host actually listens on its port. */
@@ -368,7 +369,9 @@ function toolsOf(
     dataDisks: async () => [],
     load: () => load,
     plugin: (name) => {
-      if (services.has(name)) return services.get(name) as never;
+      const provided = services.get(`${name} ${node.self.host}`) ?? services.get(name);
+      if (provided !== undefined) return provided as never;
+      if (name === scannerKey) return sampleLog(node.self.host) as never;
       if (name === 'secret-store') return vault as never;
       if (name === 'firewall') return { openings: async () => [], neverClosed: () => [] } as never;
       if (name === 'storage') {
@@ -390,6 +393,21 @@ function toolsOf(
     guardSocket: () => '',
     stateDir: () => '',
   };
+}
+
+function sampleLog(host: string): Pick<Scanner, 'answer'> {
+  const atMs = Date.UTC(2026, 0, 5);
+  const line = {
+    id: `${atMs}-${host}`,
+    series: 'system',
+    atMs,
+    boot: 'a1b2c3',
+    level: 'error',
+    source: 'kernel',
+    text: 'I/O error, dev sda, sector 81920',
+  };
+  const replies = { owners: [host], segments: [], lines: { lines: [line], next: '', damaged: [] } };
+  return { answer: async ({ kind }) => replies[kind] };
 }
 
 function notSimulated(): Promise<never> {

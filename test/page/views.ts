@@ -122,6 +122,7 @@ export const views: readonly View[] = [
   { name: 'files-none', path: 'files' },
   { name: 'secrets-none', path: 'secrets' },
   { name: 'secret-new', path: 'secrets', open: press('Add secret') },
+  { name: 'logs', path: 'logs' },
   { name: 'backups-none', path: 'backups' },
   { name: 'promotion-none', path: 'promotion' },
   { name: 'upgrade', path: 'upgrade' },

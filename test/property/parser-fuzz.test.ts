@@ -24,6 +24,7 @@ import { testSize } from '../run/test-size.ts';
 import { read, service } from '../unit/compose/project.ts';
 import { parseKeys } from '../../plugins/accounts/schema/keys.ts';
 import { parseCredentials } from '../../plugins/backups/credentials.ts';
+import { Frames, parseSyslog } from '../../plugins/logs/syslog/format.ts';
 import { parseLocation } from '../../plugins/backups/schema/location.ts';
 import { parseUpstream } from '../../plugins/servers/schema.ts';
 import { parseRequest } from '../../plugins/upgrade/request.ts';
@@ -130,6 +131,15 @@ const parsers: Readonly<Record<string, Parser>> = {
     pieces: ['s3:', 'sftp:', 'https:', '/', '//', 'a', '.', '@', ':', '22', '[', ']', '-', ' '],
     charsMax: 2_000,
     parse: (input) => faultsOf(parseLocation(input)),
+  },
+  'syslog streams': {
+    pieces: ['<13>', '1 ', '- ', '99 ', 'Oct 11 22:14:15 ', 'a', ':', '[', ']', ' ', '\n', '\0'],
+    charsMax: 65_536,
+    parse: (input) => {
+      for (const message of [input, ...new Frames(32_768).push(Buffer.from(input))])
+        parseSyslog(message);
+      return [];
+    },
   },
   'S3 credentials': {
     pieces: ['AWS_ACCESS_KEY_ID', 'export ', '=', '"', "'", 'a', ' ', '\n', '#'],

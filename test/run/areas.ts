@@ -88,6 +88,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'plugins/address': ['floating-address', 'servers'],
   'plugins/servers': ['servers'],
   'plugins/links': ['links'],
+  'plugins/logs': ['logs', 'logs-systemd'],
   'plugins/backups': backups,
   'plugins/cluster-backup': ['cluster-backup', 'disaster'],
   'plugins/promotion': ['promotion', 'environments', 'links'],

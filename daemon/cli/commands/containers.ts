@@ -164,11 +164,8 @@ const execFlags = [
 ] as const;
 
 export const containerCommands = section('services', {
-  logs: command({
-    call: 'service/logs',
+  'service logs': command({
     summary: "Show the logs of a service's instances from all hosts",
-    about:
-      'A process that exits is restarted, and an update recreates its container. Use `--attempt 1` to see the output of the previous run. Times are in UTC.',
     ...reads,
     positionals: [{ ...anyServiceArg, isOptional: true }],
     flags: [
@@ -180,16 +177,8 @@ export const containerCommands = section('services', {
       onlyHostFlag,
       instanceFlag,
     ],
-    examples: [
-      'trellis logs site',
-      'trellis logs site -f --tail 20',
-      'trellis logs --project shop -f',
-      'trellis logs site --attempt 1',
-      'trellis logs site --before 14:02:11 --tail 50',
-    ],
     answer: typed<LogsAnswer>(),
     messages: typed<OutputOf | OutputChunk | OutputText | OutputEnd | OutputGap>(),
-    handler: () => import('../handlers/logs.ts'),
   }),
   exec: command({
     call: 'service/exec',

@@ -319,6 +319,8 @@ export const leaseCommands = section('leases', {
       'and from the hosts of `outgoing.role ROLES`.\n\n' +
       '`dns.role ROLE`, `time.role ROLE` and `mail.role ROLE` run that server on the hosts of a role. `dns.upstream SERVERS` names the servers that it ' +
       'forwards to, and `dns.local ADDRESSES` existing servers for the hosts to use instead; `time` and `mail` have the same keys.\n\n' +
+      '`logs.keep 14d`, `logs.size 300Mi` and `logs.role ROLE` set the retention of the stored log and the hosts that copy it. ' +
+      '`syslog.role ROLE` receives syslog on port 514, and `syslog.upstream HOST:PORT` forwards the log over TCP.\n\n' +
       '`host-lifetime 90d` raises an alert for each host that joined longer ago than that and is due for rebuilding. `host-lifetime off` ends this.\n\n' +
       '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL` and `acme.profile NAME` control where and how certificates are ordered. ' +
       '`acme.dnsHook PROGRAM` names a program that sets DNS records for wildcard certificates, and `acme.dnsSecret NAME` a secret with KEY=value lines for its environment. ' +

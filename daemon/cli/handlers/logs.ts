@@ -1,28 +1,17 @@
 /**
- * Implements `trellis logs`. Output is printed unmodified, and each line is prefixed with its instance name if there
+ * Implements `trellis logs SERVICE`. Output is printed unmodified, and each line is prefixed with its instance name if there
  * are several instances.
  */
 import { TextDecoder } from 'node:util';
 import type { FailedLog, OutputChunk, OutputEnd } from '../../operations/wire.ts';
-import { usageError } from '../args.ts';
 import { when } from '../layout.ts';
 import { plainText } from '../plain-text.ts';
-import { withProject } from '../project-hint.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 import type { Style } from '../terminal.ts';
 
 export async function run(run: Run): Promise<number> {
   const { terminal, options, params } = run;
-  if (params['service'] === undefined && params['project'] === undefined)
-    throw await withProject(
-      usageError(
-        'specify a SERVICE, or use --project PROJECT for all services of a project',
-        'logs',
-      ),
-      ['logs'],
-      terminal,
-    );
   const isFollowing = params['follow'] === true;
   const entries: (LogEntry | OutputEnd)[] = [];
   const splitter = new LineSplitter();
@@ -52,6 +41,7 @@ export async function run(run: Run): Promise<number> {
   const names = failed.map(({ instance, host }) => `${instance} on ${host}`).join(', ');
   const why = isOneTry ? 'had no logs for the run selected with --attempt' : 'did not respond';
   terminal.note(`the output is incomplete: ${plainText(names)} ${why}`);
+  if (!isOneTry) terminal.note('add --stored to read the copies on other hosts');
   return 1;
 }
 

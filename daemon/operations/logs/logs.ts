@@ -52,11 +52,11 @@ const serviceTimes = {
   after: z.union([timeParam, z.record(z.string().max(300), timeParam)]).optional(),
 };
 
-type ServiceLogsParams = ParamsOf<typeof containerCommands.logs, typeof serviceTimes>;
+type ServiceLogsParams = ParamsOf<(typeof containerCommands)['service logs'], typeof serviceTimes>;
 type ExecParams = Omit<ParamsOf<(typeof containerCommands)['instance exec']>, 'instance'>;
 
 export const logsOperations: readonly Operation[] = [
-  handle(containerCommands.logs, {
+  handle(containerCommands['service logs'], {
     params: serviceTimes,
     run: serviceLogs,
   }),

@@ -48,6 +48,8 @@ const retryMsMax = 2_000;
 
 export class Engine {
   readonly endpoint: string;
+  /** The engine's data directory, or null until the engine has described itself. */
+  dataDir: string | null = null;
   readonly #client: EngineClient;
   readonly #config: DockerConfig;
   readonly #context: PluginContext;
@@ -160,6 +162,7 @@ export class Engine {
   /** Fetches the engine's configuration, bypassing the cache. */
   async describe(): Promise<EngineInfo> {
     this.#info = await this.call('report its configuration', (signal) => this.#client.info(signal));
+    this.dataDir = this.#info.DockerRootDir;
     return this.#info;
   }
 

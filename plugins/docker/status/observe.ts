@@ -111,6 +111,11 @@ export class Observer {
     this.#refresh();
   }
 
+  /** Returns all containers, or null until they have been scanned and reported. */
+  containers(): ReturnType<SeenContainers['all']> | null {
+    return this.#firstScanMs === null || this.#published === '' ? null : this.#seen.all();
+  }
+
   /** Returns the instances that have a Trellis container. */
   instances(): string[] {
     return this.#seen.all().map(({ labels }) => labels[label.instance] ?? '');

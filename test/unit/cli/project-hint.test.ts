@@ -51,5 +51,5 @@ test('outside a project, suggests both the project command and the service comma
     expect(words).toContain(`\`trellis project ${word} PROJECT\``);
     expect(words).toContain(`\`trellis service ${word} SERVICE\``);
   }
-  expect(await output('logs')).toContain('specify a SERVICE, or use --project PROJECT');
+  expect(await output('logs --attempt 1')).toContain('--attempt and --exits need a SERVICE');
 });

@@ -1,0 +1,35 @@
+/** Names the boot session that a line belongs to. */
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { bootIdPath } from '../../../crdt/facts/boot-id.ts';
+
+export interface Boot {
+  readonly kernelId: string;
+  readonly atMs: number;
+  readonly session: string;
+  /** The session of lines from before this boot that are collected only now. */
+  readonly previous: string;
+  /** When the boot was last written to the records. */
+  readonly recordedMs: number;
+}
+
+export function readKernelBoot(): Pick<Boot, 'kernelId' | 'atMs'> {
+  const read = (path: string): string => (existsSync(path) ? readFileSync(path, 'utf8') : '');
+  const seconds = Number(/^btime (\d+)/m.exec(read('/proc/stat'))?.[1] ?? 0);
+  return { kernelId: read(bootIdPath(process.env)).trim(), atMs: seconds * 1_000 };
+}
+
+/** A session is computed once per boot, because setting the clock changes the kernel's boot time. */
+export function currentBoot(
+  host: string,
+  kernel: Pick<Boot, 'kernelId' | 'atMs'>,
+  stored: Boot | null,
+  nowMs: number,
+): Boot {
+  if (stored?.kernelId === kernel.kernelId) return stored;
+  // A system container, or a machine without a hardware clock, can report the same time for every boot.
+  const atMs = kernel.atMs > (stored?.atMs ?? 0) ? kernel.atMs : nowMs;
+  const hash = createHash('sha256').update(`${host}:${Math.floor(atMs / 1_000)}`);
+  const session = hash.digest('hex').slice(0, 6);
+  return { ...kernel, atMs, session, previous: stored?.session ?? session, recordedMs: 0 };
+}

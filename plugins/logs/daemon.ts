@@ -1,0 +1,28 @@
+/** Keeps one searchable log of containers, the journal, the daemon and syslog, which outlives its host. */
+import { definePlugin } from '../../daemon/plugin.ts';
+import { LogAgent, pluginName } from './agent.ts';
+import { logOperations } from './operations.ts';
+import { scannerKey } from './search/scan.ts';
+import { logsKey } from './service.ts';
+
+export default definePlugin({
+  operations: logOperations,
+  host: (context) => {
+    const agent = new LogAgent(context);
+    const start = async () => {
+      await agent.start();
+      return {
+        reconcile: () => Promise.resolve({ changes: [], failures: [] }),
+        stop: () => agent.stop(),
+        purge: () => agent.purge(),
+      };
+    };
+    return {
+      plugin: { name: pluginName, start },
+      services: { [logsKey]: agent, [scannerKey]: agent.scanner },
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
+      // The log stops with the plugin, after the background work of other plugins has written its last lines.
+      background: { stop: () => undefined, faults: () => agent.workers.faults() },
+    };
+  },
+});

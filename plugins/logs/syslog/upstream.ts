@@ -1,0 +1,86 @@
+/** Sends this host's log to a syslog server over TCP. The log is the buffer while the server is unreachable. */
+import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { readJson, replaceFile } from '../../shared/atomic-file.ts';
+import { gapLine, type Intake } from '../collect/intake.ts';
+import type { SyslogServer } from '../schema.ts';
+import { allSeries, type LogSeries } from '../service.ts';
+import { decodeLine, isForAdmins } from '../store/line.ts';
+import type { LogStore } from '../store/store.ts';
+import { formatSyslog } from './format.ts';
+
+export interface UpstreamOptions {
+  readonly server: SyslogServer;
+  readonly store: LogStore;
+  readonly intake: Intake;
+  readonly hostName: string;
+  readonly messageId: string;
+}
+
+type Positions = Partial<Record<LogSeries, { readonly id: string; readonly bytes: number }>>;
+
+export const positionsFile = 'upstream.json';
+const stallMs = 10_000;
+const linesPerWrite = 500;
+
+/** Forwards new lines, and rejects when the connection fails or the signal aborts. */
+export async function forwardLog(options: UpstreamOptions, signal: AbortSignal): Promise<void> {
+  const { store, server, intake } = options;
+  const path = (): string => join(store.dir, positionsFile);
+  const positions = (readJson(path()) ??
+    Object.fromEntries(allSeries.map((one) => [one, store.own[one].all().at(-1)]))) as Positions;
+  await replaceFile(path(), JSON.stringify(positions));
+  const socket = connect({ ...server, signal, keepAlive: true, keepAliveInitialDelay: stallMs });
+  // The loop below throws the socket's error.
+  socket.on('error', () => socket.destroy()).resume();
+  socket.setTimeout(stallMs).on('timeout', () => {
+    if (socket.connecting || socket.writableLength > 0) socket.destroy(new Error('timed out'));
+  });
+  try {
+    await once(socket, 'connect');
+    for (; socket.writable; await sleep(1_000, null, { signal })) {
+      for (const series of allSeries) {
+        const [files, from = { id: '', bytes: 0 }] = [store.own[series], positions[series]];
+        for (const { id, bytes } of files.all().filter((one) => one.id >= from.id)) {
+          const offset = id === from.id ? from.bytes : 0;
+          if (offset >= bytes) continue;
+          const previous = positions[series]?.id ?? id;
+          // A damaged segment is reported as a gap.
+          const data = await files.read(id, offset).catch(() => Buffer.alloc(0));
+          await send(socket, options, series, data);
+          if (data.length === 0 || files.get(previous) === undefined) {
+            const reason = `syslog.upstream may have missed lines that are no longer in the ${series} log`;
+            intake.append('system', gapLine({ source: 'trellis' }, reason));
+          }
+          positions[series] = { id, bytes: Math.max(bytes, offset + data.length) };
+          await replaceFile(path(), JSON.stringify(positions));
+        }
+      }
+    }
+    throw socket.errored ?? new Error('the server closed the connection');
+  } finally {
+    socket.destroy();
+  }
+}
+
+async function send(
+  socket: Socket,
+  { hostName, messageId }: UpstreamOptions,
+  series: LogSeries,
+  data: Buffer,
+): Promise<void> {
+  const stored = data.toString().split('\n');
+  for (let start = 0; start < stored.length; start += linesPerWrite) {
+    const text = stored
+      .slice(start, start + linesPerWrite)
+      .flatMap((json) => (json.startsWith('[') ? (decodeLine(json) ?? []) : []))
+      .filter(({ source }) => !isForAdmins(series, source) && !source.startsWith('metrics/'))
+      .map((line) => formatSyslog(line, hostName, messageId))
+      .join('');
+    const error = await new Promise<Error | null | undefined>((done) => socket.write(text, done));
+    await sleep(10);
+    if (error || socket.errored) throw socket.errored ?? error;
+  }
+}

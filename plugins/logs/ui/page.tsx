@@ -1,0 +1,137 @@
+/** The Logs view: searches the stored logs of all hosts. The filters are stored in the URL. */
+import { useSignal } from '@preact/signals';
+import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { store } from '../../../daemon/ui/data/store.ts';
+import { stripAnsi } from '../../../daemon/ui/log/ansi.ts';
+import { dayOf, formatTime } from '../../../daemon/ui/log/times.ts';
+import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { Choice, choicesOf } from '../../../daemon/ui/parts/choice.tsx';
+import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { at, route, setQuery } from '../../../daemon/ui/route.ts';
+import type { LogSearchAnswer, StoredLogLine } from '../answers.ts';
+
+const columns = ['Time', 'Host', 'Boot', 'Source', 'Details'];
+const filters = ['grep', 'host', 'service', 'source', 'boot', 'level'];
+const levels = [
+  ['warn', 'Warnings and errors'],
+  ['error', 'Errors'],
+] as const;
+const hours = [
+  ['1', 'Last hour'],
+  ['24', 'Last 24 hours'],
+  ['168', 'Last 7 days'],
+] as const;
+const names = (rows: readonly { readonly name: string }[]) =>
+  choicesOf(rows.map(({ name }) => name));
+
+export default function Logs() {
+  const { query } = route.value;
+  const searches = useSignal(0);
+  const params = {
+    ...Object.fromEntries([...query].filter(([name]) => filters.includes(name))),
+    ...(query.has('age') && { sinceMs: Number(query.get('age')) * 3_600_000 }),
+  };
+  return (
+    <>
+      <div class="over-list">
+        <h1>Logs</h1>
+      </div>
+      <form
+        class="filters"
+        role="search"
+        onSubmit={(event) => {
+          event.preventDefault();
+          setQuery({ grep: new FormData(event.currentTarget).get('grep') as string });
+          searches.value++;
+        }}
+      >
+        <input
+          type="search"
+          name="grep"
+          class="filter"
+          aria-label="Search logs"
+          placeholder="Text to find"
+          defaultValue={query.get('grep') ?? ''}
+        />
+        <Choice name="host" all="All hosts" choices={names(store.hosts.all())} />
+        <Choice name="service" all="All services" choices={names(store.services.all())} />
+        <Choice
+          name="source"
+          all="All sources"
+          choices={choicesOf(['boot', 'event', 'kernel', 'syslog', 'trellis'])}
+        />
+        <Choice name="boot" all="All boots" choices={[]} />
+        <Choice name="level" all="All levels" choices={levels} />
+        <Choice name="age" all="Any time" choices={hours} />
+        <button type="submit">Search</button>
+      </form>
+      <Results key={`${searches.value} ${query}`} params={params} />
+    </>
+  );
+}
+
+function Results({ params }: { readonly params: object }) {
+  const cursors = useSignal<readonly string[]>([]);
+  const { answer, problem } = useAnswer<LogSearchAnswer>('log/search', {
+    ...params,
+    cursor: cursors.value.at(-1),
+  });
+  const { lines = [], notices = [], cursor = null } = answer.value ?? {};
+  const none = cursor === null ? 'No matching lines.' : 'No matches among the newest lines.';
+  return (
+    <section class="card" aria-label="Search results">
+      <Problem text={problem.value} />
+      {notices.map(({ kind, text }) => (
+        <p key={text}>
+          <Badge tone="warn" label={kind === 'copy' ? 'Copy' : 'Incomplete'} /> {text}
+        </p>
+      ))}
+      {lines.length === 0 && problem.value === null && (
+        <p class="muted">{answer.value ? none : 'Searching…'}</p>
+      )}
+      {lines.length > 0 && (
+        <DataTable label="Log lines, newest first" columns={columns}>
+          {lines.toReversed().map((line) => (
+            <Line key={line.id} line={line} />
+          ))}
+        </DataTable>
+      )}
+      <div class="buttons">
+        {cursors.value.length > 0 && (
+          <button type="button" onClick={() => (cursors.value = cursors.value.slice(0, -1))}>
+            Newer lines
+          </button>
+        )}
+        {cursor !== null && (
+          <button type="button" onClick={() => (cursors.value = [...cursors.value, cursor])}>
+            Older lines
+          </button>
+        )}
+      </div>
+    </section>
+  );
+}
+
+function Line({ line }: { readonly line: StoredLogLine }) {
+  const filterBy = (name: 'host' | 'boot' | 'source') => (
+    <a href={at(['logs'], { ...Object.fromEntries(route.value.query), [name]: line[name] })}>
+      {line[name]}
+    </a>
+  );
+  return (
+    <Row
+      cells={[
+        <time dateTime={line.at}>{`${dayOf(line.at)} ${formatTime(line.at)}`}</time>,
+        filterBy('host'),
+        filterBy('boot'),
+        filterBy('source'),
+        <span class="wrapped">
+          {line.level === 'error' && <Badge tone="bad" label="Error" />}
+          {line.level === 'warn' && <Badge tone="warn" label="Warning" />}{' '}
+          <samp class="log-said">{stripAnsi(line.text)}</samp>
+        </span>,
+      ]}
+    />
+  );
+}
