@@ -15,6 +15,7 @@ import { plainText } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Params } from '../client.ts';
 import type { Run } from '../spec.ts';
+import { shellQuote } from '../views/parts.ts';
 
 /**
  * An empty configuration file. Applying it with pruning removes every object that was applied from the same file or
@@ -102,7 +103,7 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
   for (const { active, path } of kept)
     run.terminal.note(
       plainText(
-        `the data in ${path} is kept on ${active ?? 'the host that last used it'}: \`trellis apply\` reuses it, or run \`rm -r ${path}\` on that host to delete it`,
+        `the data in ${path} is kept on ${active ?? 'the host that last used it'}: \`trellis apply\` reuses it, or run \`find ${shellQuote(path)} -mindepth 1 -delete\` on that host to delete it`,
       ),
     );
   // Wait until the containers have stopped, because the user may back up or move the data next. The wait is requested

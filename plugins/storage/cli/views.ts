@@ -30,7 +30,7 @@ export function storageTable(rows: readonly StorageRow[], { style }: ViewContext
   );
   const head = ['STORAGE', 'METHOD', 'HOST', 'STATE', 'EPOCH', 'LAG', 'SIZE', ''];
   const left = rows.find(({ hosts }) => hosts.some(({ isLeft }) => isLeft === true));
-  const hint = `unused data is reused if you apply its project's file again; to delete it permanently, run \`rm -r ${shellQuote(left?.path ?? '')}\` on its host`;
+  const hint = `unused data is reused if you apply its project's file again; to delete it permanently, run \`find ${shellQuote(left?.path ?? '')} -mindepth 1 -delete\` on its host`;
   const text =
     table(head, lines, style) || 'no storage is configured, and no host reports any storage data';
   const notes = [

@@ -432,7 +432,7 @@ services: { pg: { role: db, image: x } }
     const style = { good: String, bad: String, warn: String, dim: String, bold: String };
     const text = storageTable(rows as never, { style, params: {} });
     expect(text).toMatch(/\/srv\/pg +h1 +unused +the data is kept but no longer used/);
-    expect(text).toContain('`rm -r /srv/pg` on its host');
+    expect(text).toContain('`find /srv/pg -mindepth 1 -delete` on its host');
     await run('desired/apply', { text: yaml() }, having());
     expect((await run<StorageRow[]>('storage/ls')).map(({ name }) => name)).toEqual(['data']);
   });
