@@ -9,7 +9,7 @@ RUN node bootstrap/build.ts --bundle-only && mkdir /out && tar -xzf dist/trellis
 FROM node:24-slim
 # Service addresses are packet filter rules of the host; haproxy carries the sites.
 RUN apt-get update \
-  && apt-get install -y --no-install-recommends iptables iproute2 nftables conntrack rsync haproxy \
+  && apt-get install -y --no-install-recommends iptables iproute2 nftables conntrack rsync haproxy curl ca-certificates \
   && rm -rf /var/lib/apt/lists/*
 COPY --from=build /out/trellis /usr/local/lib/trellis/current
 # Running it once proves that it runs here, and warms the compile cache.

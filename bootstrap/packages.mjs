@@ -54,6 +54,8 @@ export const fullPackages = [
   // The backup tests use real repositories, also over SFTP.
   { name: 'restic', has: () => onPath('restic') },
   { name: 'openssh-client', has: () => onPath('ssh') },
+  // aiosmtpd receives the mail of the notification tests.
+  { name: 'python3-aiosmtpd', has: () => existsSync('/usr/lib/python3/dist-packages/aiosmtpd') },
   // Lintian checks the Debian package.
   { name: 'lintian', has: () => onPath('lintian') },
 ];

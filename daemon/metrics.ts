@@ -4,6 +4,7 @@ import type { Metric } from './api/metrics.ts';
 import type { MemberLifecycle } from './member/lifecycle.ts';
 import { openChoices } from './operations/history/conflict-ranges.ts';
 import type { NetworkCounters } from './net/limits.ts';
+import { metricsKey } from './load/metrics-service.ts';
 
 export function collectMetrics(life: MemberLifecycle | null, api: ApiCounters): readonly Metric[] {
   const memory = process.memoryUsage();
@@ -36,7 +37,8 @@ export function collectMetrics(life: MemberLifecycle | null, api: ApiCounters): 
       api.requestsRefused,
     ),
   ];
-  return life === null ? base : [...base, ...memberMetrics(life)];
+  if (life === null) return base;
+  return [...base, ...memberMetrics(life), ...(life.workload.find(metricsKey)?.scrape() ?? [])];
 }
 
 function memberMetrics({ member, blobs }: MemberLifecycle): Metric[] {

@@ -10,6 +10,7 @@ import type { Store } from './store/open-store.ts';
 import type { Paths } from './paths.ts';
 import type { MachineControl } from './member/machine-control.ts';
 import type { NodeApi } from './node-api.ts';
+import type { LoadHistory } from './load/load-history.ts';
 
 export interface DaemonPlugin {
   /** Implements the commands in the plugin's `commands.ts`. */
@@ -41,6 +42,7 @@ export interface HostContext {
   readonly store: Store;
   readonly blobs: Blobs;
   readonly machine: MachineControl;
+  readonly load: LoadHistory;
   readonly runDir: string;
   /** Path of the hosts file to maintain, or null to leave it unmodified. */
   readonly hostsFile: string | null;

@@ -39,7 +39,7 @@ import { collectBlobs } from './member/blob-collection.ts';
 
 export interface WorkloadOptions extends Omit<
   HostContext,
-  'find' | 'requestReconcile' | 'isSynced' | 'faults'
+  'find' | 'load' | 'requestReconcile' | 'isSynced' | 'faults'
 > {
   readonly blobs: BlobTransfer;
   readonly random: Random;
@@ -137,6 +137,7 @@ export class Workload {
   #createParts(): readonly HostPart[] {
     const context: HostContext = {
       ...this.#options,
+      load: this.load,
       find: (key) => this.find(key),
       requestReconcile: (filter = () => true) => this.#reconciler?.requestSome(filter),
       isSynced: () => this.#initialSync.isOver(),

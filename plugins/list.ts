@@ -13,6 +13,8 @@ export const plugins: readonly string[] = [
   'logs', // The stored log of all hosts, and syslog
   'accounts', // Users, SSH keys and sudo on hosts
   'backups', // Backups of storage with restic
+  'notifications', // Notifications about findings
+  'metrics', // The history of usage and availability, and metrics for Prometheus
   'links', // Promotion and management across clusters
   'cluster-backup', // Backup and restore of the configuration, operators and secrets
   'upgrade', // Rolling upgrades of Trellis itself

@@ -36,7 +36,7 @@ export function routePaths(
     }),
     '/metrics': get(
       'metrics',
-      "Get this daemon's Prometheus metrics",
+      'Get the Prometheus metrics of this daemon and of its environment',
       {
         200: text('text/plain', 'Metrics in the Prometheus text format, version 0.0.4.'),
         ...errorResponsesFor(401, 500),

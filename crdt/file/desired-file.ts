@@ -62,6 +62,9 @@ export interface ExistingServices extends PluginSettings, FileCheckContext {
   portOwner?(port: number, role: string): string | null;
   /** Whether a time zone exists. If omitted, time zones are not checked. */
   isTimeZone?(zone: string): boolean;
+  readonly roles?: ReadonlyMap<string, unknown>;
+  /** Whether a role is defined, or a host has it. */
+  hasRole?(name: string): boolean;
 }
 
 const topFields = ['apiVersion', ...objectKinds.map(sectionInFile)];

@@ -155,7 +155,10 @@ export function callerOf({ context, via }: RouteOptions, request: IncomingMessag
   const address = addressOf(request);
   const token = /^Bearer ([\w-]{20,200})$/i.exec(headers.authorization ?? '')?.[1];
   const display = token === undefined ? null : context.tokens.displays.find(token);
-  if (display !== null && `${method} ${path}` === displayRoute)
+  if (
+    display !== null &&
+    `${method} ${path}` === (display.isForMetrics ? 'GET /metrics' : displayRoute)
+  )
     return { via, session: null, display, address };
   const issued = token === undefined ? null : context.tokens.find(token);
   const session = issued === null ? null : context.session(issued.id);

@@ -78,6 +78,16 @@ export const maxFlag = {
   default: 50,
 } as const satisfies Flag;
 
+export const historyFlag = {
+  name: 'since',
+  kind: 'duration',
+  value: 'TIME',
+  param: 'sinceMs',
+  summary: 'Show recorded usage, traffic and availability for this period, from 10m to 35d',
+  min: 600_000,
+  max: 35 * 86_400_000,
+} as const satisfies Flag;
+
 export const changeNamePattern = [
   /^[A-Za-z0-9][\w./-]{0,79}$/,
   'must be at most 80 letters, digits, dots, slashes, dashes or underscores',

@@ -1,5 +1,5 @@
 /**
- * Reads the CPU time and memory usage of containers directly from their cgroup files. This takes three small reads,
+ * Reads the CPU time and memory usage of containers directly from their cgroup files. This takes a few small reads,
  * whereas the engine's stats API takes a second per container.
  *
  * A container's cgroup path depends on the engine's cgroup driver and settings, so it is found by searching for the
@@ -9,12 +9,16 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as breathe } from 'node:timers/promises';
 import { isCode } from '../trust/secret-file.ts';
+import { containerCounters } from './io-counters.ts';
+import type { Usage } from './usage.ts';
 
 export interface ContainerUsage {
   /** CPU time used since the container started. */
   readonly cpuMs: number;
   /** Memory usage as `docker stats` reports it, excluding inactive page cache. */
   readonly memoryBytes: number;
+  /** Bytes transferred since the container started. */
+  readonly io?: Usage;
 }
 
 /** The maximum number of directories searched for one container's cgroup. */
@@ -119,5 +123,5 @@ function usageOf(cpuDir: string, memoryDir: string, isV2: boolean): ContainerUsa
     : number(cpuDir, 'cpuacct.usage') / 1e6;
   const all = number(memoryDir, isV2 ? 'memory.current' : 'memory.usage_in_bytes');
   const idle = field(memoryDir, 'memory.stat', isV2 ? 'inactive_file' : 'total_inactive_file');
-  return { cpuMs, memoryBytes: Math.max(0, all - idle) };
+  return { cpuMs, memoryBytes: Math.max(0, all - idle), io: containerCounters(cpuDir) };
 }

@@ -1,5 +1,7 @@
 /** Reads the host's current CPU, memory and disk usage from the kernel. */
 import { readFileSync, statfsSync } from 'node:fs';
+import { hostCounters } from './io-counters.ts';
+import type { Usage } from './usage.ts';
 
 export interface HostUsage {
   /** Total and busy CPU time since boot, in kernel ticks, summed over all CPUs. */
@@ -8,6 +10,8 @@ export interface HostUsage {
   readonly memory: Used;
   /** Usage of the file system that contains the state directory. */
   readonly disk: Used;
+  /** Bytes transferred since boot. */
+  readonly io?: Usage;
 }
 
 interface Used {
@@ -24,6 +28,7 @@ export function readHostUsage(stateDir: string): HostUsage {
     cores: [...stat.matchAll(/^cpu\d/gm)].length,
     memory: memoryIn(readFileSync('/proc/meminfo', 'latin1')),
     disk: { usedBytes: (blocks - bavail) * bsize, totalBytes: blocks * bsize },
+    io: hostCounters(),
   };
 }
 

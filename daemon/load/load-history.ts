@@ -5,9 +5,11 @@
 import { setImmediate as breathe } from 'node:timers/promises';
 import { reasonOf } from '../errors.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
-import { ContainerUsages } from './container-usage.ts';
+import { ContainerUsages, type ContainerUsage } from './container-usage.ts';
 import { readHostUsage, type HostUsage } from './host-usage.ts';
 import { Samples, stepMs } from './samples.ts';
+import { ratesOf } from './io-counters.ts';
+import { usageNames, type Usage } from './usage.ts';
 
 /** The maximum number of instances tracked, including those that stopped within the last hour. */
 const instancesMax = 600;
@@ -41,7 +43,8 @@ interface InstanceSeries {
   readonly cores: Samples;
   readonly memory: Samples;
   /** The previous sample, used to compute the CPU usage since then. */
-  last: { readonly containerId: string; readonly cpuMs: number; readonly atMs: number } | null;
+  last: (ContainerUsage & { readonly containerId: string; readonly atMs: number }) | null;
+  latest?: Usage;
 }
 
 export class LoadHistory {
@@ -51,6 +54,8 @@ export class LoadHistory {
   readonly #host = { cores: new Samples(), memory: new Samples(), disk: new Samples() };
   readonly #instances = new Map<string, InstanceSeries>();
   #last: HostUsage | null = null;
+  #lastMs = 0;
+  #latest: Usage = {};
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -98,6 +103,27 @@ export class LoadHistory {
       }));
   }
 
+  /** Returns the last sample of the host, and of each service that is running on it. */
+  latest(): { host: Usage; capacity: Usage; services: ReadonlyMap<string, Usage> } {
+    const services = new Map<string, Usage>();
+    const running = new Map(
+      this.#options.running().map(({ instance, service }) => [instance, service]),
+    );
+    for (const [instance, service] of running) {
+      const [total, own] = [services.get(service) ?? {}, this.#instances.get(instance)?.latest];
+      for (const name of usageNames)
+        if (own?.[name] !== undefined) total[name] = (total[name] ?? 0) + own[name];
+      services.set(service, total);
+    }
+    const last = this.#last;
+    const capacity = last && {
+      cores: last.cores,
+      memoryBytes: last.memory.totalBytes,
+      diskBytes: last.disk.totalBytes,
+    };
+    return { host: { ...this.#latest }, capacity: capacity ?? {}, services };
+  }
+
   #step(): number {
     return Math.floor((this.#options.clock.monotonicMs() - this.#createdMs) / stepMs);
   }
@@ -119,12 +145,16 @@ export class LoadHistory {
     const now = (this.#options.readHost ?? (() => readHostUsage(this.#options.stateDir)))();
     const step = this.#step();
     const before = this.#last?.ticks;
-    this.#last = now;
+    const atMs = this.#options.clock.monotonicMs();
+    const rates = ratesOf(this.#last?.io, now.io, atMs - this.#lastMs);
+    this.#latest = { memoryBytes: now.memory.usedBytes, diskBytes: now.disk.usedBytes, ...rates };
+    [this.#last, this.#lastMs] = [now, atMs];
     this.#host.memory.set(step, now.memory.usedBytes);
     this.#host.disk.set(step, now.disk.usedBytes);
     if (before === undefined || now.ticks.all <= before.all) return;
     const share = (now.ticks.busy - before.busy) / (now.ticks.all - before.all);
-    this.#host.cores.set(step, Math.max(0, share) * now.cores);
+    this.#latest.cores = Math.max(0, share) * now.cores;
+    this.#host.cores.set(step, this.#latest.cores);
   }
 
   async #sampleInstances(): Promise<void> {
@@ -146,14 +176,23 @@ export class LoadHistory {
     if (usage === null) return;
     const known = this.#instances.get(instance);
     if (known === undefined && this.#instances.size >= instancesMax) return;
-    const series = known ?? { service, cores: new Samples(), memory: new Samples(), last: null };
+    const series: InstanceSeries = known ?? {
+      service,
+      cores: new Samples(),
+      memory: new Samples(),
+      last: null,
+    };
     const atMs = this.#options.clock.monotonicMs();
     const { last } = series;
+    series.latest = { memoryBytes: usage.memoryBytes };
     // The CPU counter resets to zero when a container restarts.
-    if (last?.containerId === containerId && usage.cpuMs >= last.cpuMs && atMs > last.atMs)
-      series.cores.set(step, (usage.cpuMs - last.cpuMs) / (atMs - last.atMs));
+    if (last?.containerId === containerId && usage.cpuMs >= last.cpuMs && atMs > last.atMs) {
+      const cores = (usage.cpuMs - last.cpuMs) / (atMs - last.atMs);
+      series.cores.set(step, cores);
+      Object.assign(series.latest, { cores }, ratesOf(last.io, usage.io, atMs - last.atMs));
+    }
     series.memory.set(step, usage.memoryBytes);
-    series.last = { containerId, cpuMs: usage.cpuMs, atMs };
+    series.last = { ...usage, containerId, atMs };
     this.#instances.set(instance, series);
   }
 }

@@ -14,7 +14,8 @@ import { randomToken, hashToken } from './text-forms.ts';
 
 export const displaysFile = 'displays.json';
 const displaysMax = 32;
-const prefix = 'trellis_display_';
+/** The prefix is part of the hashed token, so it cannot be changed to gain the other kind of access. */
+const prefixes = { display: 'trellis_display_', metrics: 'trellis_metrics_' };
 
 const fileSchema = z.object({
   v: z.literal(1),
@@ -24,6 +25,7 @@ const fileSchema = z.object({
       hash: z.string(),
       operator: z.string(),
       sinceWallMs: z.number(),
+      isForMetrics: z.boolean().optional(),
     }),
   ),
 });
@@ -32,6 +34,8 @@ type StoredDisplay = z.infer<typeof fileSchema>['displays'][number];
 
 export interface Display {
   readonly name: string;
+  /** Set if the token reads `/metrics` instead of the status. */
+  readonly isForMetrics?: boolean;
   /** A signal that is aborted when an operator removes the display, which revokes its access. */
   readonly gone: AbortSignal;
 }
@@ -56,7 +60,7 @@ export class Displays {
   }
 
   /** Registers a status display and returns its access token. The token cannot be retrieved later. */
-  add(name: string, made: { readonly operator: string; readonly sinceWallMs: number }): string {
+  add(name: string, made: Omit<StoredDisplay, 'name' | 'hash'>): string {
     const known = this.#known();
     if (known.has(name))
       throw new ClusterError('CONFLICT', {
@@ -68,7 +72,7 @@ export class Displays {
         reason: `this host has reached the limit of ${displaysMax} displays`,
         todo: 'remove one with `trellis display rm NAME`',
       });
-    const token = prefix + randomToken(32);
+    const token = prefixes[made.isForMetrics ? 'metrics' : 'display'] + randomToken(32);
     const one = { name, hash: hashToken(token), ...made };
     this.#save([...known.values(), one]);
     known.set(name, { ...one, end: new AbortController() });
@@ -93,10 +97,11 @@ export class Displays {
   }
 
   find(token: string): Display | null {
-    if (!token.startsWith(prefix)) return null;
+    const isForMetrics = token.startsWith(prefixes.metrics);
+    if (!isForMetrics && !token.startsWith(prefixes.display)) return null;
     const hash = hashToken(token);
     const found = [...this.#known().values()].find((one) => one.hash === hash);
-    return found === undefined ? null : { name: found.name, gone: found.end.signal };
+    return found === undefined ? null : { name: found.name, isForMetrics, gone: found.end.signal };
   }
 
   #known(): Map<string, ActiveDisplay> {
@@ -120,11 +125,12 @@ export class Displays {
   }
 
   #save(displays: readonly StoredDisplay[]): void {
-    const rows = displays.map(({ name, hash, operator, sinceWallMs }) => ({
+    const rows = displays.map(({ name, hash, operator, sinceWallMs, isForMetrics }) => ({
       name,
       hash,
       operator,
       sinceWallMs,
+      isForMetrics,
     }));
     writeSecretFile(this.#path, `${JSON.stringify({ v: 1, displays: rows })}\n`);
   }

@@ -24,6 +24,8 @@ function isUnencryptedKey(text: string): boolean {
 
 export function parseCredentials(kind: Location['kind'], text: string): Parsed {
   if (kind === 'directory') return { env: {} };
+  if (/[\0\uFFFD]/.test(text))
+    return { fault: 'it must be UTF-8 text; convert the file from UTF-16 or its other encoding' };
   if (kind === 'sftp')
     return isUnencryptedKey(text)
       ? { env: {} }

@@ -12,6 +12,8 @@ import secrets from '../secrets/commands.ts';
 import logs from '../logs/commands.ts';
 import accounts from '../accounts/commands.ts';
 import backups from '../backups/commands.ts';
+import notifications from '../notifications/commands.ts';
+import metrics from '../metrics/commands.ts';
 import links from '../links/commands.ts';
 import clusterBackup from '../cluster-backup/commands.ts';
 import upgrade from '../upgrade/commands.ts';
@@ -31,6 +33,8 @@ export const pluginCommands = [
   logs,
   accounts,
   backups,
+  notifications,
+  metrics,
   links,
   clusterBackup,
   upgrade,

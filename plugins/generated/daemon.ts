@@ -12,6 +12,8 @@ import secrets from '../secrets/daemon.ts';
 import logs from '../logs/daemon.ts';
 import accounts from '../accounts/daemon.ts';
 import backups from '../backups/daemon.ts';
+import notifications from '../notifications/daemon.ts';
+import metrics from '../metrics/daemon.ts';
 import links from '../links/daemon.ts';
 import clusterBackup from '../cluster-backup/daemon.ts';
 import upgrade from '../upgrade/daemon.ts';
@@ -31,6 +33,8 @@ export const daemonPlugins = [
   logs,
   accounts,
   backups,
+  notifications,
+  metrics,
   links,
   clusterBackup,
   upgrade,

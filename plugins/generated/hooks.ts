@@ -11,6 +11,7 @@ import secrets from '../secrets/hooks.ts';
 import logs from '../logs/hooks.ts';
 import accounts from '../accounts/hooks.ts';
 import backups from '../backups/hooks.ts';
+import notifications from '../notifications/hooks.ts';
 import clusterBackup from '../cluster-backup/hooks.ts';
 import upgrade from '../upgrade/hooks.ts';
 import promotion from '../promotion/hooks.ts';
@@ -28,6 +29,7 @@ export const operationHooks = [
   logs,
   accounts,
   backups,
+  notifications,
   clusterBackup,
   upgrade,
   promotion,

@@ -8,6 +8,7 @@ import secrets from '../secrets/plan.ts';
 import logs from '../logs/plan.ts';
 import accounts from '../accounts/plan.ts';
 import backups from '../backups/plan.ts';
+import notifications from '../notifications/plan.ts';
 
 export const planHooks = [
   sites,
@@ -19,4 +20,5 @@ export const planHooks = [
   logs,
   accounts,
   backups,
+  notifications,
 ] as const;

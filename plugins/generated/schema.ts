@@ -7,6 +7,7 @@ import reboots from '../reboots/schema.ts';
 import logs from '../logs/schema.ts';
 import accounts from '../accounts/schema.ts';
 import backups from '../backups/schema.ts';
+import notifications from '../notifications/schema.ts';
 import clusterBackup from '../cluster-backup/schema.ts';
 import upgrade from '../upgrade/schema.ts';
 import promotion from '../promotion/schema.ts';
@@ -20,6 +21,7 @@ export const pluginSchemas = [
   logs,
   accounts,
   backups,
+  notifications,
   clusterBackup,
   upgrade,
   promotion,

@@ -8,6 +8,7 @@ import secrets from '../secrets/ui.ts';
 import logs from '../logs/ui.ts';
 import accounts from '../accounts/ui.ts';
 import backups from '../backups/ui.ts';
+import notifications from '../notifications/ui.ts';
 import links from '../links/ui.ts';
 import upgrade from '../upgrade/ui.ts';
 import promotion from '../promotion/ui.ts';
@@ -22,6 +23,7 @@ export const pluginPages = [
   logs,
   accounts,
   backups,
+  notifications,
   links,
   upgrade,
   promotion,

@@ -1,4 +1,4 @@
-/** The secrets that Trellis itself uses: credentials for image registries, the DNS hook and backup repositories. */
+/** The secrets that Trellis itself uses: credentials for image registries, the DNS hook, repositories and channels. */
 import { isRegistrySecret, parseRegistryLogin } from '../../crdt/containers/registries.ts';
 import { registrySecretNames } from '../../crdt/containers/registries.ts';
 import type { Secret } from '../../crdt/files/secrets.ts';
@@ -19,6 +19,8 @@ import { isText } from './vault/entry.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
+import { channelSecretError, channelSecretsOf, channelsUsing } from '../notifications/service.ts';
+import { secretOf } from '../notifications/schema.ts';
 
 /** Lists the images that hosts pull themselves because the cluster does not store them, also for a rollback. */
 const pulledImages = memoized(
@@ -54,11 +56,17 @@ export function credentialsOfHost(
   );
   const dns = view.secrets.get(view.siteSettings?.acmeDnsSecret ?? '');
   const ofHook = dns !== undefined && orderingBalancers(inputs).has(host) ? [dns] : [];
-  const ofBackups = repositorySecretsOf(inputs, host).flatMap((one) => view.secrets.get(one) ?? []);
-  return [...new Set([...ofRegistries, ...ofHook, ...ofBackups])];
+  const named = [...repositorySecretsOf(inputs, host), ...channelSecretsOf(inputs, host)];
+  return [
+    ...new Set([
+      ...ofRegistries,
+      ...ofHook,
+      ...named.flatMap((one) => view.secrets.get(one) ?? []),
+    ]),
+  ];
 }
 
-/** Returns the users of each credential: 'image NAME', 'repository NAME' or 'setting acme.dnsSecret'. */
+/** Returns the users of each credential, such as 'image NAME', 'repository NAME' or 'setting acme.dnsSecret'. */
 export function credentialUsers(
   view: EnvView,
   inputs: PlanInputs,
@@ -72,6 +80,7 @@ export function credentialUsers(
   add(view.siteSettings?.acmeDnsSecret, 'setting acme.dnsSecret');
   for (const { name, passwordSecret, credentialsSecret } of view.repositories.values())
     for (const secret of [passwordSecret, credentialsSecret]) add(secret, `repository ${name}`);
+  for (const channel of view.channels.values()) add(secretOf(channel), `channel ${channel.name}`);
   return users;
 }
 
@@ -84,10 +93,13 @@ export function refuseCredentialsInUse(
   const view = node.envView();
   for (const secret of names) {
     const [repository] = repositoriesUsing(view.repositories.values(), secret);
-    if (repository !== undefined)
+    const [kind, user] = repository
+      ? ['repository', repository]
+      : ['channel', channelsUsing(view, secret)[0]];
+    if (user !== undefined)
       throw new ClusterError('CONFLICT', {
-        reason: `secret ${secret} is used by repository ${repository.name}`,
-        todo: `run \`trellis repository rm ${repository.name}\` first`,
+        reason: `secret ${secret} is used by ${kind} ${user.name}`,
+        todo: `run \`trellis ${kind} rm ${user.name}\` first`,
       });
   }
   const ofHook = view.siteSettings?.acmeDnsSecret;
@@ -115,9 +127,11 @@ export function credentialError(
     if ('fault' in parsed) return `secret ${name} is used by acme.dnsSecret, but ${parsed.fault}`;
   }
   for (const repository of repositoriesUsing(view.repositories.values(), name)) {
-    const reason = repositorySecretError(repository, name, text);
+    const reason = repositorySecretError(repository, name, Buffer.from(value).toString());
     if (reason !== null) return reason;
   }
+  const ofChannel = channelSecretError(view, name, text);
+  if (ofChannel !== null) return ofChannel;
   if (!isRegistrySecret(name) || parseRegistryLogin(text) !== null) return null;
   // A Compose project that is named `registry` has such names too.
   if (usersBySecret(inputs()).has(name)) return null;

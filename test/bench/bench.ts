@@ -33,6 +33,7 @@ import { upgradeBenches } from './upgrade.ts';
 import { webPageFamily } from './web-page.ts';
 import { secretBenches } from './secrets.ts';
 import { addressBenches } from './address.ts';
+import { monitoringBenches } from './monitoring.ts';
 import { environmentFamily } from './environments.ts';
 import { promotionBenches } from './promotion.ts';
 
@@ -44,6 +45,7 @@ const families: readonly BenchGroup[] = [
   leaseFamily,
   lightFamily,
   engineFamily,
+  monitoringBenches,
   environmentFamily,
   rollingFamily,
   secretBenches,

@@ -149,6 +149,18 @@ export const budgets: readonly Budget[] = [
     budget: '2 s',
   },
   {
+    id: 'notify-dead-host',
+    what: 'from the power cut of a host until its notification arrives',
+    unit: 's',
+    budget: 'one message within 45 s',
+  },
+  {
+    id: 'history-30d',
+    what: "reading 30 days of a service's usage",
+    unit: 'ms',
+    budget: '300 ms',
+  },
+  {
     id: 'backup-1gb',
     what: '`trellis backup run` of 1 GB to a directory, including the retention',
     unit: 's',

@@ -29,6 +29,8 @@ const methods: Readonly<Record<string, string>> = {
   'lb-reload': 'one site is added and removed through the API',
   'lb-follow': 'timestamps from the service',
   'lb-rps': 'wrk in alternating pairs; the worst of three connection types',
+  'notify-dead-host': 'both wait 30 s; Prometheus scrapes every 5 s',
+  'history-30d': 'one host with records of 20 services, through the API',
   'secret-put': 'four hosts; the instance is not on a vault host',
   'secret-boot': 'power cuts of that host; both services start in the same boot',
   'site-add': 'haproxy and the image are already present; Pebble is the certificate authority',

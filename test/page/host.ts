@@ -45,7 +45,7 @@ import type { DaemonComponents } from '../sim/trellis-node.ts';
 import type { PageEngine } from './engine.ts';
 import { addressOf, guardPort, hostFactOf, inventoryOf, sizeOf, version } from './facts.ts';
 import type { PageGuards } from './guards.ts';
-import { simulatedLoad } from './load.ts';
+import { simulatedLoad, simulatedHistory } from './load.ts';
 import { pageRuntime } from './runtime.ts';
 import type { PageStreams } from './streams.ts';
 import type { PageVault } from './vault.ts';
@@ -105,10 +105,10 @@ export class PageHost implements DaemonComponents {
     };
     this.leases = {
       held: () => shared.guards.heldBy(host.host),
-      holders: () => holdersOf(leaseFactsOf(this.node)),
+      holders: () => (this.#node === null ? new Map() : holdersOf(leaseFactsOf(this.node))),
       grants: () => null,
       plannerLease: () =>
-        shared.guards.heldBy(host.host).get(plannerLeaseOf(this.node.env)) ?? null,
+        shared.guards.heldBy(host.host).get(plannerLeaseOf(this.#node?.env ?? '')) ?? null,
       leaseRoot: '/run/trellis/guard/lease',
     };
     this.leaseApi = {
@@ -372,6 +372,7 @@ function toolsOf(
       const provided = services.get(`${name} ${node.self.host}`) ?? services.get(name);
       if (provided !== undefined) return provided as never;
       if (name === scannerKey) return sampleLog(node.self.host) as never;
+      if (name === 'usage-history') return { history: simulatedHistory } as never;
       if (name === 'secret-store') return vault as never;
       if (name === 'firewall') return { openings: async () => [], neverClosed: () => [] } as never;
       if (name === 'storage') {

@@ -5,6 +5,8 @@ import type { RunningInstance } from '../../daemon/load/load-history.ts';
 import { samplesMax } from '../../daemon/load/samples.ts';
 import { silentLog } from '../../daemon/logger.ts';
 import type { Clock } from '../../daemon/ports.ts';
+import { RecordLog } from '../unit/metrics/record-log.ts';
+import { readHistory } from '../../plugins/metrics/history.ts';
 
 const slowMs = 700_000;
 const quickMs = 90_000;
@@ -53,6 +55,25 @@ export function simulatedLoad(host: LoadedHost, clock: Clock): LoadHistory {
   });
   history.start();
   return history;
+}
+
+/** Records a history with an outage of one hour, ten hours ago, and reads it back. */
+export function simulatedHistory(_kind: string, name: string, periodMs: number) {
+  const log = new RecordLog();
+  const recorder = log.recorder('h1');
+  const ms = periodMs > 2 * 86_400_000 ? 3_600_000 : 300_000;
+  const nowMs = Date.now() - (Date.now() % 3_600_000);
+  for (let wallMs = nowMs - periodMs; wallMs <= nowMs; wallMs += ms) {
+    const isDown = Math.floor((nowMs - wallMs) / 3_600_000) === 10;
+    const share = shareOf(name, wallMs / 40);
+    const usage = new Map(
+      isDown
+        ? []
+        : [[name, { cores: share, memoryBytes: 2 ** 30 * share, networkIn: 1e6 * share }]],
+    );
+    recorder.add({ wallMs, ms, usage, states: new Map([[name, isDown ? 'down' : 'up']]) });
+  }
+  return readHistory(log, { object: name, periodMs, nowMs });
 }
 
 /** Returns a usage fraction that oscillates over time, with a different phase for each name. */

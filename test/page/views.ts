@@ -124,6 +124,8 @@ export const views: readonly View[] = [
   { name: 'secret-new', path: 'secrets', open: press('Add secret') },
   { name: 'logs', path: 'logs' },
   { name: 'backups-none', path: 'backups' },
+  { name: 'notifications-none', path: 'notifications' },
+  { name: 'channel-new', path: 'notifications', open: press('Add channel') },
   { name: 'promotion-none', path: 'promotion' },
   { name: 'upgrade', path: 'upgrade' },
   { name: 'upgrade-start', path: 'upgrade', open: press('Upgrade hosts') },

@@ -78,6 +78,8 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'crdt/privileges': ['privileges', 'files', ...compose],
   'daemon/compose': ['bare-debian.guest', ...compose, 'quick/readme-tour'],
   'daemon/docs': [],
+  'plugins/notifications': ['notifications', 'credentials'],
+  'plugins/metrics': ['metrics', 'hostile'],
   'daemon/live': ['web-ui-failures', 'web-ui-first-steps', ...commands],
   'daemon/ui': ['web-ui-failures', 'web-ui-first-steps'],
   'daemon/exclusive': [...journeys, ...leases],

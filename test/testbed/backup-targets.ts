@@ -7,15 +7,14 @@
  *   try { ... } finally { await targets.destroy(); }
  */
 import { randomBytes } from 'node:crypto';
-import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { prefixLength } from '../../bootstrap/local-cluster/lan-switch.ts';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { mustRun, runCommand } from '../../bootstrap/local-cluster/run-command.ts';
 import { eventually } from '../await.ts';
 import { Testbed } from './testbed.ts';
+import { cached } from './cached-files.ts';
 
-const cacheDir = '/var/tmp/trellis-roots';
 const address = '10.44.0.200';
 const s3Port = 9000;
 const keyId = 'testbed';
@@ -108,15 +107,6 @@ export class BackupTargets {
     };
     await eventually(isListening, { withinMs: 60_000, what: 'the backup servers listen' });
   }
-}
-
-/** Runs a script that fills the directory `$1`, once per machine. */
-async function cached(name: string, script: string): Promise<string> {
-  const home = path.join(cacheDir, name);
-  mkdirSync(cacheDir, { recursive: true });
-  const once = `[ ! -e "$1.made" ] || exit 0; rm -rf "$1"; ${script}; touch "$1.made"`;
-  await mustRun('flock', [`${home}.lock`, 'sh', '-ec', once, 'sh', home], { timeoutMs: 600_000 });
-  return home;
 }
 
 /** Debian 12's rclone lacks `serve s3`, which was added in version 1.65. */

@@ -12,6 +12,7 @@ import {
   changes,
   confirmDryRun,
   labelFlags,
+  historyFlag,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import { edited } from '../views/edits.ts';
@@ -94,12 +95,17 @@ export const hostCommands = section('hosts', {
     view: hostDetails,
   }),
   'host load': command({
-    summary: "Show a host's CPU, memory and disk usage over the last hour",
+    summary: "Show a host's resource usage and availability",
     about:
-      'The daemon takes a sample every 30 seconds. Samples are kept in memory and are lost when the daemon restarts.',
+      'Without --since, shows the last hour from memory, with a sample every 30 seconds. With --since, it also works while the host is offline.',
     ...reads,
     positionals: [optionalHostArg],
-    examples: ['trellis host load', 'trellis host load h2 --json'],
+    flags: [historyFlag],
+    examples: [
+      'trellis host load',
+      'trellis host load h2 --since 30d',
+      'trellis host load h2 --json',
+    ],
     answer: typed<HostLoadAnswer>(),
     view: hostLoad,
   }),

@@ -51,13 +51,20 @@ const display = { ...name, complete: 'display' } as const;
 
 export const operatorCommands = section('cluster', {
   'display add': command({
-    summary: 'Create a read-only dashboard link for a wall display',
+    summary: 'Create a read-only dashboard link for a wall display, or a token for Prometheus',
     about:
       "Open the link in the display's browser. It shows findings, hosts and services without a login, and stays valid until you run `trellis display rm`, " +
       'even across restarts. The link points to this host. While this host is offline, the display shows the last known state.',
     ...mutation('operator'),
     positionals: [{ ...display, complete: [] }],
-    examples: ['trellis display add hall'],
+    flags: [
+      {
+        name: 'metrics',
+        kind: 'boolean',
+        summary: 'Create a token for /metrics, and print the Prometheus configuration',
+      },
+    ],
+    examples: ['trellis display add hall', 'trellis display add prometheus --metrics'],
     otherEnv: 'refuse',
     answer: typed<DisplayAnswer>(),
     view: displayAdded,

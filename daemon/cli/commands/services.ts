@@ -23,6 +23,7 @@ import {
   confirmDryRun,
   nowFlag,
   labelFlags,
+  historyFlag,
 } from '../flags.ts';
 import { edited } from '../views/edits.ts';
 import {
@@ -109,12 +110,13 @@ export const serviceCommands = section('services', {
     view: serviceLs,
   }),
   'service load': command({
-    summary: 'Show CPU and memory usage per instance over the last hour',
+    summary: "Show a service's resource usage and availability",
     about:
-      'Each host keeps the samples for its own instances in memory. Usage is not available if the daemon itself runs in a container.',
+      'Without --since, shows the last hour of each instance. Usage is not available if the daemon itself runs in a container.',
     ...reads,
     positionals: [serviceArg],
-    examples: ['trellis service load site'],
+    flags: [historyFlag],
+    examples: ['trellis service load site', 'trellis service load site --since 7d'],
     answer: typed<ServiceLoadAnswer>(),
     view: serviceLoad,
   }),

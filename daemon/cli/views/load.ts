@@ -1,19 +1,22 @@
-/** Formats resource usage over the last hour as a sparkline with one bar per minute. */
+/** Formats resource usage as sparklines. */
 import type {
   HostLoadAnswer,
   LoadSeries,
   ServiceLoadAnswer,
+  UsageHistory,
 } from '../../operations/hosts/load-answers.ts';
 import { size, table } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
+import { availabilityPeriods, availabilityText, usageRows } from '../../load/usage.ts';
 
 const levels = '▁▂▃▄▅▆▇█';
-/** Shown in place of a bar for a minute that has no samples. */
+/** Shown in place of a bar for a period that has no samples. */
 const gap = '·';
-const barMs = 60_000;
+const barsMax = 60;
 
 export function hostLoad(data: HostLoadAnswer, { style }: ViewContext): string {
+  if (data.history !== undefined) return historyText(data.host, data.history, style);
   const { total, stepMs } = data;
   const row = (name: string, series: LoadSeries, all: number, format: (n: number) => string) => [
     name,
@@ -33,9 +36,10 @@ export function hostLoad(data: HostLoadAnswer, { style }: ViewContext): string {
 }
 
 export function serviceLoad(
-  { service, instances, unheard }: ServiceLoadAnswer,
+  { service, instances, unheard, history }: ServiceLoadAnswer,
   { style }: ViewContext,
 ): string {
+  if (history !== undefined) return historyText(service, history, style);
   const rows = instances.flatMap(({ instance, host, cores, memoryBytes, stepMs }) => [
     [
       instance,
@@ -51,13 +55,35 @@ export function serviceLoad(
   return `${text}${formatUnreachable(unheard, style)}`;
 }
 
+function historyText(name: string, history: UsageHistory, style: Style): string {
+  const marks = { up: '█', down: style.bad('x'), unknown: gap };
+  const uptime = availabilityPeriods(history, barsMax)
+    .map(({ state }) => marks[state])
+    .join('');
+  const rows = usageRows(history, size).map(({ label, peak, average, highest, format }) => [
+    label.toLowerCase(),
+    bars(peak, history.stepMs),
+    format(average),
+    format(highest),
+  ]);
+  const head = [name, `SINCE ${history.start.slice(0, 16).replace('T', ' ')} UTC`, 'MEAN', 'PEAK'];
+  return [
+    table(head, [...rows, ['up', uptime, '', '']], style),
+    `availability: ${availabilityText(history)}`,
+    ...(rows.length === 0
+      ? ['no usage is recorded for this period; hosts write a record every five minutes']
+      : []),
+    ...history.unread.map((host) => style.warn(`the records of ${host} could not be read`)),
+  ].join('\n');
+}
+
 function formatUnreachable(unheard: ServiceLoadAnswer['unheard'], style: Style): string {
   return unheard.map(({ host, reason }) => `${style.warn(`${host} ${reason}`)}\n`).join('');
 }
 
 /** Draws a series as a sparkline. `all` is the value of a full bar and defaults to the highest value in the series. */
 function bars(series: LoadSeries, stepMs: number, all = peakOf(series) ?? 0): string {
-  const perBar = Math.max(1, Math.round(barMs / stepMs));
+  const perBar = Math.max(Math.ceil(series.length / barsMax), Math.round(60_000 / stepMs), 1);
   const out: string[] = [];
   for (let at = 0; at < series.length; at += perBar) {
     const most = peakOf(series.slice(at, at + perBar));

@@ -50,7 +50,18 @@ export function loginLink(link: LoginLinkAnswer): string {
   return loginLinkLines(link).join('\n');
 }
 
-export function displayAdded({ name, url, fingerprint }: DisplayAnswer): string {
+export function displayAdded({ name, url, fingerprint, token }: DisplayAnswer): string {
+  if (token !== undefined)
+    return [
+      `# Add this to prometheus.yml. The token is shown only once; revoke it with \`trellis display rm ${name}\`.`,
+      '# Save the CA certificate next to that file: trellis info --json | jq -r .caPem >trellis-ca.pem',
+      'scrape_configs:',
+      `  - job_name: trellis-${name}`,
+      '    scheme: https',
+      `    authorization: { credentials: ${token} }`,
+      '    tls_config: { ca_file: trellis-ca.pem }',
+      `    static_configs: [{ targets: ['${url.split('/')[2]}'] }]`,
+    ].join('\n');
   return [
     url,
     '',
@@ -62,7 +73,12 @@ export function displayAdded({ name, url, fingerprint }: DisplayAnswer): string 
 
 export const displayTable = listView<DisplayRow>(
   'no wall displays on this host; run `trellis display add NAME` to create a link for one',
-  (row) => ({ NAME: row.name, 'ADDED BY': row.operator, SINCE: when(row.since) }),
+  (row) => ({
+    NAME: row.name,
+    'ADDED BY': row.operator,
+    SINCE: when(row.since),
+    ACCESS: row.isForMetrics ? 'metrics' : 'status',
+  }),
 );
 
 export function operatorAdded(data: OperatorCodeAnswer, { style }: ViewContext): string {

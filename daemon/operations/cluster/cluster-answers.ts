@@ -146,6 +146,8 @@ export interface StrangerRow {
 /** A wall display (a screen with a read-only view of the cluster), as listed by `trellis display ls`. */
 export interface DisplayRow {
   readonly name: string;
+  /** Set if the token is for `/metrics`. */
+  readonly isForMetrics?: true;
   /** The operator who added the wall display. */
   readonly operator: string;
   readonly since: string;
@@ -154,6 +156,8 @@ export interface DisplayRow {
 /** Response of `display add`. */
 export interface DisplayAnswer {
   readonly name: string;
+  /** Only with `metrics`: the bearer token for `url`, which is then that of `/metrics`. */
+  readonly token?: string;
   /** A URL that shows the cluster's status until the display is removed. */
   readonly url: string;
   /** The same URL for each address of this host, preferred address first. */

@@ -15,18 +15,27 @@ export interface DisplayDeps {
 export function displayOperations({ lifecycle, displays }: DisplayDeps): readonly Operation[] {
   return [
     handle(operatorCommands['display ls'], () =>
-      displays.list().map(({ name, operator, sinceWallMs }) => ({
+      displays.list().map(({ name, operator, sinceWallMs, isForMetrics }) => ({
         name,
         operator,
         since: isoOf(sinceWallMs),
+        ...(isForMetrics && { isForMetrics }),
       })),
     ),
-    handle(operatorCommands['display add'], (context, { name }) => {
+    handle(operatorCommands['display add'], (context, { name, metrics }) => {
       const cluster = clusterOf(lifecycle);
       refuseRemoved(cluster.node);
       const { operator } = sessionOf(context, 'adding a display');
       const { addresses, fingerprint } = cluster.webPage();
-      const token = displays.add(name, { operator, sinceWallMs: context.clock.wallMs() });
+      const token = displays.add(name, {
+        operator,
+        sinceWallMs: context.clock.wallMs(),
+        ...(metrics && { isForMetrics: true }),
+      });
+      if (metrics) {
+        const urls = addresses.map((address) => `https://${address}/metrics`);
+        return { name, url: urls[0] ?? '', urls, fingerprint, token };
+      }
       // The token goes in the URL fragment, which browsers do not send to servers.
       const urls = addresses.map((address) => `https://${address}/ui/kiosk#display=${token}`);
       return { name, url: urls[0] ?? '', urls, fingerprint };

@@ -39,7 +39,7 @@ export interface Reading {
   readonly text: string;
   readonly fileName: string;
   /** The environment's existing services and storage, which the file may refer to. */
-  readonly existing: Omit<ExistingServices, 'portOwner' | 'isTimeZone' | 'namesIn'>;
+  readonly existing: Omit<ExistingServices, 'portOwner' | 'isTimeZone' | 'hasRole' | 'namesIn'>;
   readonly ownPorts: readonly OwnPorts[];
   /** The hosts' SSH status. If omitted, the hosts were not queried and port 22 is rejected. */
   readonly ssh?: SshHosts;
@@ -57,6 +57,8 @@ export function readHere({ text, fileName, existing, ownPorts, ssh }: Reading): 
     portOwner: (port, role) =>
       port === sshPort ? sshOwner(ssh) : ownerAmong(ownPorts, port, role),
     isTimeZone,
+    hasRole: (name) =>
+      existing.roles?.has(name) === true || ownPorts.some(({ roles }) => roles.includes(name)),
     namesIn,
   });
 }

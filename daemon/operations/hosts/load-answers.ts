@@ -1,8 +1,9 @@
 /** Response types for resource usage. */
 import type { UnheardHost } from '../unreachable-host.ts';
+import type { UsageName } from '../../load/usage.ts';
 
 /**
- * One value for each time step of the last hour, oldest first. Null marks a missing sample, such as one from before the
+ * One value for each time step, oldest first. Null marks a missing sample, such as one from before the
  * host's daemon started.
  */
 export type LoadSeries = readonly (number | null)[];
@@ -14,7 +15,28 @@ interface LoadTimes {
   readonly stepMs: number;
 }
 
+/** Recorded usage and availability. Every list has one value for each time step, oldest first. */
+export interface UsageHistory {
+  /** The start of the first time step (ISO 8601). */
+  readonly start: string;
+  /** Five minutes for a period of up to 48 hours, and otherwise one hour. */
+  readonly stepMs: number;
+  /** The resources that have records. Network and disk traffic are in bytes per second. */
+  readonly usage: readonly {
+    readonly name: UsageName;
+    readonly mean: LoadSeries;
+    readonly peak: LoadSeries;
+  }[];
+  /** How long the host or service was up or down. The rest of a step is unknown. */
+  readonly upMs: readonly number[];
+  readonly downMs: readonly number[];
+  /** The hosts whose records could not be read. */
+  readonly unread: readonly string[];
+}
+
 export interface HostLoadAnswer extends LoadTimes {
+  /** Only with `sinceMs`. The other series then have its means, and the total disk space is 0. */
+  readonly history?: UsageHistory;
   /** Average CPU usage in each time step, in cores. For example, 1.5 means one and a half cores. */
   readonly cores: LoadSeries;
   /** Memory usage at the end of each time step. */
@@ -39,6 +61,8 @@ export interface InstanceLoad extends LoadTimes {
 export interface ServiceLoadAnswer {
   readonly service: string;
   readonly instances: readonly InstanceLoad[];
+  /** Only with `sinceMs`, in place of `instances`. It covers all instances together. */
+  readonly history?: UsageHistory;
   /** Hosts that run the service but did not respond. */
   readonly unheard: readonly UnheardHost[];
 }

@@ -1,4 +1,4 @@
-/** `trellis host load` and `service load`: fetch the last hour of resource usage, which each host records locally. */
+/** `trellis host load` and `service load`: fetch the last hour of resource usage from the hosts, or a longer period from the log. */
 import { ClusterError } from '../../errors.ts';
 import type { LoadHistory } from '../../load/load-history.ts';
 import { stepMs } from '../../load/samples.ts';
@@ -6,7 +6,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { reportedInstances } from '../../plan/reported.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { handle } from '../handle.ts';
-import { findHost, runOn, selfHost } from '../find-host.ts';
+import { findHost, runOn, selfHost, nearestHost } from '../find-host.ts';
 import { isoOf } from '../format-time.ts';
 import { memberOf, nodeOf } from '../member-access.ts';
 import type {
@@ -14,19 +14,28 @@ import type {
   InstanceLoad,
   LoadSeries,
   ServiceLoadAnswer,
+  UsageHistory,
 } from './load-answers.ts';
 import { findService } from '../services/named-service.ts';
-import type { Operation } from '../operation.ts';
+import type { Operation, OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { isHome } from '../environments/access.ts';
+import type { UsageName } from '../../load/usage.ts';
+import { metricsKey } from '../../load/metrics-service.ts';
+import type { HostView } from '../../../crdt/model.ts';
 
 export function loadOperations(tools: HostTools): readonly Operation[] {
   return [
     handle(hostCommands['host load'], async (context, given) => {
       const node = nodeOf(context, given);
       const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
+      if (given.sinceMs !== undefined)
+        return recordedLoad(
+          host,
+          await historyOf(context, tools, 'host', host.name, given.sinceMs),
+        );
       if (host.id === node.self.host) return loadHere(tools.load(), host.name);
       const call = { group: 'host', command: 'load', params: {} };
       return (await runOn(context, host, call).catch((error: unknown) => {
@@ -37,6 +46,11 @@ export function loadOperations(tools: HostTools): readonly Operation[] {
     }),
     handle(serviceCommands['service load'], async (context, given) => {
       const { service: typed } = given;
+      if (given.sinceMs !== undefined) {
+        const { name } = findService(memberOf(context, given), typed);
+        const history = await historyOf(context, tools, 'service', name, given.sinceMs);
+        return { service: name, instances: [], unheard: [], history };
+      }
       if (context.caller.via === 'peer') {
         const here = instancesHere(tools.load(), nodeOf(context, given), typed);
         return { service: typed, instances: here, unheard: [] };
@@ -51,6 +65,34 @@ export function loadOperations(tools: HostTools): readonly Operation[] {
       return { service, instances, unheard };
     }),
   ];
+}
+
+async function historyOf(
+  context: OperationContext,
+  tools: HostTools,
+  kind: 'host' | 'service',
+  name: string,
+  sinceMs: number,
+): Promise<UsageHistory> {
+  const node = nodeOf(context);
+  if (isHome(node)) return await tools.plugin(metricsKey).history(kind, name, sinceMs);
+  const call = { group: kind, command: 'load', params: { [kind]: name, sinceMs } };
+  return ((await runOn(context, nearestHost(node), call)) as { history: UsageHistory }).history;
+}
+
+function recordedLoad({ name: host, capacity }: HostView, history: UsageHistory): HostLoadAnswer {
+  const means = (name: UsageName): LoadSeries =>
+    history.usage.find((one) => one.name === name)?.mean ?? [];
+  return {
+    host,
+    start: history.start,
+    stepMs: history.stepMs,
+    cores: means('cores'),
+    memoryBytes: means('memoryBytes'),
+    diskBytes: means('diskBytes'),
+    total: { cores: capacity?.cpu ?? 0, memoryBytes: capacity?.memoryBytes ?? 0, diskBytes: 0 },
+    history,
+  };
 }
 
 function loadHere(history: LoadHistory, host: string): HostLoadAnswer {

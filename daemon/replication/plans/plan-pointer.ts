@@ -101,6 +101,7 @@ const laterLists = Object.keys({
   accounts: true,
   lacking: true,
   repositories: true,
+  channels: true,
 } satisfies Record<LaterList, true>) as readonly LaterList[];
 
 /** Hashes the part of a plan's inputs that operators control, such as services, roles and images. */

@@ -7,9 +7,11 @@ import type { ComponentType } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { Problem } from './problem.tsx';
 
-export function lazy(load: () => Promise<{ readonly default: ComponentType }>): ComponentType {
-  let loaded: ComponentType | null = null;
-  return function Lazy() {
+export function lazy<Props extends object>(
+  load: () => Promise<{ readonly default: ComponentType<Props> }>,
+): ComponentType<Props> {
+  let loaded: ComponentType<Props> | null = null;
+  return function Lazy(props: Props) {
     const View = useSignal(loaded);
     const problem = useSignal<string | null>(null);
     useEffect(() => {
@@ -22,7 +24,7 @@ export function lazy(load: () => Promise<{ readonly default: ComponentType }>): 
         () => (problem.value = 'This view could not be loaded. Reload the page to try again.'),
       );
     }, []);
-    if (View.value !== null) return <View.value />;
+    if (View.value !== null) return <View.value {...props} />;
     if (problem.value !== null) return <Problem text={problem.value} />;
     return <p class="muted">Loading…</p>;
   };

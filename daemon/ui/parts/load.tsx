@@ -10,6 +10,7 @@ import { call } from '../data/api.ts';
 import { useRequest } from '../data/requests.ts';
 import { size } from '../data/size.ts';
 import { isPageActive } from '../data/visibility.ts';
+import { lazy } from './lazy.tsx';
 
 const refreshMs = 30_000;
 const [width, height] = [120, 24];
@@ -24,6 +25,8 @@ interface LoadLine {
 }
 
 type LoadProps = { readonly host: string } | { readonly service: string };
+
+export const UsageGraphs = lazy(() => import('./usage-graphs.tsx'));
 
 export function Load(subject: LoadProps) {
   const lines = useSignal<readonly LoadLine[]>([]);

@@ -25,7 +25,7 @@ import { DataTable, Row } from '../parts/data-table.tsx';
 import { Dialog } from '../parts/dialog.tsx';
 import { bound, submitting } from '../parts/forms.ts';
 import { HostBadge } from '../parts/host-state.tsx';
-import { Load } from '../parts/load.tsx';
+import { Load, UsageGraphs } from '../parts/load.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
 import { OperatorButton } from '../parts/operator-button.tsx';
 import { Reason } from '../parts/reason.tsx';
@@ -114,6 +114,7 @@ function HostDetails({ host }: { readonly host: LiveHost }) {
       ))}
       {host.drain !== undefined && <Drained name={name} drain={host.drain} />}
       <Instances host={host} />
+      <UsageGraphs host={name} />
       {dialog === 'reconnect' && <HostAddress name={name} />}
       {dialog === 'roles' && <HostRoles host={host} />}
     </>

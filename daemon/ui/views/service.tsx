@@ -9,7 +9,7 @@ import { WorkBadge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Edits } from '../parts/edits.tsx';
 import { useLinkTarget } from '../parts/link-target.ts';
-import { Load } from '../parts/load.tsx';
+import { Load, UsageGraphs } from '../parts/load.tsx';
 import { MessageText } from '../parts/message-text.tsx';
 import { Reason } from '../parts/reason.tsx';
 import { sentence, shortenCause } from '../parts/sentence.ts';
@@ -84,6 +84,7 @@ export function Service({ name }: { readonly name: string }) {
         </div>
       </section>
       <LogSection service={name} />
+      <UsageGraphs service={name} />
     </>
   );
 }

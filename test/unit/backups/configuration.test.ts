@@ -81,6 +81,10 @@ test('a repository and its secrets cannot be removed or spoiled while they are i
   await expect(
     world.call('secret/put', { name: 's3', secretValue: `${keys}RESTIC_PASSWORD_COMMAND=id` }),
   ).rejects.toMatchObject(refusal('line 3 must be KEY=value'));
+  const secretValue = Buffer.from(`\uFEFF${keys}`, 'utf16le').toString('base64');
+  await expect(
+    world.call('secret/put', { name: 's3', secretValue, encoding: 'base64' }),
+  ).rejects.toMatchObject(refusal('UTF-16'));
 });
 
 test.each([

@@ -1,0 +1,93 @@
+/** Reads how many bytes the host and its containers have transferred, and turns such counters into rates. */
+import { existsSync, readFileSync, readlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { sum, usageNames, type Usage } from './usage.ts';
+
+const sectorBytes = 512;
+
+/** Kernels and containers hide some of these files. The counters are then left out. */
+function ifReadable(read: () => Usage): Usage {
+  try {
+    return read();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === undefined) throw error;
+    return {};
+  }
+}
+
+function rowsOf(file: string): readonly (readonly string[])[] {
+  return readFileSync(file, 'latin1')
+    .trim()
+    .split('\n')
+    .map((line) => line.trim().split(/[\s:]+/));
+}
+
+function total(rows: readonly (readonly string[])[], column: number): number {
+  return sum(rows.map((row) => Number(row[column])));
+}
+
+function networkOf(rows: readonly (readonly string[])[]): Usage {
+  return { networkIn: total(rows, 1), networkOut: total(rows, 9) };
+}
+
+/** Counts only physical devices, because bridges, bonds, partitions and RAID arrays would repeat their traffic. */
+export function hostCounters(root = '/'): Usage {
+  const isPhysical = (kind: string, name = ''): boolean =>
+    existsSync(join(root, 'sys', kind, name, 'device'));
+  return {
+    ...ifReadable(() => {
+      const all = rowsOf(join(root, 'proc/net/dev')).slice(2);
+      const cards = all.filter(([name]) => isPhysical('class/net', name));
+      // A system container has only virtual cards.
+      return networkOf(
+        cards.length > 0 ? cards : all.filter(([name = '']) => /^(eth|en|host)\w+$/.test(name)),
+      );
+    }),
+    ...ifReadable(() => {
+      const disks = rowsOf(join(root, 'proc/diskstats')).filter((row) =>
+        isPhysical('block', row[2]),
+      );
+      return { diskRead: total(disks, 5) * sectorBytes, diskWrite: total(disks, 9) * sectorBytes };
+    }),
+  };
+}
+
+/** Disk counters need cgroup v2. A container on the host's network has no network counters of its own. */
+export function containerCounters(cgroup: string): Usage {
+  return {
+    ...ifReadable(() => {
+      const pid = rowsOf(join(cgroup, 'cgroup.procs'))[0]?.[0];
+      if (readlinkSync(`/proc/${pid}/ns/net`) === readlinkSync('/proc/self/ns/net')) return {};
+      return networkOf(
+        rowsOf(`/proc/${pid}/net/dev`)
+          .slice(2)
+          .filter(([name]) => name !== 'lo'),
+      );
+    }),
+    ...ifReadable(() => {
+      const lines = readFileSync(join(cgroup, 'io.stat'), 'latin1').matchAll(
+        /(\d+:\d+) rbytes=(\d+) wbytes=(\d+)/g,
+      );
+      const disks = [...lines].filter(([, device]) =>
+        existsSync(`/sys/dev/block/${device}/device`),
+      );
+      return { diskRead: total(disks, 2), diskWrite: total(disks, 3) };
+    }),
+  };
+}
+
+/** Returns the increase per second of each counter that was not reset. */
+export function ratesOf(
+  before: Usage | undefined,
+  now: Usage | undefined,
+  elapsedMs: number,
+): Usage {
+  const rates = usageNames.map(
+    (name) =>
+      [
+        name,
+        ((now?.[name] ?? Number.NaN) - (before?.[name] ?? Number.NaN)) / (elapsedMs / 1_000),
+      ] as const,
+  );
+  return Object.fromEntries(rates.filter(([, rate]) => rate >= 0 && Number.isFinite(rate)));
+}

@@ -1,0 +1,156 @@
+/** Samples usage and availability on this host, and answers queries for the history and the metrics. */
+import type { HostId } from '../../crdt/ids.ts';
+import type { Metric } from '../../daemon/api/metrics.ts';
+import { reasonOf } from '../../daemon/errors.ts';
+import { situationOf } from '../../daemon/health/situation.ts';
+import type { MetricsService } from '../../daemon/load/metrics-service.ts';
+import { findHost } from '../../daemon/operations/find-host.ts';
+import type { UsageHistory } from '../../daemon/operations/hosts/load-answers.ts';
+import { guardedServices, worldOf } from '../../daemon/operations/leases/lease-view.ts';
+import { serviceStatuses } from '../../daemon/operations/services/service-rows.ts';
+import type { HostContext } from '../../daemon/plugin.ts';
+import type { Timer } from '../../daemon/ports.ts';
+import { logsKey } from '../logs/service.ts';
+import { vaultHosts } from '../secrets/service.ts';
+import { hostAvailability, serviceAvailability } from './availability.ts';
+import { environmentMetrics, publishEveryMs, usageFacts, usageTopic } from './exporter.ts';
+import { readHistory } from './history.ts';
+import { Recorder, type Availability } from './records.ts';
+
+const tickMs = 5_000;
+/** After a longer pause of the daemon, the time in between is unknown. */
+const pauseMsMax = 30_000;
+const scrapedForMs = 15 * 60_000;
+/** In a larger environment, a query reads only the current observers and the hosts that can run the object. */
+const searchedHostsMax = 50;
+
+export class MetricsAgent implements MetricsService {
+  readonly #context: HostContext;
+  readonly #recorders: readonly Recorder[];
+  #timer: Timer | null = null;
+  #stopListening = (): void => {};
+  /** Null if the cluster has changed since they were computed. */
+  #states: ReadonlyMap<string, Availability> | null = null;
+  #scrapedMs = -Infinity;
+  #publishedMs = -Infinity;
+
+  constructor(context: HostContext) {
+    this.#context = context;
+    const write = (source: string, record: object): void =>
+      context.find(logsKey)?.append('records', { source, text: JSON.stringify(record) });
+    this.#recorders = [new Recorder('5m', write), new Recorder('1h', write)];
+  }
+
+  start(): void {
+    this.#stopListening = this.#context.member.node.onChange(() => (this.#states = null));
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#stopListening();
+    this.#timer?.cancel();
+    for (const one of this.#recorders) one.flush();
+  }
+
+  history(kind: 'host' | 'service', name: string, periodMs: number): Promise<UsageHistory> {
+    const {
+      member: { node },
+      clock,
+    } = this.#context;
+    const role = node.envView().services.get(name)?.role ?? '';
+    const own =
+      kind === 'host'
+        ? [findHost(node, name)]
+        : node.hosts().filter(({ roles }) => roles.includes(role));
+    const hosts = [...new Set([...own.map(({ id }) => id), ...this.#observers()])];
+    return readHistory(this.#context.find(logsKey)!, {
+      object: `${kind}/${kind === 'host' ? own[0]!.id : name}`,
+      ...(node.hosts().length > searchedHostsMax && { hosts }),
+      periodMs,
+      nowMs: clock.wallMs(),
+    });
+  }
+
+  scrape(): readonly Metric[] {
+    const { member, clock, leases } = this.#context;
+    this.#scrapedMs = clock.monotonicMs();
+    this.#publish();
+    // A daemon that has just started would report the other hosts as down.
+    return this.#context.isSynced()
+      ? environmentMetrics(situationOf(member.node, clock.wallMs(), leases.link))
+      : [];
+  }
+
+  #observers(): readonly HostId[] {
+    const { member, leases } = this.#context;
+    return (vaultHosts(member.node, leases.link) ?? []).slice(0, 3).map(({ id }) => id);
+  }
+
+  #schedule(): void {
+    const { clock, log } = this.#context;
+    const sinceMs = clock.monotonicMs();
+    // Ticks are aligned with the steps of the records.
+    this.#timer = clock.setTimer(1.5 * tickMs - ((clock.wallMs() + tickMs / 2) % tickMs), () => {
+      const ms = Math.round(clock.monotonicMs() - sinceMs);
+      this.#schedule();
+      try {
+        if (ms <= pauseMsMax) this.#sample(ms);
+        this.#publish();
+      } catch (error) {
+        log.error('metrics.not-recorded', { reason: reasonOf(error) });
+      }
+    });
+  }
+
+  #sample(ms: number): void {
+    const {
+      member: { node },
+      clock,
+      load,
+    } = this.#context;
+    const { host, services } = load.latest();
+    const usage = new Map([...services].map(([name, values]) => [`service/${name}`, values]));
+    usage.set(`host/${node.self.host}`, host);
+    const isObserver = this.#context.isSynced() && this.#observers().includes(node.self.host);
+    const states = isObserver ? (this.#states ??= this.#observe()) : null;
+    for (const one of this.#recorders)
+      one.add({ wallMs: Math.round(clock.wallMs()), ms, usage, states });
+  }
+
+  #observe(): ReadonlyMap<string, Availability> {
+    const {
+      member: { node },
+      leases,
+    } = this.#context;
+    const services = serviceStatuses(node, guardedServices(worldOf(node, leases.link)));
+    return new Map([
+      ...node.hosts().map((one) => [`host/${one.id}`, hostAvailability(one)] as const),
+      ...services.map(
+        (one) => [`service/${one.row.name}`, serviceAvailability(node, one)] as const,
+      ),
+    ]);
+  }
+
+  #publish(): void {
+    const {
+      member: { node },
+      clock,
+      load,
+    } = this.#context;
+    const nowMs = clock.monotonicMs();
+    const isScraped = nowMs - this.#scrapedMs < scrapedForMs;
+    if (nowMs - this.#publishedMs < publishEveryMs(node) - tickMs / 2) return;
+    if (!isScraped && !usageFacts(node).some(({ fact }) => fact['isScraped'] === true)) return;
+    this.#publishedMs = nowMs;
+    const { host, capacity, services } = load.latest();
+    const atMs = Math.round(clock.wallMs());
+    node.publishFact(usageTopic, {
+      v: 1,
+      atMs,
+      isScraped,
+      host,
+      capacity,
+      services: Object.fromEntries(services),
+    });
+  }
+}

@@ -1,0 +1,21 @@
+/** Decides whether each host and service is up, from this host's point of view. */
+import type { HostView } from '../../crdt/model.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { Availability } from './records.ts';
+import type { ServiceStatus } from '../../daemon/operations/services/service-status.ts';
+
+/** A host is suspect only for a few seconds, after which it is known to be alive or dead. */
+export function hostAvailability({ liveness }: HostView): Availability {
+  return liveness === 'alive' ? 'up' : liveness === 'dead' ? 'down' : 'unknown';
+}
+
+/** A service is up while one instance is healthy. Jobs and services that are meant not to run have no availability. */
+export function serviceAvailability(node: NodeApi, { row, judged }: ServiceStatus): Availability {
+  const { name, condition, healthy } = row;
+  if (node.envView().services.get(name)?.run !== undefined) return 'unknown';
+  if (healthy > 0 && condition !== 'done') return 'up';
+  if (condition === 'unknown' && judged.awaits !== undefined) return 'down';
+  return ['stopped', 'stopping', 'done', 'standby', 'unknown'].includes(condition)
+    ? 'unknown'
+    : 'down';
+}

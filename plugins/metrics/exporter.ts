@@ -1,0 +1,134 @@
+/** The Prometheus metrics of all hosts and services. Hosts publish their usage only while one of them is scraped. */
+import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
+import type { Metric, MetricSample } from '../../daemon/api/metrics.ts';
+import { findingsIn } from '../../daemon/health/findings/findings.ts';
+import { isInformational } from '../../daemon/health/findings/kinds.ts';
+import type { Situation } from '../../daemon/health/situation.ts';
+import type { UsageName } from '../../daemon/load/usage.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { serviceAvailability } from './availability.ts';
+
+export const usageTopic = 'usage';
+
+/** Larger clusters publish less often, because every host receives every fact. */
+export function publishEveryMs(node: NodeApi): number {
+  return Math.max(30_000, node.allHosts().length * 300);
+}
+
+/** Lists the usage facts that are still current. */
+export function usageFacts(
+  node: NodeApi,
+): readonly { readonly owner: string; readonly fact: Readonly<Record<string, unknown>> }[] {
+  const ageMsMax = 3 * publishEveryMs(node);
+  return node
+    .facts(usageTopic)
+    .flatMap(({ owner, value, ageMs }) =>
+      ageMs < ageMsMax ? { owner, fact: fieldsOf(value) } : [],
+    );
+}
+
+const usageMetrics: Readonly<Record<UsageName, readonly [string, string]>> = {
+  cores: ['cpu_cores', 'CPU cores'],
+  memoryBytes: ['memory_bytes', 'Memory'],
+  diskBytes: ['disk_bytes', 'Space on the disk of the state directory'],
+  networkIn: ['network_receive_bytes_per_second', 'Incoming network bandwidth'],
+  networkOut: ['network_transmit_bytes_per_second', 'Outgoing network bandwidth'],
+  diskRead: ['disk_read_bytes_per_second', 'Disk read bandwidth'],
+  diskWrite: ['disk_write_bytes_per_second', 'Disk write bandwidth'],
+};
+
+type Labels = Readonly<Record<string, string>>;
+
+export function environmentMetrics(seen: Situation): readonly Metric[] {
+  const { node } = seen.world;
+  const gauge = (
+    name: string,
+    help: string,
+    rows: readonly (readonly [Labels, unknown])[],
+  ): Metric => ({
+    name: `trellis_${name}`,
+    help,
+    type: 'gauge',
+    samples: rows.flatMap(([labels, value]): MetricSample[] =>
+      typeof value === 'number'
+        ? [{ labels: { cluster: seen.cluster, env: seen.env, ...labels }, value }]
+        : [],
+    ),
+  });
+  const usage = (
+    prefix: string,
+    what: string,
+    rows: readonly (readonly [Labels, unknown])[],
+  ): Metric[] =>
+    Object.entries(usageMetrics).map(([field, [name, help]]) =>
+      gauge(
+        `${prefix}_${name}`,
+        `${help} ${what}.`,
+        rows.map(([labels, values]) => [labels, fieldsOf(values)[field]]),
+      ),
+    );
+  const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
+  const names = new Map<string, string>(
+    hosts.flatMap((one) => (one.liveness === 'dead' ? [] : [[one.node, one.name]])),
+  );
+  const facts = usageFacts(node).flatMap(({ owner, fact }) =>
+    names.has(owner) ? { host: names.get(owner)!, fact } : [],
+  );
+  const services = seen.services.map((one) => ({ ...one, labels: { service: one.row.name } }));
+  const isUp = { up: 1, down: 0, unknown: null };
+  const findings = findingsIn(seen).filter((one) => !isInformational(one));
+  return [
+    gauge(
+      'host_up',
+      'Whether the host is reachable.',
+      hosts.map((one) => [{ host: one.name }, Number(names.has(one.node))]),
+    ),
+    ...usage(
+      'host',
+      'that the host uses',
+      facts.map(({ host, fact }) => [{ host }, fact['host']]),
+    ),
+    ...usage(
+      'host_capacity',
+      'that the host has',
+      facts.map(({ host, fact }) => [{ host }, fact['capacity']]),
+    ),
+    gauge(
+      'service_up',
+      'Whether the service has a healthy instance.',
+      services.map((one) => [one.labels, isUp[serviceAvailability(node, one)]]),
+    ),
+    ...(['desired', 'running', 'healthy'] as const).map((field) =>
+      gauge(
+        `service_instances_${field}`,
+        `Number of ${field} instances.`,
+        services.map(({ labels, row }) => [labels, row[field]]),
+      ),
+    ),
+    ...usage(
+      'service',
+      'that the service uses on a host',
+      facts.flatMap(({ host, fact }) =>
+        Object.entries(fieldsOf(fact['services'])).map(
+          ([service, values]) => [{ host, service }, values] as const,
+        ),
+      ),
+    ),
+    gauge(
+      'findings',
+      'Number of unacknowledged findings.',
+      ['warn', 'bad'].map((severity) => [
+        { severity },
+        findings.filter((one) => one.severity === severity && one.acknowledged === null).length,
+      ]),
+    ),
+    gauge(
+      'finding',
+      'A current finding: 1, or 0 if it is acknowledged.',
+      findings.map(({ id, severity, acknowledged }) => [
+        { id, severity },
+        Number(acknowledged === null),
+      ]),
+    ),
+  ].filter(({ samples }) => samples.length > 0);
+}

@@ -1,0 +1,27 @@
+/** Implements `trellis channel add`. The URL never appears on a command line, where other users could see it. */
+import { decodeFile } from '../../../crdt/file/file-text.ts';
+import { callOperation, show } from '../../../daemon/cli/show.ts';
+import type { Run } from '../../../daemon/cli/spec.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import type { ChannelAdded } from '../answers.ts';
+import { urlExamples, type ChannelType } from '../schema/channel-types.ts';
+
+export async function run(run: Run): Promise<number> {
+  // Check the flags and permissions before asking for the URL.
+  let answer = (await callOperation(run, { ...run.params, dryRun: true })) as ChannelAdded;
+  if (run.params['dryRun'] !== true)
+    answer = (await callOperation(run, {
+      ...run.params,
+      secretUrl: await readUrl(run),
+    })) as ChannelAdded;
+  show(run, answer);
+  return answer.test?.deliveredBy === null ? 1 : 0;
+}
+
+async function readUrl({ terminal, params }: Run): Promise<string> {
+  if (terminal.isInTty)
+    return await terminal.askSecret(`URL (${urlExamples[params['type'] as ChannelType]}): `);
+  const decoded = decodeFile(await terminal.readInput());
+  if ('text' in decoded) return decoded.text;
+  throw new ClusterError('INVALID', { reason: 'the URL is not UTF-8 text' });
+}

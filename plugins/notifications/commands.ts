@@ -1,0 +1,123 @@
+/** Commands for notification channels. None of them shows a URL. */
+import { command, section, typed } from '../../daemon/cli/command.ts';
+import {
+  dryRunFlag,
+  editFlags,
+  hostFlag,
+  mutation,
+  reads,
+  waitTimeLimitMs,
+} from '../../daemon/cli/flags.ts';
+import { edited } from '../../daemon/cli/views/edits.ts';
+import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { ChannelAdded, ChannelRow, ChannelTest } from './answers.ts';
+import { addedText, channelTable, testText } from './cli/views.ts';
+import { channelTypes } from './schema/channel-types.ts';
+
+const name = { name: 'NAME', param: 'name', complete: 'channel', isName: true } as const;
+const duration = { kind: 'duration', value: 'TIME', max: 7 * 86_400_000 } as const;
+
+export default section('desired state', {
+  'channel ls': command({
+    summary: 'List notification channels, with their last delivery and error',
+    ...reads,
+    examples: ['trellis channel ls'],
+    answer: typed<readonly ChannelRow[]>(),
+    view: channelTable,
+  }),
+  'channel add': command({
+    summary: 'Add or replace a notification channel, and send a test message',
+    about:
+      "The URL is read from a prompt or from standard input, and stored in the secret channel-NAME. Leave it empty to keep the stored URL, or to send mail through the cluster's relay.",
+    ...mutation('admin'),
+    timeLimitMs: waitTimeLimitMs,
+    positionals: [name],
+    flags: [
+      {
+        name: 'type',
+        kind: 'string',
+        value: 'TYPE',
+        summary: `One of ${channelTypes.join(', ')}`,
+        choices: channelTypes,
+        isRequired: true,
+      },
+      {
+        name: 'to',
+        kind: 'strings',
+        value: 'ADDRESS',
+        summary: 'Recipient of mail (repeatable)',
+        countMax: 20,
+        max: 254,
+      },
+      {
+        name: 'from',
+        kind: 'string',
+        value: 'ADDRESS',
+        summary: 'Sender of mail (default: the first recipient)',
+        max: 254,
+      },
+      {
+        name: 'severity',
+        kind: 'string',
+        value: 'LEVEL',
+        summary: 'Send all problems (warn, the default) or only failures (bad)',
+        choices: ['warn', 'bad'],
+      },
+      {
+        name: 'after',
+        param: 'afterMs',
+        ...duration,
+        min: 0,
+        summary: 'How long a problem must last (default: 30s)',
+      },
+      {
+        name: 'repeat',
+        param: 'repeatMs',
+        ...duration,
+        min: 600_000,
+        summary: 'Send unacknowledged problems again at this interval, at least 10m',
+      },
+      {
+        name: 'role',
+        kind: 'string',
+        value: 'ROLE',
+        summary: 'Send only from hosts of this role',
+        complete: 'role',
+        isName: true,
+      },
+      { name: 'no-test', kind: 'boolean', summary: 'Do not send a test message' },
+      // The audit log redacts parameters that have `secret` in their name.
+      { name: 'secret-url', kind: 'string', summary: 'The URL', only: 'api' },
+      dryRunFlag,
+    ],
+    examples: [
+      'trellis channel add phone --type ntfy',
+      'trellis channel add team --type mail --to ops@example.com --severity bad --after 30m',
+    ],
+    answer: typed<ChannelAdded>(),
+    view: addedText,
+    handler: () => import('./cli/add.ts'),
+  }),
+  'channel test': command({
+    summary: 'Send a test message to a channel',
+    ...mutation('operator'),
+    timeLimitMs: 180_000,
+    positionals: [name],
+    flags: [hostFlag('Test only this sender (default: each in turn, until one succeeds)')],
+    examples: ['trellis channel test phone'],
+    answer: typed<ChannelTest>(),
+    view: testText,
+    isFailure: ({ deliveredBy }) => deliveredBy === null,
+  }),
+  'channel rm': command({
+    summary: 'Remove a notification channel',
+    about: 'Its secret is kept, so that `trellis undo` can restore the channel.',
+    ...mutation('admin'),
+    timeLimitMs: waitTimeLimitMs,
+    positionals: [name],
+    flags: editFlags,
+    examples: ['trellis channel rm phone'],
+    answer: typed<EditAnswer>(),
+    view: edited,
+  }),
+});

@@ -1,0 +1,176 @@
+/** `trellis channel …`. */
+import { pointerOf } from '../../crdt/document/pointer.ts';
+import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
+import { listed } from '../../crdt/listed.ts';
+import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { removalPuts } from '../../daemon/operations/desired/remove-objects.ts';
+import { tryDocument } from '../../daemon/operations/edit-document.ts';
+import { runOn } from '../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { objectIds } from '../../daemon/operations/object-ids.ts';
+import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
+import { mailRelays } from '../servers/service.ts';
+import type { ChannelAdded, ChannelTest } from './answers.ts';
+import commands from './commands.ts';
+import {
+  channelsMax,
+  combinationError,
+  isMailAddress,
+  secretOf,
+  type ChannelSpec,
+} from './schema.ts';
+import { urlError, urlExamples } from './schema/channel-types.ts';
+import { senderKey } from './sender.ts';
+import { activeChannels, channelRow, onlineSenders, setupError } from './status.ts';
+import { assertRole } from '../../daemon/operations/environments/edit-settings.ts';
+
+type AddParams = ParamsOf<(typeof commands)['channel add']>;
+
+export function channelOperations(tools: HostTools): readonly Operation[] {
+  return [
+    handle(commands['channel ls'], (context, given) => {
+      const node = nodeOf(context, given);
+      return activeChannels(node)
+        .map((one) => channelRow(node, one))
+        .toSorted((a, b) => a.name.localeCompare(b.name));
+    }),
+    handle(commands['channel add'], (context, given) => add(context, tools, given)),
+    handle(commands['channel test'], (context, given) =>
+      test(context, tools, given.name, given.host),
+    ),
+    handle(commands['channel rm'], (context, given) => {
+      const puts = removalPuts(nodeOf(context, given).envView(), 'channel', given.name);
+      const message = `remove channel ${given.name}`;
+      return editAndPlan(context, { ...given, actions: [message] }, { message, puts });
+    }),
+  ];
+}
+
+function refuse(reason: string | null): void {
+  if (reason !== null) throw new ClusterError('INVALID', { reason });
+}
+
+function specOf(node: NodeApi, given: AddParams): ChannelSpec {
+  const { name, type, to = [], from, severity, afterMs, repeatMs, role } = given;
+  const { channels } = node.envView();
+  const known = channels.get(name);
+  if (known !== undefined && known.source !== commandSource)
+    refuse(`channel ${name} belongs to ${known.source}; change it in that file`);
+  if (known !== undefined && known.type !== type)
+    refuse(`channel ${name} has the type ${known.type}; run \`trellis channel rm ${name}\` first`);
+  if (known === undefined && channels.size >= channelsMax)
+    refuse(`the limit is ${channelsMax} channels; remove one with \`trellis channel rm\``);
+  if (role !== undefined) assertRole(node, role);
+  const wrong = [...to, from].find((one) => one !== undefined && !isMailAddress(one));
+  if (wrong !== undefined)
+    refuse(`'${wrong}' is not a single mail address such as ops@example.com`);
+  const fields = {
+    type,
+    to: to.length > 0 ? [...new Set(to)] : undefined,
+    from,
+    severity,
+    afterMs,
+    repeatMs,
+    role,
+  };
+  const spec = {
+    name,
+    ...Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)),
+  };
+  refuse(combinationError(spec)?.replaceAll(/`(\w+)`/g, '--$1') ?? null);
+  return spec;
+}
+
+async function add(
+  context: OperationContext,
+  tools: HostTools,
+  given: AddParams,
+): Promise<ChannelAdded> {
+  const node = nodeOf(context, given);
+  const { name, type, dryRun } = given;
+  const spec = specOf(node, given);
+  const known = node.envView().channels.get(name);
+  const object = known?.id ?? objectIds(context, node)('channel', name);
+  const leaves = new Map([
+    ...[...(known === undefined ? [] : objectToLeaves('channel', known).keys())].map(
+      (one) => [one, null] as const,
+    ),
+    ...objectToLeaves('channel', { ...spec, source: commandSource }),
+  ]);
+  const puts = [
+    ...[...leaves].map(([pointer, value]) => ({ object, pointer, value })),
+    { object: 'names' as const, pointer: pointerOf('channel', name), value: object },
+  ];
+  const edit = { message: `${known === undefined ? 'add' : 'change'} channel ${name}`, puts };
+  const secretValue = given.secretUrl?.trim() ?? '';
+  if (secretValue !== '') refuse(urlError(type, secretValue));
+  const options = { dryRun, wait: false, timeoutMs: 0, actions: [edit.message] };
+  if (dryRun) return await editAndPlan(context, options, edit);
+  tryDocument(context, edit);
+  if (secretValue !== '')
+    await context.remote(node.self.host, {
+      group: 'secret',
+      command: 'put',
+      params: { name: secretOf(spec), secretValue },
+    });
+  else if (
+    !node.envView().secrets.has(secretOf(spec)) &&
+    (type !== 'mail' || mailRelays(node).length === 0)
+  )
+    refuse(
+      `the channel needs a URL such as ${urlExamples[type]}; enter it at the prompt or on standard input`,
+    );
+  const answer = await editAndPlan(context, options, edit);
+  if (given.noTest) return answer;
+  if (activeChannels(node).some((one) => one.name === name))
+    return { ...answer, test: await test(context, tools, name) };
+  const pending = `the channel is not active until its plan is applied; run \`trellis plan\`, and then \`trellis channel test ${name}\``;
+  return { ...answer, warnings: [...(answer.warnings ?? []), pending] };
+}
+
+async function test(
+  context: OperationContext,
+  tools: HostTools,
+  name: string,
+  only?: string,
+): Promise<ChannelTest> {
+  const node = nodeOf(context);
+  const channel = activeChannels(node).find((one) => one.name === name);
+  if (channel === undefined)
+    throw new ClusterError('NOT_FOUND', { kind: 'channel', name, list: 'trellis channel ls' });
+  const setup = setupError(node, channel);
+  if (setup !== null) return { deliveredBy: null, errors: [`${name}: ${setup}`] };
+  const all = onlineSenders(node, channel);
+  const senders = all.filter((one) => only === undefined || one.name === only);
+  if (senders.length === 0)
+    refuse(`the online senders of ${name} are ${listed(all.map((one) => one.name))}`);
+  const errors: string[] = [];
+  for (const host of senders) {
+    let failures: readonly string[];
+    if (host.id === node.self.host) {
+      context.progress(`sending a test message from ${host.name}`);
+      const reason = await tools.plugin(senderKey).test(channel);
+      failures = reason === null ? [] : [`${host.name}: ${reason}`];
+    } else {
+      // The sender may not have received a change that was made a moment ago.
+      const plan = node.committedPlan()!.pointerHash;
+      for (let ms = 0; ms < 5_000 && node.spread(plan).missing.includes(host.id); ms += 100)
+        await new Promise<void>((resolve) => context.clock.setTimer(100, resolve));
+      failures = await runOn(context, host, {
+        group: 'channel',
+        command: 'test',
+        params: { name, host: host.name },
+      }).then(
+        (answer) => (answer as ChannelTest).errors,
+        (error: unknown) => [`${host.name}: ${reasonOf(error)}`],
+      );
+    }
+    if (failures.length === 0) return { deliveredBy: host.name, errors };
+    errors.push(...failures);
+  }
+  return { deliveredBy: null, errors };
+}

@@ -1,0 +1,43 @@
+/** Which hosts send to a channel, and therefore receive its secret. */
+import { compareText } from '../../crdt/codec.ts';
+import type { HostId } from '../../crdt/ids.ts';
+import { memoized } from '../../crdt/memoized.ts';
+import type { EnvView } from '../../crdt/model.ts';
+import type { PlanHost, PlanInputs } from '../../crdt/plan.ts';
+import { secretOf, type Channel } from './schema.ts';
+import { urlError } from './schema/channel-types.ts';
+import { isHeld } from '../../crdt/held-hosts.ts';
+
+const sendersMax = 3;
+
+const sortedHosts = memoized(({ hosts }: PlanInputs) =>
+  hosts.filter(({ meta }) => !isHeld(meta)).toSorted((a, b) => compareText(a.id, b.id)),
+);
+
+/** Lists the senders in order. They follow from the plan alone, so all hosts agree on them without a quorum. */
+export function sendersOf(inputs: PlanInputs, { role }: Channel): readonly PlanHost[] {
+  const all = sortedHosts(inputs);
+  if (role !== undefined)
+    return all.filter(({ roles }) => roles.includes(role)).slice(0, sendersMax);
+  const trusted = all.filter(({ meta }) => meta['voter'] !== 'never');
+  return (trusted.length > 0 ? trusted : all).slice(0, sendersMax);
+}
+
+export function channelSecretsOf(inputs: PlanInputs, host: HostId): readonly string[] {
+  return (inputs.channels ?? [])
+    .filter((one) => sendersOf(inputs, one).some(({ id }) => id === host))
+    .map(secretOf);
+}
+
+export function channelsUsing({ channels }: EnvView, secret: string): readonly Channel[] {
+  return [...channels.values()].filter((one) => secretOf(one) === secret);
+}
+
+/** Returns why a value does not suit the channels that use the secret, or null. */
+export function channelSecretError(view: EnvView, secret: string, text: string): string | null {
+  for (const { name, type } of channelsUsing(view, secret)) {
+    const reason = urlError(type, text);
+    if (reason !== null) return `channel ${name} uses secret ${secret}, so ${reason}`;
+  }
+  return null;
+}

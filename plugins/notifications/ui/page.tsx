@@ -1,0 +1,152 @@
+/** The Notifications view: the channels with their last delivery, and a form that adds one. */
+import { useSignal } from '@preact/signals';
+import { formatDuration } from '../../../crdt/durations.ts';
+import { notice, confirmAction } from '../../../daemon/ui/actions/action.ts';
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { Check, Field } from '../../../daemon/ui/add/field.tsx';
+import { call } from '../../../daemon/ui/data/api.ts';
+import { useRequest } from '../../../daemon/ui/data/requests.ts';
+import { Age } from '../../../daemon/ui/parts/age.tsx';
+import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
+import { submitting } from '../../../daemon/ui/parts/forms.ts';
+import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
+import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { Reason } from '../../../daemon/ui/parts/reason.tsx';
+import type { ChannelAdded, ChannelRow, ChannelTest } from '../answers.ts';
+import { channelTypes, urlExamples, type ChannelType } from '../schema/channel-types.ts';
+import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
+
+const columns = ['Name', 'Type', 'Status', 'Last delivery', 'Details', 'Actions'];
+const badges = {
+  ok: { tone: 'ok', label: 'OK' },
+  unused: { tone: 'idle', label: 'Not used yet' },
+  failing: { tone: 'bad', label: 'Failing' },
+} as const;
+
+export default function Notifications() {
+  const isAdding = useSignal(false);
+  const all = usePolled<readonly ChannelRow[]>('channel/ls', {}, 5_000, notice.value?.text ?? '');
+  const rows = all.data ?? [];
+  return (
+    <>
+      <PageHead title="Notifications" of={all}>
+        <AdminButton onClick={() => (isAdding.value = true)}>Add channel…</AdminButton>
+      </PageHead>
+      {all.data?.length === 0 && (
+        <section class="card empty">
+          <h2>No channels yet</h2>
+          <p>Add a channel to get a message when a problem appears, and when it is resolved.</p>
+        </section>
+      )}
+      {rows.length > 0 && (
+        <DataTable label="Channels" columns={columns}>
+          {rows.map((row) => (
+            <ChannelLine key={row.name} row={row} />
+          ))}
+        </DataTable>
+      )}
+      {isAdding.value && <AddDialog onClose={() => (isAdding.value = false)} />}
+    </>
+  );
+}
+
+function showTest(name: string, { deliveredBy, errors }: ChannelTest): void {
+  notice.value =
+    deliveredBy === null
+      ? { text: `The test message to ${name} failed: ${errors[0]}`, hash: null, isProblem: true }
+      : { text: `Delivered a test message to ${name}`, hash: null };
+}
+
+function detailsOf({ type, severity, afterMs, to }: ChannelRow): string {
+  if (type === 'heartbeat') return 'Called every minute';
+  const recipients = to.length === 0 ? '' : `, to ${to.join(', ')}`;
+  return `${severity === 'bad' ? 'Failures' : 'All problems'} after ${formatDuration(afterMs)}${recipients}`;
+}
+
+function ChannelLine({ row }: { readonly row: ChannelRow }) {
+  const { name } = row;
+  const { problem, isBusy, attempt } = useRequest();
+  const test = async (): Promise<void> =>
+    showTest(name, await call<ChannelTest>('channel/test', { name }));
+  const removal = {
+    title: `Remove ${name}`,
+    call: 'channel/rm',
+    params: { name },
+    word: 'Remove',
+    done: `Removed ${name}`,
+  };
+  const error = problem.value ?? row.error;
+  return (
+    <Row
+      cells={[
+        name,
+        row.type,
+        <Badge {...badges[row.state]} />,
+        row.deliveredAt === null ? 'Never' : <Age of={row.deliveredAt} />,
+        error === null ? detailsOf(row) : <Reason text={error} />,
+        <>
+          <OperatorButton onClick={() => void attempt(test)}>
+            {isBusy.value ? 'Sending…' : 'Send test'}
+          </OperatorButton>{' '}
+          <AdminButton onClick={() => confirmAction(removal)}>Remove…</AdminButton>
+        </>,
+      ]}
+    />
+  );
+}
+
+function AddDialog({ onClose }: { readonly onClose: () => void }) {
+  const [name, url, to] = [useSignal(''), useSignal(''), useSignal('')];
+  const type = useSignal<ChannelType>('ntfy');
+  const isBadOnly = useSignal(false);
+  const { problem, isBusy, attempt } = useRequest();
+  const add = async (): Promise<void> => {
+    const params = {
+      name: name.value.trim(),
+      type: type.value,
+      secretUrl: url.value,
+      severity: isBadOnly.value ? 'bad' : 'warn',
+      to: type.value === 'mail' ? to.value.split(/[\s,;]+/).filter(Boolean) : [],
+    };
+    const { test, hash } = await call<ChannelAdded>('channel/add', params);
+    if (test === undefined)
+      notice.value = { text: `Saved ${params.name}; its plan is not applied yet`, hash };
+    else showTest(params.name, test);
+    onClose();
+  };
+  return (
+    <Dialog title="Add channel" onClose={onClose}>
+      <form onSubmit={submitting(() => attempt(add))}>
+        <Field label="Name" text={name} placeholder="phone" />
+        <label>
+          Type
+          <select
+            value={type}
+            onChange={(event) => (type.value = event.currentTarget.value as ChannelType)}
+          >
+            {channelTypes.map((one) => (
+              <option key={one}>{one}</option>
+            ))}
+          </select>
+        </label>
+        <Field label="URL" text={url} isPassword hint={`Such as ${urlExamples[type.value]}`} />
+        {type.value === 'mail' && (
+          <Field label="Recipients" text={to} placeholder="ops@example.com" />
+        )}
+        <Check
+          word="Send only failures, and no warnings"
+          isOn={isBadOnly.value}
+          onChange={(isOn) => (isBadOnly.value = isOn)}
+        />
+        <Problem text={problem.value} />
+        <div class="buttons">
+          <button type="submit" class="main" disabled={isBusy.value}>
+            {isBusy.value ? 'Sending…' : 'Add and send a test'}
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}

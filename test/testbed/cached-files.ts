@@ -1,0 +1,23 @@
+/** Programs that tests download once per machine, without installing them. */
+import { mkdirSync } from 'node:fs';
+import path from 'node:path';
+import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
+
+const cacheDir = '/var/tmp/trellis-roots';
+
+/** Runs a script that fills the directory `$1`, once per machine. */
+export async function cached(name: string, script: string): Promise<string> {
+  const home = path.join(cacheDir, name);
+  mkdirSync(cacheDir, { recursive: true });
+  const once = `[ ! -e "$1.made" ] || exit 0; rm -rf "$1"; ${script}; touch "$1.made"`;
+  await mustRun('flock', [`${home}.lock`, 'sh', '-ec', once, 'sh', home], { timeoutMs: 600_000 });
+  return home;
+}
+
+/** Returns the directory with Debian's Prometheus, promtool, Alertmanager and node exporter. */
+export async function prometheusPrograms(): Promise<string> {
+  const script = `mkdir "$1"; cd "$1"; apt-get update -qq
+    apt-get download -qq prometheus $(apt-cache pkgnames promtool) prometheus-alertmanager prometheus-node-exporter
+    for deb in *.deb; do dpkg-deb -x "$deb" .; rm "$deb"; done`;
+  return path.join(await cached('prometheus', script), 'usr/bin');
+}
