@@ -64,6 +64,8 @@ async function install({ program, purpose, units }: Installable): Promise<void> 
       `failed to install ${program}, which is needed to ${purpose}: ${lastLine}`,
       how,
     );
-  if (hasSystemd())
-    for (const unit of units) await runTool('systemctl', ['disable', '--quiet', '--now', unit]);
+  if (!hasSystemd()) return;
+  // `disable --now` does not stop a service that has only an init script, such as exim on Debian 12.
+  for (const unit of units)
+    for (const verb of ['stop', 'disable']) await runTool('systemctl', [verb, '--quiet', unit]);
 }

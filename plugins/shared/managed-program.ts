@@ -8,6 +8,7 @@ import { programPath } from './install-package.ts';
 import { Installation, type Installable } from './installation.ts';
 import { hasNetAdmin } from './network-rules.ts';
 import { signal, Unit, type UnitDirs, type UnitSpec } from './unit.ts';
+import { mustRunTool } from './tools.ts';
 
 export interface ProgramSpec
   extends Installable, Pick<UnitSpec, 'name' | 'description' | 'unitLines'> {
@@ -78,9 +79,9 @@ ${spec.command}
     if (pid === null || nowMs - this.#seen.atMs < stableMs) return await this.#awaitStart(nowMs);
     const loaded = join(this.dirs.runDir, 'config');
     if ((await readText(loaded)) !== config) {
-      if (canReload === true) await writeIfChanged(loaded, config, 0o600);
-      signal(pid, canReload === true ? 'SIGHUP' : 'SIGTERM');
-      if (canReload !== true) return await this.#awaitStart(nowMs);
+      if (canReload !== true) return await this.#restart(pid, nowMs);
+      await writeIfChanged(loaded, config, 0o600);
+      signal(pid, 'SIGHUP');
     }
     this.#startedMs = null;
     return 'running';
@@ -94,6 +95,18 @@ ${spec.command}
   override async remove(): Promise<void> {
     await super.remove();
     await rm(join(this.dirs.stateDir, 'config'), { force: true });
+  }
+
+  async #restart(pid: number, nowMs: number): Promise<'starting'> {
+    const { name, program } = this.#spec;
+    await this.markLog();
+    // All hosts of a role restart at once. The daemon's PID stands in meanwhile, so that they keep their floating address.
+    await writeIfChanged(join(this.dirs.runDir, `${program}.pid`), `${process.pid}\n`, 0o600);
+    signal(pid, 'SIGTERM');
+    if (this.isSystemd)
+      await mustRunTool('systemctl', ['restart', '--no-block', `trellis-${name}`]);
+    this.#startedMs = nowMs;
+    return await this.#awaitStart(nowMs);
   }
 
   async #awaitStart(nowMs: number): Promise<'starting'> {
