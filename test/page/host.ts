@@ -87,6 +87,8 @@ export class PageHost implements DaemonComponents {
   readonly audited: AuditEntry[] = [];
   /** The quarantined storage data on this host. */
   asides: NonNullable<StorageFact['asides']> = [];
+  /** Replaces the loopback address that this host advertises. */
+  advertise: string | null = null;
   readonly #leaseListeners = new Set<() => void>();
   /** Created on first use, so that a large cluster does not build API operations for hosts that never receive a request. */
   #daemon: Daemon | null = null;
@@ -176,7 +178,7 @@ export class PageHost implements DaemonComponents {
     const name = node.hosts().find(({ id }) => id === node.self.host)?.name ?? host.name;
     const plan = node.committedPlan()?.pointerHash ?? null;
     const fact = hostFactOf(index, { name, apiPort: shared.apiPort(index), plan });
-    node.publishFact('host', fact);
+    node.publishFact('host', { ...fact, advertise: this.advertise ?? fact.advertise });
     node.publishFact('inventory', inventoryOf(index));
     const status = shared.guards.status(node.self.host);
     node.publishFact(

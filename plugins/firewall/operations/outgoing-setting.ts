@@ -86,6 +86,10 @@ function consequences(node: NodeApi, deny: readonly string[]): readonly string[]
         ? ['ordering and renewing certificates']
         : []),
       ...named('backups to', [...view.repositories.keys()]),
+      ...named(
+        'notifications to',
+        [...view.channels.values()].flatMap(({ name, type }) => (type === 'mail' ? [] : name)),
+      ),
       'installing packages',
     );
   return [

@@ -13,7 +13,7 @@ export function outgoingOf({
   const roles = committed.inputs.hosts.find(({ id }) => id === self)?.roles ?? [];
   if (exempt.some((role) => roles.includes(role))) return undefined;
   const isShared = true;
-  const exceptions: Destination[] = [];
+  const exceptions: Destination[] = document.syslogUpstream ? [document.syslogUpstream] : [];
   for (const { address } of committed.inputs.roles)
     if (address !== undefined) exceptions.push({ host: address, isShared });
   for (const { kind, role, local, upstream } of document.servers ?? []) {

@@ -31,13 +31,7 @@ function report(index: number, status: object): void {
 beforeAll(async () => {
   world = await PageWorld.make('shop', { hostCount: 3, roles: ['web'], startWallMs: Date.now() });
   world.addOperator('otto', [{ right: 'operator' }]);
-  for (const index of [0, 1, 2]) {
-    const { node } = world.host(index);
-    node.publishFact('host', {
-      ...(node.fact('host', node.self.node)!.value as object),
-      advertise: own(index),
-    });
-  }
+  for (const index of [0, 1, 2]) world.host(index).advertise = own(index);
   await run('role add infra --host h1 --host h2');
 });
 
@@ -48,7 +42,10 @@ test("mail goes to the local servers, or else the role's address, or else its ho
   expect(relays()).toEqual([]);
   expect(await run('env set mail.role infra')).toContain('all mail waits in the queue');
   expect(relays()).toEqual([own(0), own(1)]);
-  expect(await run(`address set infra ${address}`)).toContain(`gets the address ${address}`);
+  expect(await run(`address set infra ${address} --dry-run`)).toContain(
+    `gets the address ${address}`,
+  );
+  await run(`address set infra ${address}`);
   expect(relays()).toEqual([address]);
   await run('env set mail.local 192.0.2.25, 192.0.2.26');
   expect(relays()).toEqual(['192.0.2.25', '192.0.2.26']);
