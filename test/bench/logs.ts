@@ -66,7 +66,7 @@ async function ingest(cluster: SystemdCluster, seconds: number): Promise<Measure
   await cluster.json(0, ['role', 'add', 'print', '--host', 'h2']);
   await cluster.mustApply(
     0,
-    `apiVersion: trellis/v1\nservices: { print: { role: print, image: 'demo/print:1', replicas: ${containers} } }`,
+    `apiVersion: trellis/v1\nservices: { print: { role: print, image: 'demo/print:1', count: { perRole: ${containers} } } }`,
   );
   const percentDuring = async (on: SystemdHost, pids: string[], work: () => Promise<unknown>) => {
     const read = () => Promise.all(pids.map((pid) => ticksOf(on, pid)));

@@ -9,7 +9,6 @@ import { gapLine, type Intake } from './intake.ts';
 export const journalKey = 'journal';
 const entryBytesMax = 1 << 20;
 const options = [
-  '--follow',
   '--all',
   '--quiet',
   '--output=json',
@@ -50,10 +49,18 @@ export class JournalCollector {
 
   /** Follows the journal, and rejects when journalctl ends or the signal aborts. */
   async follow(signal: AbortSignal): Promise<void> {
+    // Since systemd 250, `--follow` skips the end of the previous boot, so catch up without it first.
+    await this.#read([], signal);
+    throw new Error(`journalctl failed: ${await this.#read(['--follow'], signal)}`);
+  }
+
+  /** Returns why journalctl ended. */
+  async #read(more: readonly string[], signal: AbortSignal): Promise<string> {
+    signal.throwIfAborted();
     let expected = this.#cursor;
     // Start at the last collected entry, not after it, to see whether the journal still reaches back that far.
     const start = expected ? [`--cursor=${expected}`, '--no-tail'] : ['--boot', '--lines=5000'];
-    const child = spawn('journalctl', [...options, ...start], { signal });
+    const child = spawn('journalctl', [...options, ...more, ...start], { signal });
     let reason = 'it exited';
     child.on('error', (error) => (reason = error.message));
     child.stderr.on('data', (text: Buffer) => (reason = text.toString().trim().slice(0, 200)));
@@ -71,7 +78,7 @@ export class JournalCollector {
         expected = undefined;
       }
     }
-    throw new Error(`journalctl failed: ${reason}`);
+    return reason;
   }
 
   #gap(reason: string): void {
