@@ -42,6 +42,7 @@ const host = z.looseObject({
   meta: strings,
   isAlive: z.boolean(),
   isDrained: z.boolean(),
+  withheld: text.optional(),
   cpu: z.number().nonnegative(),
   memoryBytes: z.number().nonnegative(),
 });

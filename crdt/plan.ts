@@ -119,6 +119,8 @@ export interface PlanHost {
    */
   readonly isAlive: boolean;
   readonly isDrained: boolean;
+  /** Why the host gets no new instances although it is reachable. It keeps those that it has. */
+  readonly withheld?: string;
   readonly cpu: number;
   readonly memoryBytes: number;
   /** The feature level of the host's release. Omitted if it is the first level or was not reported. */

@@ -119,6 +119,7 @@ export abstract class EnvNode {
       committed: () => this.committedPlan(),
       facts: () => this.facts('docker'),
       factsOf: (topic) => this.facts(topic),
+      factOf: (topic, owner) => this.fact(topic, owner),
       filesOf: (storage, members) => storageFilesOf(this, storage, members),
       isDataKnown: (members) => isDataKnown(this, members),
       leases: this.leases,

@@ -213,7 +213,7 @@ export const errorTable = {
   OVERRIDE_NEEDED: {
     exit: 3,
     http: 403,
-    text: 'environment {env} requires approval by a second operator, which a command in a container would get around; in an emergency, add --override, which raises an alarm',
+    text: 'environment {env} requires approval by a second operator, which this command would get around; in an emergency, add --override, which raises an alarm',
   },
   EDIT_TOO_LARGE: {
     exit: 2,

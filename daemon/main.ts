@@ -33,6 +33,7 @@ const usage = `trellis daemon: Run this host's daemon in the foreground
   --lease-listen A:P   Address for lease traffic between guard processes (default: 0.0.0.0:7441; port 0 picks any)
   --no-guard           Do not start the guard process, if it runs separately or there are no exclusive services
   --no-hosts-file      Do not modify /etc/hosts (service names then resolve only in containers)
+  --no-tasks           Refuse tasks and the commands of checks
   --auto-init          Create a single-host cluster if this host is not in a cluster yet
   --stop-containers    Stop the containers and exit; systemd runs this during shutdown
   --restore-secrets    Restore the secrets of containers and exit; run this at boot, before the container engine
@@ -78,6 +79,7 @@ async function main(argv: readonly string[]): Promise<void> {
       maySpawn: values['no-guard'] !== true && (process.env['TRELLIS_NO_GUARD'] ?? '') === '',
     },
     hostsFile: values['no-hosts-file'] === true ? null : '/etc/hosts',
+    refusesTasks: values['no-tasks'] === true,
   });
   stopOnSignals(daemon, log);
   await daemon.start();
@@ -106,6 +108,7 @@ function parse(argv: readonly string[]) {
         'lease-listen': { type: 'string', default: `0.0.0.0:${leasePortDefault}` },
         'no-guard': { type: 'boolean' },
         'no-hosts-file': { type: 'boolean' },
+        'no-tasks': { type: 'boolean' },
         'auto-init': { type: 'boolean' },
         'stop-containers': { type: 'boolean' },
         'restore-secrets': { type: 'boolean' },

@@ -11,6 +11,7 @@ import type { Paths } from './paths.ts';
 import type { MachineControl } from './member/machine-control.ts';
 import type { NodeApi } from './node-api.ts';
 import type { LoadHistory } from './load/load-history.ts';
+import type { DoctorAnswer } from './health/doctor/doctor-answers.ts';
 
 export interface DaemonPlugin {
   /** Implements the commands in the plugin's `commands.ts`. */
@@ -46,6 +47,10 @@ export interface HostContext {
   readonly runDir: string;
   /** Path of the hosts file to maintain, or null to leave it unmodified. */
   readonly hostsFile: string | null;
+  /** Whether the daemon was started with `--no-tasks`. */
+  readonly refusesTasks: boolean;
+  /** Runs the checks of `doctor` whose failures no finding reports. */
+  selfTest(): Promise<DoctorAnswer>;
   readonly clock: Clock;
   readonly log: Log;
   /** Returns another plugin's service, or null while that plugin is not running. */

@@ -15,6 +15,8 @@ export const plugins: readonly string[] = [
   'backups', // Backups of storage with restic
   'notifications', // Notifications about findings
   'metrics', // The history of usage and availability, and metrics for Prometheus
+  'tasks', // Commands on selected hosts
+  'checks', // Checks of commands, files, logs, URLs, limits and hardware
   'links', // Promotion and management across clusters
   'cluster-backup', // Backup and restore of the configuration, operators and secrets
   'upgrade', // Rolling upgrades of Trellis itself

@@ -10,6 +10,7 @@ import {
   wholeNumber,
   reportInvalid,
   type Reader,
+  texts,
 } from '../file/field-reader.ts';
 import type { LeafValue } from '../document/leaves.ts';
 import { pointerOf, segmentsOf } from '../document/pointer.ts';
@@ -145,3 +146,15 @@ export function textMap(
       typeof value === 'object' && value !== null && Object.values(value).every(isText),
   };
 }
+
+/** A command that a host runs without a shell. */
+export const commandForm = oneLeaf<readonly string[]>({
+  type: 'a list of arguments',
+  schema: { type: 'array', items: { type: 'string' }, minItems: 1 },
+  read: (node, path, errors) => {
+    const words = texts(node, path, errors, { hasTemplates: false });
+    if (words === undefined || (words.length > 0 && words[0] !== '')) return words;
+    return reportInvalid(node, path, errors, 'must specify a command');
+  },
+  isGood: isTexts,
+});

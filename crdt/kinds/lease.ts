@@ -1,11 +1,11 @@
 /** Defines the `lease` settings of exclusive services and storage. */
 import { grantFor } from '../privileges/privilege.ts';
-import { duration, texts, valueOf, reportInvalid, type FieldReader } from '../file/field-reader.ts';
+import { duration, valueOf, type FieldReader } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import { formatDuration } from '../durations.ts';
 import type { LeaseSettings } from '../objects.ts';
 import type { Form, PartsOf } from './field.ts';
-import { durationSchema, flag, isTexts, isWhole, oneLeaf, oneOf, time } from './forms.ts';
+import { durationSchema, flag, isWhole, oneOf, time, commandForm } from './forms.ts';
 import { defaultsOf, group } from './group.ts';
 
 export type LeaseSpec = Partial<LeaseSettings>;
@@ -14,16 +14,6 @@ export type LeaseSpec = Partial<LeaseSettings>;
  * The `fenceCommand` field: a command that a host runs when it takes over a lease, to make sure that the previous
  * holder has stopped. It runs without a shell or template expansion.
  */
-const command = oneLeaf<readonly string[]>({
-  type: 'a list of arguments',
-  schema: { type: 'array', items: { type: 'string' }, minItems: 1 },
-  read: (node, path, errors) => {
-    const words = texts(node, path, errors, { hasTemplates: false });
-    if (words === undefined || (words.length > 0 && words[0] !== '')) return words;
-    return reportInvalid(node, path, errors, 'must specify a command');
-  },
-  isGood: isTexts,
-});
 
 const preemptMs = { minMs: 1_000, maxMs: 7 * 86_400_000 };
 
@@ -71,7 +61,7 @@ const parts: PartsOf<LeaseSettings> = {
   fenceCommand: {
     about: 'The command to run for `fence: command`. It runs without a shell.',
     example: '[/usr/local/sbin/power-off]',
-    form: command,
+    form: commandForm,
     default: [],
     isFreeText: true,
     privilege: (words: readonly string[]) =>

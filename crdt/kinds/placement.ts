@@ -157,7 +157,7 @@ function readPolicy(node: FileNode, path: string, errors: FileErrors): Placement
   return undefined;
 }
 
-function readWhere(
+export function readWhere(
   node: FileNode,
   path: string,
   errors: FileErrors,

@@ -6,13 +6,12 @@ export const reservedCommands: readonly string[] = [
   'recommend',
   'service move',
   'service split',
-  'task',
-  'hw',
   'mirror',
 ];
 
 /** Names that people know from other tools, with what to use instead. */
 const replacements = new Map([
+  ['hw', 'show hardware changes with `trellis check diff hardware`'],
   ['branch', 'label edits with --change NAME, or collect them with --draft NAME'],
   ['release', 'bundle changes with `trellis change publish NAME`'],
 ]);
@@ -24,7 +23,7 @@ export function rejectReservedCommand(argv: readonly string[]): void {
   if (instead !== undefined)
     throw new ClusterError('USAGE', {
       reason: `there is no \`trellis ${words[0]}\`: ${instead}`,
-      command: 'change',
+      command: words[0] === 'hw' ? 'check' : 'change',
     });
   const later = reservedCommands.find((name) =>
     name.split(' ').every((word, i) => words[i] === word),

@@ -67,6 +67,8 @@ export interface LeaseDesiredInput extends FilesInput {
    */
   isNearlyReady(lease: LeaseName, others: readonly HostId[]): boolean;
   readonly failingProbes: readonly string[];
+  /** Why this host takes no new work for now; see `plan/withheld.ts`. */
+  readonly withheld?: string | undefined;
   /** Whether this host is leaving the cluster. */
   readonly isLeaving: boolean;
   /** The addresses of this host's containers, by service. */
@@ -276,6 +278,8 @@ function ineligibleReason(
   const { services, storage } = subject;
   if (storage === null && services.every(({ isEnabled }) => !isEnabled))
     return `${services.map(({ name }) => name).join(', ')} is stopped`;
+  if (input.withheld !== undefined && !input.ownHeld.has(subject.lease))
+    return `this host ${input.withheld}`;
   if (gateFault !== null) return `exclusive workloads cannot be fenced on this host: ${gateFault}`;
   if (services.length > 0 && engine !== 'ok') return `the container engine is ${engine}`;
   const failure = startFailures.get(subject.lease);

@@ -18,6 +18,7 @@ import { holdersOf, isHeld } from '../plan/leases/holders.ts';
 import { reportedInstances } from '../plan/reported.ts';
 import { envMembers } from './members.ts';
 import { leaseFactsOf } from './reported-leases.ts';
+import { withheldOn } from '../plan/withheld.ts';
 
 type PassedThrough =
   | 'votersWanted'
@@ -65,6 +66,10 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
     inputs: node.leaseInputs(),
     view,
     hosts,
+    withheld: withheldOn(
+      node,
+      hosts.find(({ id }) => id === self.host),
+    ),
     addresses: byHost('host', addressesOf),
     leaseFacts,
     storageFacts: storageFactsOf(node),

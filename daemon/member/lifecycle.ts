@@ -30,11 +30,13 @@ import type { MachineControl } from './machine-control.ts';
 import { exitGuard } from '../exclusive/leave.ts';
 import { blobAccess } from './blob-access.ts';
 import { originCheck } from '../trust/call-origin.ts';
+import type { DoctorAnswer } from '../health/doctor/doctor-answers.ts';
 
 /** The settings with which the daemon was started. */
 export interface DaemonSettings extends MemberSettings {
   readonly api: { readonly address: string; readonly port: number };
   readonly hostsFile: string | null;
+  readonly refusesTasks: boolean;
   readonly guard: GuardOptions;
 }
 
@@ -107,6 +109,11 @@ export class MemberLifecycle {
       log,
       runDir: paths.run,
       hostsFile,
+      refusesTasks: settings.refusesTasks,
+      selfTest: () => {
+        const call = { group: 'cluster', command: 'doctor', params: { unattended: true } };
+        return options.bus.run(call, { via: 'socket', session: null }) as Promise<DoctorAnswer>;
+      },
     });
   }
 

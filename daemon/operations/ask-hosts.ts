@@ -48,7 +48,7 @@ const reasonsByErrorCode: Partial<Readonly<Record<ErrorCode, string>>> = {
   USAGE: 'runs a release that does not support this request',
 };
 
-async function withTimeout<T>(
+export async function withTimeout<T>(
   { clock }: OperationContext,
   answer: Promise<T>,
   waitMs: number | undefined,

@@ -43,6 +43,8 @@ export interface OperationHooks {
   warnOfOperatorRemoval?(node: NodeApi, operator: string, mayChange: boolean): readonly string[];
   /** Describes conditions of a host for `host ls`, `host show` and the web UI. Must be fast and do no I/O. */
   hostNotes?(node: NodeApi, host: HostView, nowMs: number): readonly HostNote[];
+  /** Returns more lines for `host show`, by their labels. */
+  hostDetails?(node: NodeApi, host: HostView, nowMs: number): Readonly<Record<string, string>>;
   /** Returns more fields for `alert ack` to write, given the IDs of the acknowledged alerts. */
   acknowledge?(context: OperationContext, ids: readonly string[]): readonly LeafPut[];
   /** Lists long-running work that needs no action, for `status`, `findings` and commands that wait. */
@@ -113,6 +115,8 @@ export interface Check extends Pick<Problem, 'code' | 'severity'> {
   readonly isLocal?: true;
   /** Set if the alert reports a past event and nothing is failing now, so that `status` still succeeds. */
   readonly isAdvisory?: true;
+  /** Set if the finding has the severity of the problem. Otherwise it is a warning. */
+  readonly gradesFinding?: true;
   /** Set to leave the check out of `doctor`. */
   readonly skipsDoctor?: true;
   /** Runs on every host once a second, so it must be fast and do no I/O. */

@@ -15,6 +15,7 @@ import { reportedInstances } from './reported.ts';
 import { hasContainer } from './rollout/slot-states.ts';
 import { containerSettings } from '../../crdt/containers/container-settings.ts';
 import { keyOf } from './placement/order.ts';
+import { withheldReason } from './withheld.ts';
 
 export interface ReportedInstance {
   readonly host: HostView;
@@ -39,7 +40,7 @@ export class HostReports {
 
   forPlan(): readonly PlanHost[] {
     return this.members()
-      .map((host) => this.#toPlanHost(host))
+      .map((host) => ({ ...this.#toPlanHost(host), ...this.#withheld(host) }))
       .toSorted((a, b) => compareText(a.id, b.id));
   }
 
@@ -47,6 +48,12 @@ export class HostReports {
     const { self, level: own } = this.#options;
     const level = host.id === self ? own : (host.level ?? this.#levelBefore(host.id));
     return toPlanHost(host, { self, level, needs: this.#options.envView().needs ?? firstLevel });
+  }
+
+  #withheld(host: HostView): Pick<PlanHost, 'withheld'> {
+    const fact = (topic: string): unknown => this.#options.factOf?.(topic, host.node)?.value;
+    const withheld = withheldReason(this.#options.committed()?.inputs, host, fact);
+    return withheld === undefined ? {} : { withheld };
   }
 
   /**
@@ -62,6 +69,7 @@ export class HostReports {
     const { self } = this.#options;
     return this.members().map((host) => ({
       ...this.#toPlanHost(host),
+      ...this.#withheld(host),
       liveness: host.id === self ? 'alive' : host.liveness,
     }));
   }

@@ -15,6 +15,12 @@ export interface PlanHooks {
   render?(context: RenderContext): Partial<DesiredView>;
   /** Describes the plugin's objects that a plan changes. `before` is null if no plan was ever committed. */
   explain?(before: PlanInputs | null, after: PlanInputs): readonly PlannedService[];
+  /** Returns why a host should get no new work for now, such as 'has not passed …'. `fact` reads that host's facts. */
+  withholds?(
+    inputs: PlanInputs,
+    host: HostView,
+    fact: (topic: string) => unknown,
+  ): string | undefined;
   /** Warns about the problems that a plan introduces. */
   warnings?(before: PlanInputs | null, after: PlanInputs): readonly string[];
 }

@@ -33,6 +33,7 @@ export interface PlanningOptions {
   facts(): readonly FactEntry[];
   /** Returns the status that each host last published on the given topic. If omitted, there is assumed to be none. */
   factsOf?(topic: string): readonly FactEntry[];
+  factOf?(topic: string, owner: FactEntry['owner']): FactEntry | null;
   /** Returns the hosts that have files for each storage, as reported by `members`. */
   filesOf(storage: readonly Storage[], members: readonly HostView[]): readonly StorageFiles[];
   /** The file that records which hosts have volume data for which instances, if there is one. */

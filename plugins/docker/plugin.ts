@@ -397,6 +397,7 @@ function runtimeOf(parts: Parts): ContainerRuntime {
       (await images.names.isGiven(reference)) ? null : await images.local.idOf(reference),
     atRegistry: (reference, onRefused) => lookUpInRegistry(parts, reference, onRefused),
     imagePlatform: (reference) => images.local.platform(reference),
+    runningImages: () => images.local.running(),
     imagePorts: (reference) => images.local.ports(reference),
     imageHints: (reference) => images.local.hints(reference),
     imageHealth: (reference) => images.local.hasHealthCheck(reference),

@@ -14,6 +14,8 @@ import accounts from '../accounts/commands.ts';
 import backups from '../backups/commands.ts';
 import notifications from '../notifications/commands.ts';
 import metrics from '../metrics/commands.ts';
+import tasks from '../tasks/commands.ts';
+import checks from '../checks/commands.ts';
 import links from '../links/commands.ts';
 import clusterBackup from '../cluster-backup/commands.ts';
 import upgrade from '../upgrade/commands.ts';
@@ -35,6 +37,8 @@ export const pluginCommands = [
   backups,
   notifications,
   metrics,
+  tasks,
+  checks,
   links,
   clusterBackup,
   upgrade,

@@ -14,6 +14,8 @@ import accounts from '../accounts/daemon.ts';
 import backups from '../backups/daemon.ts';
 import notifications from '../notifications/daemon.ts';
 import metrics from '../metrics/daemon.ts';
+import tasks from '../tasks/daemon.ts';
+import checks from '../checks/daemon.ts';
 import links from '../links/daemon.ts';
 import clusterBackup from '../cluster-backup/daemon.ts';
 import upgrade from '../upgrade/daemon.ts';
@@ -35,6 +37,8 @@ export const daemonPlugins = [
   backups,
   notifications,
   metrics,
+  tasks,
+  checks,
   links,
   clusterBackup,
   upgrade,

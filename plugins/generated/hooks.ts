@@ -12,6 +12,7 @@ import logs from '../logs/hooks.ts';
 import accounts from '../accounts/hooks.ts';
 import backups from '../backups/hooks.ts';
 import notifications from '../notifications/hooks.ts';
+import checks from '../checks/hooks.ts';
 import clusterBackup from '../cluster-backup/hooks.ts';
 import upgrade from '../upgrade/hooks.ts';
 import promotion from '../promotion/hooks.ts';
@@ -30,6 +31,7 @@ export const operationHooks = [
   accounts,
   backups,
   notifications,
+  checks,
   clusterBackup,
   upgrade,
   promotion,

@@ -9,6 +9,7 @@ import logs from '../logs/plan.ts';
 import accounts from '../accounts/plan.ts';
 import backups from '../backups/plan.ts';
 import notifications from '../notifications/plan.ts';
+import checks from '../checks/plan.ts';
 
 export const planHooks = [
   sites,
@@ -21,4 +22,5 @@ export const planHooks = [
   accounts,
   backups,
   notifications,
+  checks,
 ] as const;

@@ -8,6 +8,7 @@ import logs from '../logs/schema.ts';
 import accounts from '../accounts/schema.ts';
 import backups from '../backups/schema.ts';
 import notifications from '../notifications/schema.ts';
+import checks from '../checks/schema.ts';
 import clusterBackup from '../cluster-backup/schema.ts';
 import upgrade from '../upgrade/schema.ts';
 import promotion from '../promotion/schema.ts';
@@ -22,6 +23,7 @@ export const pluginSchemas = [
   accounts,
   backups,
   notifications,
+  checks,
   clusterBackup,
   upgrade,
   promotion,

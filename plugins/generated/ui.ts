@@ -9,6 +9,8 @@ import logs from '../logs/ui.ts';
 import accounts from '../accounts/ui.ts';
 import backups from '../backups/ui.ts';
 import notifications from '../notifications/ui.ts';
+import tasks from '../tasks/ui.ts';
+import checks from '../checks/ui.ts';
 import links from '../links/ui.ts';
 import upgrade from '../upgrade/ui.ts';
 import promotion from '../promotion/ui.ts';
@@ -24,6 +26,8 @@ export const pluginPages = [
   accounts,
   backups,
   notifications,
+  tasks,
+  checks,
   links,
   upgrade,
   promotion,

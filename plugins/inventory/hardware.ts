@@ -17,7 +17,7 @@ const disksMax = 64;
 const sectorBytes = 512;
 
 /** Local file system types. Network file systems are skipped, because querying them may block. */
-const localKinds = new Set([
+export const localKinds = new Set([
   'ext2',
   'ext3',
   'ext4',

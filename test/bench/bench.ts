@@ -34,6 +34,7 @@ import { webPageFamily } from './web-page.ts';
 import { secretBenches } from './secrets.ts';
 import { addressBenches } from './address.ts';
 import { monitoringBenches } from './monitoring.ts';
+import { taskBenches } from './tasks.ts';
 import { environmentFamily } from './environments.ts';
 import { promotionBenches } from './promotion.ts';
 
@@ -57,6 +58,7 @@ const families: readonly BenchGroup[] = [
   logBenches,
   backupBenches,
   addressBenches,
+  taskBenches,
   upgradeBenches,
   promotionBenches,
   webPageFamily,

@@ -112,6 +112,7 @@ export const budgets: readonly Budget[] = [
     unit: 's',
     budget: '2 s more than without one',
   },
+  { id: 'task-10', what: 'Running a command on 10 hosts', unit: 's', budget: '1 s' },
   {
     id: 'address-failover',
     what: 'Outage of a floating address when its host is cut off',

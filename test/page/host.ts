@@ -53,6 +53,7 @@ import { secretsTopic } from '../../plugins/secrets/vault/status.ts';
 import { leaseFactsByOwner, leaseFactsOf } from '../../daemon/exclusive/reported-leases.ts';
 import type { AuditEntry } from '../../daemon/operations/audit/audit-line.ts';
 import { originCheck } from '../../daemon/trust/call-origin.ts';
+import type { Blobs } from '../../plugins/api.ts';
 
 /** The state that all hosts of a simulated cluster share. */
 export interface Shared {
@@ -288,7 +289,7 @@ class Daemon {
         node: () => node,
         leases: () => host.leaseApi,
         runtime: () => pageRuntime(engine, wallMs),
-        blobs: noBlobs,
+        blobs: () => (shared.services.get('blobs') as Blobs | undefined) ?? noBlobs(),
         remote: (): RemoteCaller => remote,
       },
       mayAct: (session, right, env) => mayAct(node, session, right, env),
@@ -375,6 +376,8 @@ function toolsOf(
       if (provided !== undefined) return provided as never;
       if (name === scannerKey) return sampleLog(node.self.host) as never;
       if (name === 'usage-history') return { history: simulatedHistory } as never;
+      if (name === 'task-runner') return { list: () => [], start: notSimulated } as never;
+      if (name === 'check-agent') return { run: notSimulated } as never;
       if (name === 'secret-store') return vault as never;
       if (name === 'firewall') return { openings: async () => [], neverClosed: () => [] } as never;
       if (name === 'storage') {

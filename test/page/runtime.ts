@@ -54,6 +54,7 @@ export function pageRuntime(engine: PageEngine, wallMs: () => number): Container
     localImageId: async () => null,
     atRegistry: async () => null,
     imagePlatform: async () => null,
+    runningImages: async () => [],
     imagePorts: async () => [],
     imageHints: async () => null,
     imageHealth: async () => null,

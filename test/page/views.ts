@@ -132,6 +132,8 @@ export const views: readonly View[] = [
   { name: 'links', path: 'links' },
   { name: 'network', path: 'network' },
   { name: 'address-new', path: 'network', open: press('Set address') },
+  { name: 'checks', path: 'checks' },
+  { name: 'task-new', path: 'tasks', open: press('Run task') },
   { name: 'accounts-none', path: 'accounts' },
   { name: 'account-new', path: 'accounts', open: press('Add account') },
   { name: 'storage', path: 'storage' },

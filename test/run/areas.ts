@@ -89,6 +89,8 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'plugins/accounts': ['accounts'],
   'plugins/address': ['floating-address', 'servers'],
   'plugins/servers': ['servers'],
+  'plugins/tasks': ['tasks', 'checks'],
+  'plugins/checks': ['checks'],
   'plugins/links': ['links'],
   'plugins/logs': ['logs', 'logs-systemd'],
   'plugins/backups': backups,

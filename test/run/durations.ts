@@ -101,6 +101,8 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   accounts: 120,
   'floating-address': 170,
   servers: 170,
+  tasks: 130,
+  checks: 160,
   links: 90,
   'exclusive-processes': 300,
   database: 400,

@@ -15,6 +15,9 @@ const packages = [
   ['haproxy', 'ufw', 'busybox-static', 'ca-certificates', 'curl', 'openssl'],
 ].flat();
 
+/** The programs that checks and tasks are compared with. They share one root file system. */
+export const comparedTools = ['aide', 'ansible-core', 'pdsh', 'openssh-server', 'openssh-client'];
+
 /** Units that would change the shared kernel, or that need a console or a package mirror. */
 const maskedUnits = [
   ['systemd-sysctl.service', 'systemd-modules-load.service', 'systemd-pstore.service'],

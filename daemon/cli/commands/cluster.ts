@@ -99,6 +99,7 @@ export const clusterCommands = section('cluster', {
         summary: 'Do not start the guard process, which manages leases',
       },
       { name: 'no-hosts-file', kind: 'boolean', summary: 'Do not modify /etc/hosts' },
+      { name: 'no-tasks', kind: 'boolean', summary: 'Refuse tasks and the commands of checks' },
       {
         name: 'auto-init',
         kind: 'boolean',

@@ -197,7 +197,15 @@ export const monitoringCommands = section('looking', {
     about:
       'Exits with code 1 if a check fails. Warnings do not affect the exit code. If no daemon is running, checks the requirements for starting one.',
     ...reads,
-    flags: [onHost],
+    flags: [
+      onHost,
+      {
+        name: 'unattended',
+        kind: 'boolean',
+        summary: "Run only this host's checks whose failures no finding reports",
+        only: 'api',
+      },
+    ],
     examples: ['trellis doctor', 'trellis doctor --host h2'],
     handler: () => import('../handlers/doctor.ts'),
     otherEnv: 'forward',

@@ -54,6 +54,7 @@ export function hostDetails(host: HostDetails, { style }: ViewContext): string {
       ['system', systemText(inventory)],
       ['cpu', [inventory.cpu?.count, inventory.cpu?.model].filter(Boolean).join(' x ')],
       ['memory', sizeOrNothing(inventory.memory?.totalBytes)],
+      ...Object.entries(host.details ?? {}),
     ],
     style,
   );

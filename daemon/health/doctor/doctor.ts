@@ -53,6 +53,9 @@ const diskFreeBytesWarn = 2 * 2 ** 30;
  */
 const sameDiskBytes = 64 * 2 ** 20;
 
+/** The checks that are cheap, disturb nothing, and have no finding of their own. */
+const unattendedChecks = ['programs', 'audit log', 'clock', 'address', 'SELinux'];
+
 export function doctorOperations(tools: HostTools): readonly Operation[] {
   return [
     handle(commands.doctor, (context, given) => {
@@ -62,12 +65,16 @@ export function doctorOperations(tools: HostTools): readonly Operation[] {
         const call = { group: 'cluster', command: 'doctor', params: {} };
         if (host.id !== node.self.host) return runOn(context, host, call) as Promise<DoctorAnswer>;
       }
-      return runChecks(context, tools);
+      return runChecks(context, tools, given.unattended);
     }),
   ];
 }
 
-async function runChecks(context: OperationContext, tools: HostTools): Promise<DoctorAnswer> {
+async function runChecks(
+  context: OperationContext,
+  tools: HostTools,
+  isUnattended: boolean,
+): Promise<DoctorAnswer> {
   const { node } = context;
   const checks: NamedCheck[] = [
     ['engine', () => engineCheck(context, tools)],
@@ -100,7 +107,8 @@ async function runChecks(context: OperationContext, tools: HostTools): Promise<D
         ]),
     );
   }
-  const rows = await Promise.all(checks.map((check) => runCheck(context, check)));
+  const chosen = checks.filter(([name]) => !isUnattended || unattendedChecks.includes(name));
+  const rows = await Promise.all(chosen.map((check) => runCheck(context, check)));
   return {
     ok: rows.every((row) => row.result !== 'fail'),
     host: node === null || node.exclusion() !== null ? 'this host' : selfHost(node).name,

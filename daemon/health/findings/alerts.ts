@@ -5,6 +5,7 @@ import { daemonDownAlertKind } from '../../operations/hosts/unreachable-since.ts
 import type { Situation } from '../situation.ts';
 import { alertRefs, instanceName, ranks, type Draft } from './draft.ts';
 import { keyOf, objectRefs, type ObjectRef } from '../problem.ts';
+import { pluginChecks } from '../checks.ts';
 
 /** The alerts that are more urgent than a warning. */
 const urgencies: Readonly<Record<string, Pick<Draft, 'rank' | 'severity'>>> = {
@@ -29,10 +30,13 @@ export function alertFindings(seen: Situation, reported: ReadonlySet<string>): D
       const { id, kind, text, todo } = alert;
       const objects = seen.alertObjects.get(id) ?? [];
       const subject = objects[0]?.name ?? alert.subject;
+      const isGraded = pluginChecks().some((check) => check.code === kind && check.gradesFinding);
       return {
         id,
         kind: 'alert',
-        ...urgencies[kind],
+        ...(isGraded && alert.severity === 'alarm'
+          ? { rank: ranks.hosts, severity: alert.severity }
+          : urgencies[kind]),
         subject,
         objects: [...objects, ...instancesOf(seen, objects), ...alertRefs([alert])],
         // The web UI shows the subject before the text, so remove it from the text.

@@ -54,6 +54,8 @@ export interface HostDetails extends HostRow {
   readonly apiPort: number | null;
   readonly peerPort: number | null;
   readonly instances: readonly InstanceRow[];
+  /** Further lines by their labels, such as 'hardware', 'installed' and 'updates'. */
+  readonly details?: Readonly<Record<string, string>>;
 }
 
 export interface WaitedAnswer {

@@ -39,7 +39,15 @@ export function hostOperations(tools: HostTools): readonly Operation[] {
     handle(hostCommands['host show'], (context, given) => {
       const node = nodeOf(context, given);
       const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
-      return { ...details(node, host), ...hostNotes(node, host.id, context.clock.wallMs()) };
+      const nowMs = context.clock.wallMs();
+      const more = operationHooks.flatMap((hooks) =>
+        Object.entries(hooks.hostDetails?.(node, host, nowMs) ?? {}),
+      );
+      return {
+        ...details(node, host),
+        ...hostNotes(node, host.id, nowMs),
+        ...(more.length > 0 && { details: Object.fromEntries(more) }),
+      };
     }),
     handle(hostCommands['host wait'], waitForHost),
     handle(hostCommands['host rescan'], async (context, given) => {

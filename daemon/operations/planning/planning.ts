@@ -193,7 +193,7 @@ function isSameSituation(a: PlanInputs, b: PlanInputs): boolean {
 
 function situationOf(inputs: PlanInputs): readonly unknown[] {
   const { hosts, numbers, images = [], approval = null } = inputs;
-  const lasting = hosts.map((host) => ({ ...host, isAlive: undefined }));
+  const lasting = hosts.map((host) => ({ ...host, isAlive: undefined, withheld: undefined }));
   return [...objectKinds.map((kind) => listedIn(inputs, kind)), lasting, numbers, images, approval];
 }
 

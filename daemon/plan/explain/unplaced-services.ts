@@ -5,7 +5,12 @@
 import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs, Unplaceable } from '../../../crdt/plan.ts';
-import { isDrainedReason, unreachableReason, obstaclesOf } from '../placement/eligibility.ts';
+import {
+  isDrainedReason,
+  unreachableReason,
+  obstaclesOf,
+  idleReason,
+} from '../placement/eligibility.ts';
 import { reasonsMax } from '../placement/plan-outcome.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 
@@ -41,7 +46,7 @@ export function unplaceableEntry(
   if (!isEnabled || count.perRole !== undefined || count.perHost?.min === 0) return null;
   const obstacleTo = obstaclesOf(roles, images);
   const perHost = hosts.slice(0, reasonsMax).map((host) => {
-    const idle = host.isDrained ? isDrainedReason : unreachableReason;
+    const idle = host.isDrained ? isDrainedReason : (idleReason(host) ?? unreachableReason);
     return { host: host.name, reason: formatPlacementReason(obstacleTo(service, host) ?? idle) };
   });
   return { service: name, slot: '0', perHost };

@@ -457,7 +457,8 @@ function rankOf(
       (host) =>
         host.id !== placement.host &&
         (host.liveness === 'alive' || host.id === self) &&
-        !host.isDrained,
+        !host.isDrained &&
+        host.withheld === undefined,
     )
     .filter(
       (host) =>

@@ -98,9 +98,11 @@ export const isDrainedReason = 'is drained';
 export const unreachableReason = 'is unreachable';
 
 /** Explains why a host accepts no new placements at all, or returns null if it accepts them. */
-export function idleReason(host: Pick<PlanHost, 'isAlive' | 'isDrained'>): string | null {
+export function idleReason(
+  host: Pick<PlanHost, 'isAlive' | 'isDrained' | 'withheld'>,
+): string | null {
   if (!host.isAlive) return unreachableReason;
-  return host.isDrained ? isDrainedReason : null;
+  return host.isDrained ? isDrainedReason : (host.withheld ?? null);
 }
 
 function obstacle(what: Placeable, host: PlanHost, platform: string | undefined): string {

@@ -9,7 +9,7 @@
  * The search is not exhaustive, so messages must not claim that a placement is impossible.
  */
 import { hash32 } from '../../../crdt/hash32.ts';
-import { hasInventory } from './eligibility.ts';
+import { hasInventory, idleReason } from './eligibility.ts';
 import { PreviousPlacements, type LoadedHosts } from './loaded-hosts.ts';
 import { fitsIn, shareOf, type Need } from './measure.ts';
 import { isBetter, seekerOf, type Load, type PlacedInstance, type HostList } from './host-list.ts';
@@ -197,8 +197,7 @@ export class EvictionSearch {
   #mayTake({ instance: { service }, from }: Seeker): (load: Load) => boolean {
     return (load) =>
       load !== from &&
-      load.host.isAlive &&
-      !load.host.isDrained &&
+      idleReason(load.host) === null &&
       hasInventory(load.host) &&
       this.#hosts.clash(service, load) === null &&
       this.#hosts.missingFilesReason(service, load) === null;

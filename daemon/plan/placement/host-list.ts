@@ -8,6 +8,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { Slot, PlanHost } from '../../../crdt/plan.ts';
 import type { HostClaims } from './host-ports.ts';
 import type { Amount } from './measure.ts';
+import { idleReason } from './eligibility.ts';
 
 /**
  * The instances and resources that the planner has assigned to one host. Amounts use the planner's units; see
@@ -75,7 +76,7 @@ export class HostList {
 
   sort(): void {
     this.#sorted = this.loads
-      .filter(({ host }) => host.isAlive && !host.isDrained)
+      .filter(({ host }) => idleReason(host) === null)
       .toSorted(compareLoads);
     for (const load of this.#sorted) load.lists.push(this);
   }

@@ -4,7 +4,7 @@
  */
 import type { Service } from '../../../crdt/objects.ts';
 import type { Slot, Unplaceable } from '../../../crdt/plan.ts';
-import { hasInventory } from './eligibility.ts';
+import { hasInventory, idleReason } from './eligibility.ts';
 import type { LoadedHosts } from './loaded-hosts.ts';
 import type { OpenSlot } from './order.ts';
 import { reasonsMax, type PlanOutcome } from './plan-outcome.ts';
@@ -59,7 +59,7 @@ export class SlotPlacer {
         const slot = `${load.host.id.slice(0, 6)}-${index}`;
         const isHere = this.#hosts.previous.hostOf(service.id, slot) === load.host.id;
         if (isHere && this.#hosts.clash(service, load) === null) this.#stay(service, slot, load);
-        else if (load.host.isAlive && !load.host.isDrained)
+        else if (idleReason(load.host) === null)
           open.push({ service, slot, host: load.host.id, from: null });
       }
     }

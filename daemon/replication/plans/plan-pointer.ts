@@ -102,6 +102,7 @@ const laterLists = Object.keys({
   lacking: true,
   repositories: true,
   channels: true,
+  checks: true,
 } satisfies Record<LaterList, true>) as readonly LaterList[];
 
 /** Hashes the part of a plan's inputs that operators control, such as services, roles and images. */

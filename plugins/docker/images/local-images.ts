@@ -8,15 +8,16 @@ import type { ImageInspectInfo } from 'dockerode';
 import type { Hash } from '../../../crdt/ids.ts';
 import { isHealthCheck } from '../../../crdt/containers/image-health.ts';
 import { imageNameError } from '../../../crdt/containers/image-name.ts';
-import type { ImageHints } from '../../container-runtime.ts';
+import type { ImageHints, ContainerRuntime } from '../../container-runtime.ts';
 import { readImagePorts } from '../../../crdt/containers/image-ports.ts';
 import type { PluginContext } from '../../api.ts';
 import type { DockerConfig } from '../config.ts';
 import type { Engine } from '../engine/engine.ts';
 import { platformIn } from './image-metadata.ts';
 import { tagImage, removeImage, splitTag, type ImageNames } from './image-names.ts';
-import { inspectImage, listImages } from '../engine/calls.ts';
+import { inspectImage, listImages, queryContainers } from '../engine/calls.ts';
 import { unlessMissing } from '../engine/errors.ts';
+import { label } from '../labels.ts';
 
 type Tagged = ImageInspectInfo & { readonly Metadata?: { readonly LastTagTime?: string } };
 
@@ -52,6 +53,18 @@ export class LocalImages {
   async platform(reference: string): Promise<string | null> {
     const image = await this.inspect(reference);
     return image === null ? null : platformIn(image);
+  }
+
+  /** Implements `ContainerRuntime.runningImages`. */
+  async running(): ReturnType<ContainerRuntime['runningImages']> {
+    const { engine } = this.#parts;
+    const built = new Map(
+      (await listImages(engine)).map(({ Id, Created }) => [Id, Created * 1_000]),
+    );
+    return (await queryContainers(engine, { all: false })).flatMap(({ ImageID, Labels }) => {
+      const [service, builtMs] = [Labels[label.service], built.get(ImageID)];
+      return service === undefined || builtMs === undefined ? [] : { service, builtMs };
+    });
   }
 
   /** Implements `ContainerRuntime.imagePorts`. */

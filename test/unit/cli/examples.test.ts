@@ -52,6 +52,9 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   // These commands wait for something that never happens here, until they are interrupted.
   [/^(invite (--wait|watch)|logs .*-f\b|events -f|live|job run|site add (example|:5432))/, 130],
   [/^logs site --attempt/, 1],
+  // Simulated hosts run no commands.
+  [/^(task run --role|check run)/, 1],
+  [/^task (log|stop)/, 'NOT_FOUND'],
   [/^init/, 'ALREADY_MEMBER'],
   [/^plan (approve|withdraw)/, 'CONFLICT'],
   // Simulated hosts are not installed from a bundle.

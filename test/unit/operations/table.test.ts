@@ -16,6 +16,7 @@ const internal = new Set([
   'backup/download',
   'backup/write',
   'cert/store',
+  'check/probe',
   'cluster/moment',
   'file/put',
   'file/salt',
@@ -43,6 +44,10 @@ const internal = new Set([
   'secret/compare',
   'secret/store',
   'storage/look',
+  'task/kill',
+  'task/read',
+  'task/report',
+  'task/start',
 ]);
 /** Flags that the CLI handles itself and does not send to the daemon. */
 const clientFlags = new Set([

@@ -1,0 +1,25 @@
+/** Asks the plugins whether a host should get no new work for now. It keeps the work that it has. */
+import type { HostView } from '../../crdt/model.ts';
+import type { PlanInputs } from '../../crdt/plan.ts';
+import { planHooks } from '../../plugins/generated/plan.ts';
+import type { NodeApi } from '../node-api.ts';
+
+/** Returns the reason, which follows the host's name in messages. */
+export function withheldReason(
+  inputs: PlanInputs | undefined,
+  host: HostView,
+  fact: (topic: string) => unknown,
+): string | undefined {
+  return inputs && planHooks.flatMap((hooks) => hooks.withholds?.(inputs, host, fact) ?? [])[0];
+}
+
+export function withheldOn(node: NodeApi, host: HostView | undefined): string | undefined {
+  return (
+    host &&
+    withheldReason(
+      node.committedPlan()?.inputs,
+      host,
+      (topic) => node.fact(topic, host.node)?.value,
+    )
+  );
+}

@@ -1,0 +1,68 @@
+/** Runs the checks that need no state: commands, URLs and systemd units. */
+import { existsSync } from 'node:fs';
+import http from 'node:http';
+import https from 'node:https';
+import { formatDuration } from '../../../crdt/durations.ts';
+import { count, listed } from '../../../crdt/listed.ts';
+import { mustRunTool } from '../../shared/tools.ts';
+import type { Tasks } from '../../tasks/service.ts';
+import type { HostCheck } from '../definitions.ts';
+import { listingOf } from '../listing.ts';
+import { failed, passed, type Outcome } from './outcome.ts';
+
+export function timedOut({ timeoutMs }: HostCheck): string {
+  return `timed out after ${formatDuration(timeoutMs)}`;
+}
+
+export async function runCommand(check: HostCheck, tasks: Tasks): Promise<Outcome> {
+  const { name, command: cmd = [], timeoutMs, compare } = check;
+  const { state, exitCode, output, isTruncated } = await tasks.capture(name, { cmd, timeoutMs });
+  if (state !== 'exited')
+    return failed(state === 'lost' ? 'the command was killed' : timedOut(check), output);
+  if (exitCode !== 0) return failed(`the command exited with code ${exitCode}`, output);
+  if (compare !== true) return { ...passed, output };
+  if (isTruncated) return failed('the output is larger than 1 MiB, which is too much to compare');
+  const lines = [...Map.groupBy(output.match(/.+/g) ?? [], (line) => line)];
+  return {
+    ...passed,
+    listing: listingOf(lines.map(([line, { length }]) => [line, count(length, 'time')])),
+  };
+}
+
+export function requestUrl(text: string, signal: AbortSignal): Promise<Outcome> {
+  const url = new URL(text);
+  const options = { signal, agent: false, headers: { 'user-agent': 'trellis-check' } };
+  return new Promise((resolve) => {
+    const request = (url.protocol === 'https:' ? https : http).get(
+      url,
+      options,
+      ({ statusCode = 0 }) => {
+        resolve(
+          statusCode >= 200 && statusCode < 400
+            ? passed
+            : failed(`${url.host} answered with status ${statusCode}`),
+        );
+        request.destroy();
+      },
+    );
+    request.on('error', ({ message, code }: NodeJS.ErrnoException) =>
+      resolve(failed(`the request to ${url.host} failed: ${message || code}`)),
+    );
+    request.on('close', () => resolve(failed(`${url.host} closed the connection`)));
+  });
+}
+
+export async function failedUnits(signal: AbortSignal): Promise<Outcome> {
+  if (!existsSync('/run/systemd/system'))
+    return { state: 'skipped', reason: 'this host does not use systemd' };
+  const text = await mustRunTool(
+    'systemctl',
+    ['list-units', '--failed', '--plain', '--no-legend', '--full'],
+    { signal },
+  );
+  // Trellis's own units and the container engine have their own findings.
+  const units = (text.match(/^\S+/gm) ?? []).filter(
+    (unit) => !/^(trellis|docker\.)|\.scope$/.test(unit),
+  );
+  return units.length === 0 ? passed : failed(`systemd reports that ${listed(units)} failed`);
+}

@@ -1,0 +1,63 @@
+/** Formats the output of the `check` commands. */
+import { firstOf } from '../../../crdt/listed.ts';
+import { ago, recordTable, state, table } from '../../../daemon/cli/layout.ts';
+import type { Run, ToConfirm } from '../../../daemon/cli/spec.ts';
+import type { ViewContext } from '../../../daemon/cli/view.ts';
+import type { CheckDiff, CheckList, CheckRunAnswer } from '../answers.ts';
+import { formatChange, groupHosts, kindOf, marks, shorten } from '../format.ts';
+
+export function checkTable({ checks }: CheckList, { style }: ViewContext): string {
+  const rows = checks.flatMap((check) => {
+    const start = [check.name, check.form + (check.isRequired ? ', required' : '')];
+    if (check.hosts.length === 0) return [[...start, state(check.state, style), '(none)']];
+    return groupHosts(check.hosts).map((group) => [
+      ...start,
+      state(group.state, style),
+      firstOf(group.names),
+      group.ranAt === null
+        ? 'never'
+        : `${ago(Math.max(0, Date.now() - Date.parse(group.ranAt)))} ago`,
+      group.reason,
+    ]);
+  });
+  return table(['NAME', 'TYPE', 'STATUS', 'HOSTS', 'LAST RUN', ''], rows, style);
+}
+
+export function runResults({ hosts, matches }: CheckRunAnswer, { style }: ViewContext): string {
+  if (matches !== undefined) return matches ? 'the line matches' : 'the line does not match';
+  const lines = hosts.flatMap(({ host, output = '' }) =>
+    (output.match(/.+/g) ?? []).map((line) => `${host} | ${line}\n`),
+  );
+  const rows = hosts.map((row) => ({
+    HOST: row.host,
+    STATUS: state(row.state, style),
+    '': row.reason,
+  }));
+  return lines.join('') + recordTable(rows, style);
+}
+
+export function diffTables({ id, hosts }: CheckDiff, { style, params }: ViewContext): string {
+  if (hosts.length === 0) return 'the last run found no changes';
+  const tables = hosts.map(({ host, changes, note }) => {
+    const rows = changes.map((one) =>
+      [`${marks[kindOf(one)]} ${one.item}`, one.accepted, one.current].map(shorten),
+    );
+    return table([host, 'ACCEPTED', 'CURRENT'], rows, style) + (note && `${host}: ${note}\n`);
+  });
+  const flags = Object.entries({ env: params['env'], host: params['onHost'], id }).flatMap(
+    ([flag, value]) => (typeof value === 'string' ? `--${flag} ${value}` : []),
+  );
+  return [
+    ...tables,
+    `to accept these changes, run \`trellis check accept ${String(params['name'])} ${flags.join(' ')}\``,
+  ].join('\n');
+}
+
+export async function previewAccept({ client, params }: Run): Promise<ToConfirm> {
+  if (params['id'] !== undefined) return { lines: [] };
+  const { id, hosts } = (await client.call('check/diff', params)) as CheckDiff;
+  const lines = hosts.flatMap(({ host, changes, note }) =>
+    [...changes.map(formatChange), note].flatMap((text) => (text === '' ? [] : `${host}: ${text}`)),
+  );
+  return { lines, params: { id } };
+}

@@ -1,0 +1,88 @@
+/** Combines the configured checks with the built-in ones, and selects their hosts. */
+import { encode } from '../../crdt/codec.ts';
+import { hasMeta } from '../../crdt/files/model.ts';
+import { hash32, pairWeight } from '../../crdt/hash32.ts';
+import { memoized } from '../../crdt/memoized.ts';
+import type { HostView } from '../../crdt/model.ts';
+import type { PlanInputs } from '../../crdt/plan.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { builtIn, isBuiltIn } from './schema/built-in.ts';
+import { formsOf, type CheckForm, type CheckSpec } from './schema/kind.ts';
+
+export interface HostCheck extends CheckSpec {
+  /** The key of the check's results. Configuring a built-in check keeps them. */
+  readonly id: string;
+  readonly form: CheckForm;
+  readonly timeoutMs: number;
+  readonly everyMs: number;
+  readonly delayMs: number;
+  readonly isConfigured: boolean;
+  /** Changes with the definition. */
+  readonly version: number;
+}
+
+export const probersMax = 3;
+const noChecks: Pick<PlanInputs, 'checks'> = {};
+
+export const checksIn = memoized(({ checks = [] }: typeof noChecks): readonly HostCheck[] => {
+  const names = new Set([...Object.keys(builtIn), ...checks.map(({ name }) => name)]);
+  return [...names].toSorted().flatMap((name) => {
+    const own = checks.find((check) => check.name === name);
+    const [form] = formsOf(own ?? {});
+    const base = form === undefined ? isBuiltIn(name) && builtIn[name] : { form };
+    if (base === false) return [];
+    return {
+      name,
+      timeoutMs: 60_000,
+      everyMs: 300_000,
+      ...base,
+      ...own,
+      id: isBuiltIn(name) ? name : own!.id,
+      delayMs: own === undefined && 'delayMs' in base ? base.delayMs : 0,
+      isConfigured: own !== undefined,
+      version: hash32(encode(own ?? null).join()),
+    };
+  });
+});
+
+export function checksOf(node: NodeApi): readonly HostCheck[] {
+  return checksIn(node.committedPlan()?.inputs ?? noChecks);
+}
+
+export function isOnHost(
+  { role, where = {}, enabled }: CheckSpec,
+  host: Pick<HostView, 'roles' | 'meta'>,
+): boolean {
+  return (
+    enabled !== false &&
+    (role === undefined || host.roles.includes(role)) &&
+    hasMeta(host.meta, where)
+  );
+}
+
+/** Returns the hosts that should run a check. A URL is requested by only a few online hosts. */
+export function runnersOf(check: HostCheck, members: readonly HostView[]): readonly HostView[] {
+  const hosts = members.filter((host) => isOnHost(check, host));
+  if (check.form !== 'url') return hosts;
+  return firstByHash(
+    check.id,
+    hosts.filter(({ liveness }) => liveness !== 'dead'),
+    probersMax,
+  );
+}
+
+/** Chooses hosts by rendezvous hashing, so that all hosts agree. */
+function firstByHash(key: string, hosts: readonly HostView[], count: number): readonly HostView[] {
+  const weighted = hosts.map((host) => ({
+    host,
+    weight: pairWeight(hash32(key), hash32(host.id)),
+  }));
+  return weighted
+    .toSorted((a, b) => a.weight - b.weight)
+    .slice(0, count)
+    .map(({ host }) => host);
+}
+
+export function isComparing({ form, compare }: HostCheck): boolean {
+  return form === 'files' || form === 'hardware' || compare === true;
+}

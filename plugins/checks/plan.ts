@@ -1,0 +1,44 @@
+/** Describes changed checks in a plan, and keeps new work from hosts that have not passed a required check. */
+import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
+import { firstOf } from '../../crdt/listed.ts';
+import type { PlanInputs } from '../../crdt/plan.ts';
+import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
+import { checksIn, isOnHost } from './definitions.ts';
+import { checksTopic, readReport } from './report.ts';
+import type { CheckSpec } from './schema/kind.ts';
+import { explainObjects } from '../../daemon/plan/explain/named-objects.ts';
+
+function hostsOf(check: CheckSpec, { hosts }: PlanInputs): readonly string[] {
+  return hosts.flatMap((host) => (isOnHost(check, host) ? host.name : [])).toSorted();
+}
+
+function warningsOf(inputs: PlanInputs | null): readonly string[] {
+  return (inputs?.checks ?? []).flatMap((check) => {
+    const { name, service, enabled } = check;
+    if (enabled === false) return [];
+    if (hostsOf(check, inputs!).length === 0)
+      return `check ${name} runs on no host: compare its \`role\` and \`where\` with \`trellis host ls\``;
+    const isKnown = service === undefined || inputs!.services.some((one) => one.name === service);
+    return isKnown ? [] : `check ${name} watches the service ${service}, which does not exist`;
+  });
+}
+
+export default definePlanHooks({
+  withholds: (inputs, host, fact) => {
+    const open = checksIn(inputs).find((check) => {
+      if (check.required !== true || !isOnHost(check, host)) return false;
+      const { passedBoot } = readReport(fact(checksTopic)).results.get(check.id) ?? {};
+      return !passedBoot || passedBoot !== fieldsOf(fact('host'))['bootId'];
+    });
+    return open && `has not passed the required check ${open.name}`;
+  },
+  explain: (before, after) =>
+    explainObjects('check', before?.checks, after.checks, {
+      added: (check) =>
+        check.enabled === false ? 'disabled' : `on ${firstOf(hostsOf(check, after)) || 'no host'}`,
+    }),
+  warnings: (before, after) => {
+    const known = new Set(warningsOf(before));
+    return warningsOf(after).filter((text) => !known.has(text));
+  },
+});

@@ -1,0 +1,84 @@
+/** Combines the hosts' results into the status of each check. */
+import type { HostView } from '../../crdt/model.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { isoOf } from '../../daemon/operations/format-time.ts';
+import { count } from '../../crdt/listed.ts';
+import { checksOf, isOnHost, probersMax, runnersOf, type HostCheck } from './definitions.ts';
+import { checksTopic, readReport, readResult, type Report, type Result } from './report.ts';
+import { checksLevel } from './schema/kind.ts';
+
+export interface HostResult {
+  readonly host: HostView;
+  readonly result: Result;
+}
+
+export interface CheckStatus {
+  readonly check: HostCheck;
+  readonly results: readonly HostResult[];
+  /** Empty unless the check fails. An offline host counts with its last result. */
+  readonly failing: readonly HostResult[];
+}
+
+export const noResult = readResult({});
+
+export function reportOf(node: NodeApi, host: HostView): Report {
+  return readReport(node.fact(checksTopic, host.node)?.value);
+}
+
+/** Leaves out the hosts whose release has no checks. */
+export function checkingHosts(node: NodeApi): readonly HostView[] {
+  return envMembers(node).filter(({ level = checksLevel }) => level >= checksLevel);
+}
+
+export function statusOf(node: NodeApi, check: HostCheck): CheckStatus {
+  const hosts = checkingHosts(node).filter((host) => isOnHost(check, host));
+  const all = hosts.map((host) => ({
+    host,
+    result: reportOf(node, host).results.get(check.id) ?? noResult,
+  }));
+  const isFailing = ({ result }: HostResult): boolean => result.state === 'failing';
+  if (check.form !== 'url') return { check, results: all, failing: all.filter(isFailing) };
+  const probers = runnersOf(check, hosts);
+  const own = all.filter(({ host }) => probers.includes(host));
+  // The last result of an offline host counts until its successor has one.
+  const voters = [...own, ...all.filter(({ host }) => host.liveness === 'dead')]
+    .filter(({ result }) => result.state !== 'pending')
+    .slice(0, probers.length || probersMax);
+  const failing = voters.filter(isFailing);
+  const hasMajority = failing.length * 2 > (probers.length || voters.length);
+  return { check, results: [...new Set([...own, ...voters])], failing: hasMajority ? failing : [] };
+}
+
+/** Runs every second, so it evaluates only the checks that fail somewhere. */
+export function failingChecks(node: NodeApi): readonly CheckStatus[] {
+  const ids = new Set<string>();
+  for (const { value } of node.facts(checksTopic))
+    for (const [id, { state }] of readReport(value).results) if (state === 'failing') ids.add(id);
+  return checksOf(node)
+    .flatMap((check) => (ids.has(check.id) ? statusOf(node, check) : []))
+    .filter(({ failing }) => failing.length > 0);
+}
+
+/** Returns the hardware hash, the system's age and the pending updates, as far as they are known. */
+export function describeSystem(
+  node: NodeApi,
+  host: HostView,
+  nowMs: number,
+): Record<string, string> {
+  const { results, installedMs, updates } = reportOf(node, host);
+  const age = (ms: number): string =>
+    count(Math.max(0, Math.floor((nowMs - ms) / 86_400_000)), 'day');
+  const { current, accepted } = results.get('hardware') ?? noResult;
+  return {
+    ...(current !== '' && {
+      hardware: current.slice(0, 12) + (current === accepted ? '' : ' (changed)'),
+    }),
+    ...(installedMs > 0 && {
+      installed: `${isoOf(installedMs).slice(0, 10)} (${age(installedMs)} ago)`,
+    }),
+    ...(updates !== null && {
+      updates: `${updates.all} pending, ${updates.security} for security (package lists are ${age(updates.listsMs)} old)`,
+    }),
+  };
+}

@@ -1,0 +1,32 @@
+import type { Params } from '../../../daemon/cli/client.ts';
+import { plainText } from '../../../daemon/cli/plain-text.ts';
+import { progressHooks } from '../../../daemon/cli/show.ts';
+import type { Run } from '../../../daemon/cli/spec.ts';
+import type { TaskList, TaskOutput } from '../answers.ts';
+import { formatNote, formatState } from '../format.ts';
+
+/** Calls the command's operation and prints the hosts' output. With `--json`, it adds the output to the tasks instead. */
+export async function callWithOutput<Answer extends Pick<TaskList, 'tasks'>>(
+  run: Run,
+  params: Params,
+): Promise<Answer> {
+  const { terminal, options, client, command } = run;
+  const outputs = new Map<string, string>();
+  const onData = (data: unknown): void => {
+    const { host, lines, task } = data as TaskOutput;
+    if (options.isJson)
+      return void outputs.set(host, (outputs.get(host) ?? '') + [...lines, ''].join('\n'));
+    terminal.out(plainText(lines.map((line) => `${host} | ${line}\n`).join('')));
+    if (task === undefined) return;
+    const parts = [host, formatState(task), formatNote(task)].filter((part) => part !== '');
+    terminal.note(terminal.style.dim(plainText(parts.join(': '))));
+  };
+  const answer = (await client.call(command.call ?? '', params, {
+    ...progressHooks(run),
+    onData,
+  })) as Answer;
+  return {
+    ...answer,
+    tasks: answer.tasks.map((task) => ({ ...task, output: outputs.get(task.host) })),
+  };
+}

@@ -1,0 +1,44 @@
+/** Runs commands as root on selected hosts. */
+import { join } from 'node:path';
+import { definePlugin } from '../../daemon/plugin.ts';
+import { logsKey } from '../logs/service.ts';
+import { isInContainer } from '../shared/container.ts';
+import { taskOperations } from './operations/tasks.ts';
+import { runnerKey, TaskRunner } from './runner.ts';
+
+const name = 'tasks';
+const disabled = {
+  reason: 'the daemon was started with --no-tasks',
+  todo: 'restart it without that flag to allow commands',
+};
+const contained = {
+  reason: 'the daemon runs in a container',
+  todo: 'install it on the host to run commands there',
+};
+
+export default definePlugin({
+  operations: taskOperations,
+  host: (context) => {
+    const runner = new TaskRunner({
+      stateDir: context.store.pluginDir(name),
+      runDir: join(context.runDir, name),
+      log: context.log,
+      hostName: () => context.member.ownFact.hostName(),
+      logs: () => context.find(logsKey),
+      refusal: () => (context.refusesTasks ? disabled : isInContainer() ? contained : null),
+    });
+    const start = () => {
+      runner.load();
+      return Promise.resolve({
+        reconcile: () => Promise.resolve({ changes: [], failures: [] }),
+        stop: () => Promise.resolve(runner.close()),
+        purge: () => Promise.resolve(runner.purge()),
+      });
+    };
+    return {
+      plugin: { name, start },
+      services: { [runnerKey]: runner },
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
+    };
+  },
+});

@@ -1,0 +1,150 @@
+/** Selects hosts, and reads their tasks and output. A host that does not respond is read from the copies of its log. */
+import { compareText } from '../../../crdt/codec.ts';
+import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { askHosts, withTimeout } from '../../../daemon/operations/ask-hosts.ts';
+import { isHome } from '../../../daemon/operations/environments/access.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { memberOf } from '../../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { logsKey } from '../../logs/service.ts';
+import type { HostTask, TaskChunk, TaskOutput, TaskReport } from '../answers.ts';
+import { statusSource } from '../runner.ts';
+
+export const responseMsMax = 10_000;
+/** Long enough for a daemon to restart. */
+const silenceMsMax = 60_000;
+
+export function namedHosts(
+  context: OperationContext,
+  names: readonly string[],
+): readonly HostView[] {
+  const node = memberOf(context);
+  if (names.length === 0 || names.includes('*')) return envMembers(node);
+  return [...new Set(names.flatMap((list) => list.split(',')).map((name) => findHost(node, name)))];
+}
+
+export function callHost<Answer>(
+  context: OperationContext,
+  host: HostView,
+  command: string,
+  params: object,
+): Promise<Answer> {
+  const answer = runOn(context, host, { group: 'task', command, params }) as Promise<Answer>;
+  return withTimeout(context, answer, 2 * responseMsMax);
+}
+
+/** Returns a host's report, or why there is none. */
+export async function reportOf(
+  context: OperationContext,
+  host: HostView,
+  id: string | undefined,
+): Promise<TaskReport | string> {
+  const call = { group: 'task', command: 'report', params: { id } };
+  const { answers, unheard } = await askHosts(context, [host], call, responseMsMax);
+  return (answers[0] as TaskReport | undefined) ?? `${host.name} ${unheard[0]?.reason}`;
+}
+
+export interface FoundTask {
+  readonly host: HostView;
+  readonly task: HostTask;
+  /** Null if the task was read from the log. */
+  readonly report: TaskReport | null;
+}
+
+/** Lists tasks, newest first. With an ID, it throws NOT_FOUND if no host has that task. */
+export async function findTasks(
+  context: OperationContext,
+  tools: HostTools,
+  { id, hosts }: { readonly id?: string; readonly hosts: readonly string[] },
+): Promise<{ readonly found: readonly FoundTask[]; readonly warnings: readonly string[] }> {
+  const warnings: string[] = [];
+  const lists = namedHosts(context, hosts).map(async (host) => {
+    const report = await reportOf(context, host, id);
+    const isSilent = typeof report === 'string';
+    if (isSilent) warnings.push(`${report}, so its tasks and output may be incomplete`);
+    const tasks = isSilent
+      ? loggedTasks(await loggedLines(context, tools, host, statusSource), report)
+      : report.tasks;
+    return tasks.map((task) => ({
+      host,
+      task: { ...task, host: host.name },
+      report: isSilent ? null : report,
+    }));
+  });
+  const all = (await Promise.all(lists)).flat().filter(({ task }) => task.id === (id ?? task.id));
+  if (id !== undefined && all.length === 0) {
+    for (const text of warnings) context.progress(`warning: ${text}`);
+    throw new ClusterError('NOT_FOUND', { kind: 'task', name: id, list: 'trellis task ls' });
+  }
+  const runs = [...Map.groupBy(all, ({ task }) => task.id).values()];
+  runs.sort(([a], [b]) => compareText(b?.task.startedAt ?? '', a?.task.startedAt ?? ''));
+  return { found: runs.flat(), warnings: warnings.toSorted() };
+}
+
+export async function loggedLines(
+  context: OperationContext,
+  tools: HostTools,
+  host: HostView,
+  source: string,
+): Promise<readonly string[]> {
+  if (!isHome(memberOf(context))) return [];
+  const query = { series: 'system', hosts: [host.id], source, sinceMs: 0, limit: 10_000 } as const;
+  return (await tools.plugin(logsKey).search(query, context)).lines.map(({ text }) => text);
+}
+
+function loggedTasks(lines: readonly string[], reason: string): readonly HostTask[] {
+  const latest = new Map(lines.flatMap(parseStatus).map((task) => [task.id, task]));
+  return [...latest.values()].map((task) =>
+    task.state === 'running' ? { ...task, state: 'unknown', reason } : task,
+  );
+}
+
+function parseStatus(line: string): readonly HostTask[] {
+  try {
+    const task: unknown = JSON.parse(line);
+    const isValid = ['id', 'state', 'command', 'by', 'startedAt'].every(
+      (key) => typeof fieldsOf(task)[key] === 'string',
+    );
+    return isValid ? [task as HostTask] : [];
+  } catch {
+    // The log reports dropped lines in plain text.
+    return [];
+  }
+}
+
+export async function sendOutput(context: OperationContext, message: TaskOutput): Promise<void> {
+  await context.io?.send(message);
+}
+
+/** Streams a task's output to the caller, and returns its last known state. With `follow`, it waits for the end. */
+export async function streamOutput(
+  context: OperationContext,
+  host: HostView,
+  known: HostTask,
+  follow: boolean,
+): Promise<HostTask> {
+  const { clock, signal } = context;
+  let [offset, heardMs] = [0, clock.monotonicMs()];
+  for (;;) {
+    const chunk = await callHost<TaskChunk>(context, host, 'read', {
+      id: known.id,
+      offset,
+      follow,
+    }).catch(asClusterError);
+    signal.throwIfAborted();
+    if (chunk instanceof ClusterError) {
+      if (!follow || clock.monotonicMs() - heardMs > silenceMsMax)
+        return { ...known, state: 'unknown', reason: chunk.message };
+      await new Promise<void>((resolve) => void clock.setTimer(1_000, resolve));
+      continue;
+    }
+    const { lines, task } = chunk;
+    if (lines.length > 0) await sendOutput(context, { host: host.name, lines });
+    else if (!follow || task.state !== 'running') return { ...task, host: host.name };
+    [offset, heardMs] = [chunk.offset, clock.monotonicMs()];
+  }
+}

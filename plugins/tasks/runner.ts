@@ -1,0 +1,210 @@
+/** Keeps the tasks of this host: starts each at most once, copies its output to the log, and deletes old ones. */
+import { randomBytes } from 'node:crypto';
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { numberOr } from '../../crdt/facts/fact-fields.ts';
+import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import type { Log } from '../../daemon/ports.ts';
+import type { PluginKey } from '../api.ts';
+import type { Logs } from '../logs/service.ts';
+import { readJson } from '../shared/atomic-file.ts';
+import type { HostTask, TaskChunk, TaskCommand } from './answers.ts';
+import { TaskProcess, type SavedTask } from './process.ts';
+import { tasksKey, type Tasks } from './service.ts';
+
+export const runnerKey = tasksKey as PluginKey<TaskRunner>;
+/** The log source with a `HostTask` in JSON for each start and end. */
+export const statusSource = 'task/status';
+
+const runningMax = 8;
+const keptMax = 100;
+const allLogged = -1;
+
+export interface RunnerOptions {
+  readonly stateDir: string;
+  readonly runDir: string;
+  readonly log: Log;
+  hostName(): string;
+  logs(): Pick<Logs, 'append'> | null;
+  /** Returns why this host runs no commands, or null. */
+  refusal(): { readonly reason: string; readonly todo: string } | null;
+}
+
+export function newTaskId(): string {
+  return randomBytes(4).toString('hex');
+}
+
+export class TaskRunner implements Tasks {
+  readonly #options: RunnerOptions;
+  readonly #tasks = new Map<string, TaskProcess>();
+  readonly #closing = new AbortController();
+  #starts: Promise<unknown> = Promise.resolve();
+
+  constructor(options: RunnerOptions) {
+    this.#options = options;
+  }
+
+  load(): void {
+    for (const root of [this.#options.stateDir, this.#options.runDir].filter(existsSync))
+      for (const id of readdirSync(root)) {
+        const task = TaskProcess.open(join(root, id));
+        if (task !== null && !this.#tasks.has(id)) this.#track(id, task);
+      }
+  }
+
+  /** Leaves the tasks running. */
+  close(): void {
+    this.#closing.abort();
+  }
+
+  purge(): void {
+    this.close();
+    for (const task of this.#tasks.values()) signalStop(task);
+    for (const root of [this.#options.stateDir, this.#options.runDir]) remove(root);
+  }
+
+  list(id?: string): readonly HostTask[] {
+    return [...this.#tasks].flatMap(([key, task]) => (key === (id ?? key) ? task.status() : []));
+  }
+
+  get(id: string): TaskProcess {
+    const task = this.#tasks.get(id);
+    if (task !== undefined) return task;
+    throw new ClusterError('NOT_FOUND', { kind: 'task', name: id, list: 'trellis task ls' });
+  }
+
+  start(command: TaskCommand, by: string, id = newTaskId()): Promise<HostTask> {
+    const started = Promise.allSettled([this.#starts]).then(async () => {
+      if (!this.#tasks.has(id)) await this.#startNew(this.#record(command, by, id));
+      const task = this.get(id);
+      if (
+        JSON.stringify([task.command().cmd, task.command().text]) ===
+        JSON.stringify([command.cmd, command.text])
+      )
+        return task.status();
+      throw new ClusterError('CONFLICT', {
+        reason: `task ${id} ran a different command`,
+        todo: 'choose another ID',
+      });
+    });
+    this.#starts = started;
+    return started;
+  }
+
+  async capture(name: string, command: TaskCommand): ReturnType<Tasks['capture']> {
+    const dir = join(this.#options.runDir, 'captured', name);
+    const previous = TaskProcess.open(dir);
+    if (previous !== null) await this.#stop(previous);
+    remove(dir);
+    const cmd = ['nice', '-n', '10', '--', ...command.cmd];
+    const task = await TaskProcess.create(dir, this.#record({ ...command, cmd }, '', name));
+    await task.launch();
+    await this.#until(() => task.status().state !== 'running', command.timeoutMs + 10_000);
+    const result = { ...task.status(), output: task.output() };
+    if (result.state !== 'running') remove(dir);
+    return result;
+  }
+
+  /** Waits up to `waitMs` for more output or the end of the task. */
+  async read(id: string, offset: number, waitMs: number): Promise<TaskChunk> {
+    const task = this.get(id);
+    let chunk!: TaskChunk;
+    await this.#until(() => {
+      chunk = task.read(offset);
+      return chunk.lines.length > 0 || chunk.task.state !== 'running';
+    }, waitMs);
+    return chunk;
+  }
+
+  async stop(id: string): Promise<HostTask> {
+    await this.#stop(this.get(id));
+    return this.get(id).status();
+  }
+
+  async #stop(task: TaskProcess): Promise<void> {
+    await this.#until(() => !task.isLaunching(), 5_000);
+    signalStop(task);
+    if (await this.#until(() => task.status().state !== 'running', 10_000)) return;
+    const reason = 'the command is still running after SIGKILL';
+    throw new ClusterError('CONFLICT', { reason, todo: 'check the host for a hung disk or mount' });
+  }
+
+  #record(command: TaskCommand, by: string, id: string): SavedTask {
+    const refusal = this.#options.refusal();
+    if (refusal !== null) throw new ClusterError('CONFLICT', refusal);
+    return { ...command, id, by, host: this.#options.hostName(), startedMs: Date.now() };
+  }
+
+  async #startNew(saved: SavedTask): Promise<void> {
+    const { stateDir, runDir, log } = this.#options;
+    const ended = [...this.#tasks].filter(([, task]) => task.status().state !== 'running');
+    if (this.#tasks.size - ended.length >= runningMax)
+      throw new ClusterError('BUSY', { what: 'tasks', max: runningMax });
+    const task = await TaskProcess.create(join(stateDir, saved.id), saved).catch(
+      (error: unknown) => {
+        // A full or read-only disk is a common reason to run a task.
+        log.warn('task.kept-in-memory', { reason: reasonOf(error) });
+        return TaskProcess.create(join(runDir, saved.id), saved);
+      },
+    );
+    this.#append(statusSource, JSON.stringify(task.status()));
+    this.#track(saved.id, task);
+    await task.launch();
+    if (!task.dir.startsWith(stateDir)) return;
+    for (const [id, old] of ended
+      .toSorted(([, a], [, b]) => b.startedMs - a.startedMs)
+      .slice(keptMax - 1)) {
+      this.#tasks.delete(id);
+      remove(old.dir);
+    }
+  }
+
+  #track(id: string, task: TaskProcess): void {
+    this.#tasks.set(id, task);
+    this.#copyToLog(id, task).catch((error: unknown) => {
+      if (!this.#closing.signal.aborted)
+        this.#options.log.warn('task.not-logged', { id, reason: reasonOf(error) });
+    });
+  }
+
+  /** One chunk a second stays within the log's rate limit. */
+  async #copyToLog(id: string, process: TaskProcess): Promise<void> {
+    const path = join(process.dir, 'logged');
+    for (let logged = numberOr(readJson(path)); logged !== allLogged;) {
+      await pause(1_000, null, { signal: this.#closing.signal });
+      const { task, lines, offset } = process.read(logged);
+      for (const line of lines) this.#append(`task/${id}`, line);
+      const isDone = task.state !== 'running' && process.read(offset).lines.length === 0;
+      if (isDone) this.#append(statusSource, JSON.stringify(task));
+      logged = isDone ? allLogged : offset;
+      if (isDone || lines.length > 0) writeFileSync(path, String(logged));
+    }
+  }
+
+  #append(source: string, text: string): void {
+    this.#options.logs()?.append('system', { source, text });
+  }
+
+  async #until(isMet: () => boolean, limitMs: number): Promise<boolean> {
+    const endMs = performance.now() + limitMs;
+    for (let delayMs = 10; !isMet(); delayMs = Math.min(200, delayMs * 1.3)) {
+      if (performance.now() >= endMs) return false;
+      await pause(delayMs, null, { signal: this.#closing.signal });
+    }
+    return true;
+  }
+}
+
+function signalStop(task: TaskProcess): void {
+  const pid = task.pid();
+  try {
+    if (pid !== null) process.kill(pid, 'SIGUSR1');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+  }
+}
+
+function remove(dir: string): void {
+  rmSync(dir, { recursive: true, force: true, maxRetries: 2 });
+}
