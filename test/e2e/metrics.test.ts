@@ -96,7 +96,7 @@ test(
       withinMs: 60_000,
     });
     for (const object of ['host load h3', 'service load shop']) {
-      console.log(await sh(`trellis ${object} --since 1h`));
+      expect(await sh(`trellis ${object} --since 1h`)).toMatch(/^up .*x.*down for/ms);
       const { history } = await cluster.json<HostLoadAnswer>(0, [
         ...object.split(' '),
         '--since',

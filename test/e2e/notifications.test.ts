@@ -25,6 +25,7 @@ const texts = (type: string) => outside.received(type).map(({ text }) => text);
 
 beforeAll(async () => {
   cluster = await TestCluster.create({ hosts: 3, roles: [['data'], ['data'], ['data']] });
+  await cluster.waitVoters(3);
   outside = await startReceivers(cluster.bed);
   await counterImage(cluster.bed.host(0));
   await makeImage(cluster.bed.host(0), 'idle:1');
@@ -36,7 +37,6 @@ services:
   agent: { role: data, image: 'idle:1', count: { perHost: { min: 1, max: 1 } } }${counterService({ isStored: true })}
 storage:${counterStorage}\n`,
   );
-  await cluster.waitVoters(3);
   await cluster.waitAsDesired(0);
 }, 400_000);
 
