@@ -68,7 +68,11 @@ function desiredAddress(
   const hasSuccessor = online.some(
     (one) => one.isReady && !one.isDrained && needs.every((unit) => one.running.includes(unit)),
   );
-  const holder = online.find(({ isHeld }) => isHeld);
+  const holders = online.filter(({ isHeld }) => isHeld);
+  const ownTakeover = String(members[rank]?.takenAtMs);
+  const hasSenior = holders.some(
+    (one) => members.indexOf(one) < rank && one.takeovers.split(',').includes(ownTakeover),
+  );
   return {
     address,
     hook: role.hook,
@@ -79,7 +83,7 @@ function desiredAddress(
     peers: [...new Set(others.flatMap(({ source }) => source ?? []))],
     needs: hasSuccessor ? needs : [],
     isDrained: hasSuccessor && members[rank]?.isDrained === true,
-    rival: holder === undefined ? 'none' : members.indexOf(holder) < rank ? 'senior' : 'junior',
+    rival: holders.length === 0 ? 'none' : hasSenior ? 'senior' : 'other',
     takeovers: others.flatMap(({ takenAtMs }) => (takenAtMs === 0 ? [] : takenAtMs)).join(),
   };
 }

@@ -108,9 +108,9 @@ test('after a cable is replugged, one host holds the address and none advertises
   await run(standby, 'systemctl restart trellis');
   await settledPair(cluster, address);
   for (const { index, name, ip } of cluster.bed.hosts) {
-    const shown = JSON.stringify(await cluster.json(1 - index, ['host', 'show', name]));
-    expect(shown).toContain(`"${ip}"`);
-    expect(shown).not.toContain(`"${address}"`);
+    expect(await cluster.json(1 - index, ['host', 'show', name])).toMatchObject({
+      addresses: [ip],
+    });
   }
   expect(JSON.stringify(await cluster.ask(0, 'cluster/status'))).not.toContain(
     'already an address',

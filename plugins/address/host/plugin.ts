@@ -120,6 +120,7 @@ class RunningAddresses implements RunningPlugin {
         isReady: !unready.has(address),
         isHeld,
         takenAtMs: this.#modifiedMs(`${address}.taken`),
+        takeovers: one.takeovers,
         running,
         reason,
       };
@@ -210,6 +211,7 @@ class RunningAddresses implements RunningPlugin {
         own.filter(isHostAddress),
         ...[...this.#holders].map(([address, { isBlocked }]) => [
           isBlocked,
+          this.#modifiedMs(`${address}.taken`),
           this.#modifiedMs(`${address}.exit`),
         ]),
       ],

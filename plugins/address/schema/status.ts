@@ -17,8 +17,11 @@ export interface DesiredAddress {
   readonly needs: readonly string[];
   /** Whether this host is drained and another can take over. */
   readonly isDrained: boolean;
-  /** Whether another online host reports that it holds the address, and whether that host takes precedence. */
-  readonly rival: 'none' | 'junior' | 'senior';
+  /**
+   * Whether another online host reports that it holds the address. A `senior` host takes precedence, and made its report
+   * after this host's takeover. An earlier report may be the last one of a host that has just failed.
+   */
+  readonly rival: 'none' | 'other' | 'senior';
   /** Changes whenever another host has taken the address. */
   readonly takeovers: string;
 }
@@ -36,6 +39,8 @@ export interface AddressStatus {
   readonly isHeld: boolean;
   /** When the host last took the address, or 0. */
   readonly takenAtMs: number;
+  /** The other hosts' takeovers that this host knows of. */
+  readonly takeovers: string;
   /** The units that are running on the host. */
   readonly running: readonly string[];
   /** Why the host cannot hold the address, or ''. */
@@ -44,11 +49,14 @@ export interface AddressStatus {
 
 /** Reads one address from a host's fact, which maps each address to its status. */
 export function readAddressStatus(fact: unknown, address: string): AddressStatus {
-  const { isReady, isHeld, takenAtMs, running, reason } = fieldsOf(fieldsOf(fact)[address]);
+  const { isReady, isHeld, takenAtMs, takeovers, running, reason } = fieldsOf(
+    fieldsOf(fact)[address],
+  );
   return {
     isReady: isReady === true,
     isHeld: isHeld === true,
     takenAtMs: numberOr(takenAtMs),
+    takeovers: textOr(takeovers),
     running: isTexts(running) ? running : [],
     reason: textOr(reason).slice(0, 400),
   };

@@ -57,7 +57,9 @@ export default function Network() {
   const editing = useSignal<{ name: string; hint: string; value: string } | null>(null);
   return (
     <>
-      <PageHead title="Network" of={addresses} />
+      <PageHead title="Network" of={addresses}>
+        <span class="muted">Only admins can change these settings</span>
+      </PageHead>
       {addresses.data !== null && <Addresses rows={addresses.data} />}
       {env !== null &&
         groups.map(([group, title, keys]) => (

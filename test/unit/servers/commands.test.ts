@@ -43,7 +43,7 @@ test("mail goes to the local servers, or else the role's address, or else its ho
   expect(await run('env set mail.role infra')).toContain('all mail waits in the queue');
   expect(relays()).toEqual([own(0), own(1)]);
   expect(await run(`address set infra ${address} --dry-run`)).toContain(
-    `gets the address ${address}`,
+    `adds an IP address to its hosts: ${address}`,
   );
   await run(`address set infra ${address}`);
   expect(relays()).toEqual([address]);
@@ -111,10 +111,15 @@ test('an address without a holder, or with two, is reported', async () => {
   expect(problems()).toContain(`no online host holds ${address}`);
   for (const index of [0, 1]) report(index, { isHeld: true });
   expect(problems()).toContain('on more than one host: h1 and h2');
-  expect([0, 1].map((index) => viewOf(index).floating![0]!.rival).toSorted()).toEqual([
-    'junior',
-    'senior',
-  ]);
+});
+
+test('a holder yields only to a host that has seen its takeover, and not to a stale report', () => {
+  const rivals = (takeovers: string) => {
+    for (const index of [0, 1]) report(index, { isHeld: true, takenAtMs: 2_000, takeovers });
+    return [0, 1].map((index) => viewOf(index).floating![0]!.rival).toSorted();
+  };
+  expect(rivals('1000')).toEqual(['other', 'other']);
+  expect(rivals('2000')).toEqual(['other', 'senior']);
 });
 
 test('a host gives up the address only if another can serve it', async () => {
