@@ -90,6 +90,15 @@ test('logs and exec work from any host for instances on any other host', async (
   expect(json).toMatchObject({ host: 'h1', exitCode: 0, stdout: 'hi\n' });
 });
 
+test('console runs the command that the container names, or says how to name one', async () => {
+  const command = ['console', 'site', '--host', 'h1'];
+  expect((await cluster.trellis(0, command)).stderr).toContain(
+    'CONSOLE_COMMAND: set this variable',
+  );
+  const named = await cluster.trellis(0, [...command, '-e', 'CONSOLE_COMMAND=echo "a  b"']);
+  expect([named.code, named.stdout]).toEqual([0, 'a  b\n']);
+});
+
 test('an interactive shell gets a terminal of the right size and returns its exit code', async () => {
   const { instance } = await instanceOn('h2');
   // Older Docker versions set the terminal size only after the command has started, so the command polls for it.

@@ -218,6 +218,15 @@ export const containerCommands = section('services', {
     input: typed<ClientLine>(),
     handler: () => import('../handlers/exec.ts'),
   }),
+  console: {
+    call: 'service/exec',
+    summary: "Open a service's own console, such as psql",
+    about: "Runs the command in the container's variable CONSOLE_COMMAND, with /bin/sh.",
+    positionals: [anyServiceArg],
+    flags: [onlyHostFlag, instanceFlag, ...execContextFlags],
+    examples: ['trellis console site'],
+    handler: () => import('../handlers/exec.ts'),
+  },
   shell: {
     call: 'service/exec',
     summary: 'Open a shell in a service instance',

@@ -1,5 +1,5 @@
 /**
- * Implements `trellis exec` and `trellis shell`, which stream input and output and exit with the remote command's exit
+ * Implements `trellis exec`, `shell` and `console`, which stream input and output and exit with the remote command's exit
  * code.
  *
  * With a TTY, the local terminal is put into raw mode so that every key reaches the command, and is always restored
@@ -11,10 +11,14 @@ import type { DuplexCall } from '../client.ts';
 import type { Run } from '../spec.ts';
 import { terminalSize } from '../terminal.ts';
 
-const shellCommand = ['/bin/sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh'];
+const scripts: Readonly<Record<string, string>> = {
+  shell: 'command -v bash >/dev/null && exec bash; exec sh',
+  console: 'eval "${CONSOLE_COMMAND:?set this variable in the service, or run trellis shell}"',
+};
 
 export async function run(run: Run): Promise<number> {
   const { tty, noTty, interactive: _, cmd, environment, ...rest } = run.params;
+  const script = scripts[run.command.words[0]!];
   const isShell = run.command.words[0] === 'shell';
   const canTty = run.terminal.isInTty && run.terminal.isOutTty && !run.options.isJson;
   const isTty = noTty !== true && (tty === true || canTty);
@@ -28,7 +32,7 @@ export async function run(run: Run): Promise<number> {
     ...(environment === undefined
       ? {}
       : { environment: withLocalValues(run, environment as VariableFlags) }),
-    cmd: isShell ? shellCommand : cmd,
+    cmd: script === undefined ? cmd : ['/bin/sh', '-c', script],
     isTty,
     ...(isTty ? terminalSize(process.stdout) : {}),
   });
