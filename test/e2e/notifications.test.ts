@@ -80,12 +80,14 @@ test(
   },
 );
 
-test('its return is reported once as resolved', options, async () => {
+test('its return is reported once as an unclean boot, and once as resolved', options, async () => {
   await cluster.powerOn(victim);
   const resolved = `Resolved: h${victim + 1} is unreachable`;
   await eventually(() => texts('ntfy').join().includes(resolved), { withinMs: 300_000 });
-  console.log(texts('ntfy').join('\n---\n'));
-  expect(texts('ntfy').slice(2)).toEqual([expect.stringContaining(resolved)]);
+  expect(texts('ntfy').slice(2)).toEqual([
+    expect.stringContaining('without a clean shutdown'),
+    expect.stringContaining(resolved),
+  ]);
 });
 
 test('an outage that ends as soon as the lease has moved sends nothing', options, async () => {
