@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ChannelRow } from '../../plugins/notifications/answers.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
-import { counterImage, counterService, counterStorage } from '../testbed/counter.ts';
+import { counterImage, counterService } from '../testbed/counter.ts';
 import { makeImage } from '../testbed/image.ts';
 import { startReceivers } from '../testbed/receiver-host.ts';
 import { receiverPaths } from '../testbed/receivers.mjs';
@@ -34,8 +34,7 @@ beforeAll(async () => {
     `apiVersion: trellis/v1
 services:
   moving: { role: data, image: 'idle:1', count: { perRole: { min: 3, max: 3 } } }
-  agent: { role: data, image: 'idle:1', count: { perHost: { min: 1, max: 1 } } }${counterService({ isStored: true })}
-storage:${counterStorage}\n`,
+  agent: { role: data, image: 'idle:1', count: { perHost: { min: 1, max: 1 } } }${counterService({ isStored: false })}\n`,
   );
   await cluster.waitAsDesired(0);
 }, 400_000);
@@ -66,8 +65,8 @@ test(
   async () => {
     const name = (await cluster.json<ChannelRow[]>(0, ['channel', 'ls']))[0]!.senders[0]!;
     victim = cluster.bed.hosts.findIndex((one) => one.name === name);
-    if ((await cluster.holders('storage numbers'))[0]?.index !== victim)
-      await cluster.json(0, ['lease', 'switch', 'storage numbers', '--to', name, '--yes']);
+    if ((await cluster.holders('service counter'))[0]?.index !== victim)
+      await cluster.json(0, ['lease', 'switch', 'service counter', '--to', name, '--yes']);
     await cluster.waitAsDesired(0);
     await cluster.bed.host(victim).powerCut();
     const beats = texts('heartbeat').length;
@@ -92,10 +91,10 @@ test('its return is reported once as an unclean boot, and once as resolved', opt
 
 test('an outage that ends as soon as the lease has moved sends nothing', options, async () => {
   const before = texts('ntfy');
-  const { index } = (await cluster.holders('storage numbers'))[0]!;
+  const { index } = (await cluster.holders('service counter'))[0]!;
   await cluster.bed.switch.cut(index);
   await eventually(
-    async () => (await cluster.holders('storage numbers')).some((one) => one.index !== index),
+    async () => (await cluster.holders('service counter')).some((one) => one.index !== index),
     { withinMs: 30_000 },
   );
   await cluster.bed.switch.heal(index);
