@@ -34,6 +34,9 @@ export default definePlanHooks({
     return [
       ...changes(is, was, 'loses', ''),
       ...changes(was, is, 'gets', 'its hosts install and run keepalived'),
+      ...is
+        .filter(({ name, hook }) => was.some((one) => one.name === name && one.hook !== hook))
+        .map(({ name }) => ({ name: `role ${name}`, what: 'changes its address hook', how: '' })),
     ];
   },
 });
