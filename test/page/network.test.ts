@@ -37,7 +37,6 @@ test('sets and removes an address, and changes a setting after showing its effec
   await dialog.getByText(/replaces systemd-timesyncd/).waitFor();
   await press('Save');
   await row.getByText('web', { exact: true }).waitFor();
-  await page.screenshot({ path: '/tmp/net/page.png', fullPage: true });
   await page.getByRole('button', { name: 'Remove' }).click();
   await press('Remove address');
   await page.getByText('A floating address moves').waitFor();

@@ -49,6 +49,7 @@ export function SettingDialog({
       action={{
         title: `Change ${name}`,
         call: 'env/set',
+        isToldInLines: true,
         params,
         word: 'Save',
         done: `Saved ${name}`,
