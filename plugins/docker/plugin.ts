@@ -257,7 +257,7 @@ async function afterScan(parts: Parts): Promise<void> {
   await parts.volumes.look();
   parts.observer.changed();
   // `logFiles` needs the engine's data directory.
-  await parts.engine.setup();
+  if (parts.observer.instances().length > 0) await parts.engine.setup();
   // Check that the network still exists. `docker network prune` removes it if it only has stopped standby containers,
   // which would then fail to start.
   if ((view()?.instances.length ?? 0) > 0 && !(await network.isThere()))
