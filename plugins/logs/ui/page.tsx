@@ -12,6 +12,8 @@ import { at, route, setQuery } from '../../../daemon/ui/route.ts';
 import type { LogSearchAnswer, StoredLogLine } from '../answers.ts';
 
 const columns = ['Time', 'Host', 'Boot', 'Source', 'Details'];
+/** Keeps a long message from squeezing the other columns. */
+const unsqueezed = { display: 'inline-block', width: 'max-content', maxWidth: '14rem' };
 const filters = ['grep', 'host', 'service', 'source', 'boot', 'level'];
 const levels = [
   ['warn', 'Warnings and errors'],
@@ -115,7 +117,10 @@ function Results({ params }: { readonly params: object }) {
 
 function Line({ line }: { readonly line: StoredLogLine }) {
   const filterBy = (name: 'host' | 'boot' | 'source') => (
-    <a href={at(['logs'], { ...Object.fromEntries(route.value.query), [name]: line[name] })}>
+    <a
+      style={unsqueezed}
+      href={at(['logs'], { ...Object.fromEntries(route.value.query), [name]: line[name] })}
+    >
       {line[name]}
     </a>
   );
