@@ -35,7 +35,7 @@ test(
         stdout: expect.stringMatching(/^h2 \| before\nh2 \| after\n.*\nh2 +000000a1 +exit 3/),
       });
     expect(cluster.host(1).readFile('/root/count')).toBe('ran\n');
-    expect((await cluster.trellis(1, ['audit', 'ls'])).stdout).toMatch(/task.start/);
+    expect((await cluster.trellis(1, ['audit'])).stdout).toMatch(/task.start/);
     await cluster.waitReady(3);
   },
 );

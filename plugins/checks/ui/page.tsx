@@ -93,6 +93,10 @@ function CheckLine({
       .join('\n');
     onRan();
   };
+  const review = (): void => {
+    output.value = '';
+    onReview();
+  };
   const groups = groupHosts(hosts);
   const noOperator = missingPermission('operator');
   return (
@@ -119,7 +123,7 @@ function CheckLine({
         hosts.length > 0 && (
           <div class="buttons">
             {hosts.some(({ hasChanges }) => hasChanges) && (
-              <AdminButton label="Review changes" onClick={onReview} />
+              <AdminButton label="Review changes" onClick={review} />
             )}
             <button
               type="button"
