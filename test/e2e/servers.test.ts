@@ -23,7 +23,7 @@ const file = `apiVersion: trellis/v1
 roles:
   infra: { address: ${address} }
 services:
-  web: { role: infra, image: demo/web:1, ports: [{ name: http, container: 80 }] }
+  web: { role: infra, image: demo/web:1, ports: [{ name: http, container: 80, host: 20080 }] }
 sites:
   shop.test: { service: web, lb: infra, tls: "off" }
 `;
@@ -167,10 +167,8 @@ test.each([
       expect(results.map(({ code }) => code === 0)).toEqual(expected);
     }
     expect(await run(2, `dig +short ${kind}.example.test`)).toContain('198.51.100.7');
-    await run(
-      2,
-      `${swaks(`despite-${kind}`)} && curl -fsS http://shop.test/hostname http://web/hostname`,
-    );
+    await run(2, `${swaks(`despite-${kind}`)} && curl -fsS http://shop.test/hostname`);
+    await run(2, `curl -fsS http://web.${zone}:20080/hostname`);
     await arrives(`despite-${kind}`);
     await cluster.waitReady(3);
   },

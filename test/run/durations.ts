@@ -100,7 +100,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'secrets-systemd': 160,
   accounts: 120,
   'floating-address': 170,
-  servers: 170,
+  servers: 240,
   tasks: 130,
   checks: 160,
   links: 90,
