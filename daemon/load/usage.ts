@@ -1,8 +1,8 @@
 /** The resources whose usage is recorded, and how they are displayed. The browser loads this file. */
-import type { LoadSeries, UsageHistory } from '../operations/hosts/load-answers.ts';
+import type { LoadSeries, UsageHistory, UsageName } from '../operations/hosts/load-answers.ts';
 
 /** The last four are in bytes per second. */
-export const usageLabels = {
+const usageLabels: Readonly<Record<UsageName, string>> = {
   cores: 'CPU',
   memoryBytes: 'Memory',
   diskBytes: 'Disk space',
@@ -10,9 +10,8 @@ export const usageLabels = {
   networkOut: 'Network out',
   diskRead: 'Disk read',
   diskWrite: 'Disk write',
-} as const;
+};
 
-export type UsageName = keyof typeof usageLabels;
 export type Usage = { [Name in UsageName]?: number };
 
 export const usageNames = Object.keys(usageLabels) as readonly UsageName[];

@@ -4,9 +4,9 @@ import type { Metric, MetricSample } from '../../daemon/api/metrics.ts';
 import { findingsIn } from '../../daemon/health/findings/findings.ts';
 import { isInformational } from '../../daemon/health/findings/kinds.ts';
 import type { Situation } from '../../daemon/health/situation.ts';
-import type { UsageName } from '../../daemon/load/usage.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { serviceAvailability } from './availability.ts';
+import type { UsageName } from '../../daemon/operations/hosts/load-answers.ts';
 
 export const usageTopic = 'usage';
 

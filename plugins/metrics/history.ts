@@ -1,9 +1,9 @@
 /** Reads the usage and availability of one host or service from the records in the log. */
 import type { HostId } from '../../crdt/ids.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import { sum, usageNames, type UsageName } from '../../daemon/load/usage.ts';
+import { sum, usageNames } from '../../daemon/load/usage.ts';
 import { isoOf } from '../../daemon/operations/format-time.ts';
-import type { UsageHistory } from '../../daemon/operations/hosts/load-answers.ts';
+import type { UsageHistory, UsageName } from '../../daemon/operations/hosts/load-answers.ts';
 import type { FoundLine, Logs } from '../logs/service.ts';
 import { observer, resolutions, sourceOf, type HistoryRecord, type Resolution } from './records.ts';
 

@@ -136,6 +136,8 @@ const fileFieldNames: Readonly<
   shmSize: ['shmSize', formatSize],
   logSize: ['logSize', formatSize],
   logSource: ['source'],
+  afterMs: ['after', formatDuration],
+  repeatMs: ['repeat', formatDuration],
   withinMs: ['within', formatDuration],
   'min/memory': ['min/memory', formatSize],
   'max/updateAge': ['max/updateAge', formatDuration],

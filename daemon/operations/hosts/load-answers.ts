@@ -1,6 +1,5 @@
 /** Response types for resource usage. */
 import type { UnheardHost } from '../unreachable-host.ts';
-import type { UsageName } from '../../load/usage.ts';
 
 /**
  * One value for each time step, oldest first. Null marks a missing sample, such as one from before the
@@ -14,6 +13,15 @@ interface LoadTimes {
   readonly start: string;
   readonly stepMs: number;
 }
+
+export type UsageName =
+  | 'cores'
+  | 'memoryBytes'
+  | 'diskBytes'
+  | 'networkIn'
+  | 'networkOut'
+  | 'diskRead'
+  | 'diskWrite';
 
 /** Recorded usage and availability. Every list has one value for each time step, oldest first. */
 export interface UsageHistory {

@@ -15,6 +15,7 @@ import type {
   LoadSeries,
   ServiceLoadAnswer,
   UsageHistory,
+  UsageName,
 } from './load-answers.ts';
 import { findService } from '../services/named-service.ts';
 import type { Operation, OperationContext } from '../operation.ts';
@@ -22,7 +23,6 @@ import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { isHome } from '../environments/access.ts';
-import type { UsageName } from '../../load/usage.ts';
 import { metricsKey } from '../../load/metrics-service.ts';
 import type { HostView } from '../../../crdt/model.ts';
 

@@ -32,7 +32,7 @@ export default function Notifications() {
   return (
     <>
       <PageHead title="Notifications" of={all}>
-        <AdminButton onClick={() => (isAdding.value = true)}>Add channel…</AdminButton>
+        <AdminButton onClick={() => (isAdding.value = true)} label="Add channel…" />
       </PageHead>
       {all.data?.length === 0 && (
         <section class="card empty">
@@ -90,7 +90,7 @@ function ChannelLine({ row }: { readonly row: ChannelRow }) {
           <OperatorButton onClick={() => void attempt(test)}>
             {isBusy.value ? 'Sending…' : 'Send test'}
           </OperatorButton>{' '}
-          <AdminButton onClick={() => confirmAction(removal)}>Remove…</AdminButton>
+          <AdminButton onClick={() => confirmAction(removal)} label="Remove…" />
         </>,
       ]}
     />

@@ -3,7 +3,7 @@ import { execFileSync, spawn, type ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { createInterface } from 'node:readline';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { sendMail } from '../../../plugins/notifications/delivery/mail.ts';
 import { messageWith } from '../../unit/notifications/samples.ts';
 
@@ -35,6 +35,7 @@ const dir = mkdtempSync(`${tmpdir()}/trellis-mail-`);
 const login = `ops%40a.test:${encodeURIComponent('p"/ #\\')}@`;
 const to = ['ops@a.test', "o'neil+x@b.test"];
 const text = 'Größe 😀\r\nBcc: x@c.test\r\n.\r\n';
+const trusted = process.env['CURL_CA_BUNDLE'];
 let server: ChildProcess;
 let next: () => Promise<Record<string, unknown>>;
 let ports: Record<string, unknown>;
@@ -43,7 +44,7 @@ beforeAll(async () => {
   const request =
     'req -x509 -newkey rsa:2048 -nodes -subj /CN=mail -addext subjectAltName=IP:127.0.0.1 -keyout key.pem -out cert.pem';
   execFileSync('openssl', request.split(' '), { cwd: dir, stdio: 'ignore' });
-  vi.stubEnv('CURL_CA_BUNDLE', `${dir}/cert.pem`);
+  process.env['CURL_CA_BUNDLE'] = `${dir}/cert.pem`;
   server = spawn('/usr/bin/python3', ['-c', program], {
     cwd: dir,
     stdio: ['ignore', 'pipe', 'ignore'],
@@ -55,7 +56,8 @@ beforeAll(async () => {
 
 afterAll(() => {
   server?.kill();
-  vi.unstubAllEnvs();
+  if (trusted === undefined) delete process.env['CURL_CA_BUNDLE'];
+  else process.env['CURL_CA_BUNDLE'] = trusted;
   rmSync(dir, { recursive: true });
 });
 
