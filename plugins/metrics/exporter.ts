@@ -39,34 +39,37 @@ const usageMetrics: Readonly<Record<UsageName, readonly [string, string]>> = {
 
 type Labels = Readonly<Record<string, string>>;
 
-export function environmentMetrics(seen: Situation): readonly Metric[] {
-  const { node } = seen.world;
-  const gauge = (
-    name: string,
-    help: string,
-    rows: readonly (readonly [Labels, unknown])[],
-  ): Metric => ({
-    name: `trellis_${name}`,
-    help,
-    type: 'gauge',
-    samples: rows.flatMap(([labels, value]): MetricSample[] =>
-      typeof value === 'number'
-        ? [{ labels: { cluster: seen.cluster, env: seen.env, ...labels }, value }]
-        : [],
+type Rows = readonly (readonly [Labels, unknown])[];
+
+/** Rows without a numeric value are left out. */
+function gauge(name: string, help: string, rows: Rows): Metric {
+  const samples = rows.flatMap(([labels, value]) =>
+    typeof value === 'number' ? { labels, value } : [],
+  );
+  return { name: `trellis_${name}`, help, type: 'gauge', samples };
+}
+
+function usage(prefix: string, what: string, rows: Rows): readonly Metric[] {
+  return Object.entries(usageMetrics).map(([field, [name, help]]) =>
+    gauge(
+      `${prefix}_${name}`,
+      `${help} ${what}.`,
+      rows.map(([labels, values]) => [labels, fieldsOf(values)[field]]),
     ),
+  );
+}
+
+export function environmentMetrics(seen: Situation): readonly Metric[] {
+  const { cluster, env } = seen;
+  const labeled = ({ labels, value }: MetricSample): MetricSample => ({
+    labels: { cluster, env, ...labels },
+    value,
   });
-  const usage = (
-    prefix: string,
-    what: string,
-    rows: readonly (readonly [Labels, unknown])[],
-  ): Metric[] =>
-    Object.entries(usageMetrics).map(([field, [name, help]]) =>
-      gauge(
-        `${prefix}_${name}`,
-        `${help} ${what}.`,
-        rows.map(([labels, values]) => [labels, fieldsOf(values)[field]]),
-      ),
-    );
+  return gaugesOf(seen).map((one) => ({ ...one, samples: one.samples.map(labeled) }));
+}
+
+function gaugesOf(seen: Situation): readonly Metric[] {
+  const { node } = seen.world;
   const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
   const names = new Map<string, string>(
     hosts.flatMap((one) => (one.liveness === 'dead' ? [] : [[one.node, one.name]])),
