@@ -136,7 +136,7 @@ describe('kernel statistics', () => {
         const path = place.replace('ID', one);
         put(join(cpu, path), files);
         put(join(memory, path), { [all]: '3000\n', 'memory.stat': `x 1\n${inactive} 1000\n` });
-        expect(await usages.read(one)).toEqual({ cpuMs: 5_000, memoryBytes: 2_000 });
+        expect(await usages.read(one)).toEqual({ cpuMs: 5_000, memoryBytes: 2_000, io: {} });
         rmSync(join(root, cpu, path), { recursive: true });
         expect(await usages.read(one)).toBeNull();
       }
