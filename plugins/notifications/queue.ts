@@ -8,8 +8,8 @@ import type { Channel } from './schema.ts';
 
 /** A finding is resolved when it has been absent for this long. */
 const quietMs = 120_000;
-/** A message also includes whatever would be due within this time. */
-export const groupMs = 10_000;
+/** A message also includes whatever would be due within this time. A lost quorum is noticed 13 s after its cause. */
+const groupMs = 20_000;
 /** The most time before its detection that counts toward a finding's age. */
 const detectionMs = 15_000;
 const keepMissedMs = 86_400_000;

@@ -21,7 +21,7 @@ import {
   type Entry,
   type Ledger,
 } from './ledger.ts';
-import { ChannelQueue, groupMs, type Item } from './queue.ts';
+import { ChannelQueue, type Item } from './queue.ts';
 import type { Channel } from './schema.ts';
 import { activeChannels, onlineSenders } from './status.ts';
 
@@ -30,6 +30,8 @@ export const senderKey: PluginKey<Pick<Sender, 'test'>> = 'notification-sender';
 const tickMs = 2_000;
 /** Each sender waits this much longer than the one before it. */
 const turnMs = 15_000;
+/** The least time between two messages to a channel. */
+const spacingMs = 10_000;
 const heartbeatMs = 60_000;
 const hourMs = 3_600_000;
 const hourlyMax = 12;
@@ -103,7 +105,7 @@ export class Sender {
         log.error('notifications.failed', { reason: reasonOf(error) });
       }
       // Findings take longer to compute in a large cluster.
-      this.#schedule(Math.min(groupMs, Math.max(tickMs, 50 * (clock.monotonicMs() - startMs))));
+      this.#schedule(Math.min(spacingMs, Math.max(tickMs, 50 * (clock.monotonicMs() - startMs))));
     });
   }
 
@@ -169,7 +171,7 @@ export class Sender {
     const ages = all.flatMap(({ sentMs }) => sentMs.map((ms) => Math.abs(wallMs - ms)));
     const recent = ages.filter((ms) => ms < hourMs).length;
     // When a limit ends, the senders take turns again.
-    if (recent > hourlyMax || ages.some((ms) => ms < groupMs))
+    if (recent > hourlyMax || ages.some((ms) => ms < spacingMs))
       state.retryAtMs = Math.max(state.retryAtMs, clock.monotonicMs() + delayMs);
     else if (items.length > 0) void this.#send(channel, state, items, recent === hourlyMax);
   }

@@ -133,9 +133,16 @@ test('an outage of ten seconds sends nothing, and neither does a drained host', 
 });
 
 test('each side of a partition reports once, and one message resolves both', async () => {
-  const { world, order, ...rig } = await setUp();
+  const rig = await setUp();
+  const { world, order } = rig;
   world.sim.isolate(order[0]);
-  await rig.pass(200);
+  await rig.pass(13);
+  // A real guard reports the lost quorum by now, but a simulated one only when its connections time out.
+  rig.extra = (index) =>
+    index === order[0] ? [finding('no-quorum:prod', { rank: 1, severity: 'bad' })] : [];
+  await rig.pass(25);
+  rig.extra = () => [];
+  await rig.pass(160);
   expect(rig.sent.map(({ reached }) => reached.length).toSorted((a, b) => a - b)).toEqual([1, 2]);
   const reported = rig.sent.flatMap(({ items }) => items.map(({ id }) => `resolved ${id}`));
   world.sim.heal();
