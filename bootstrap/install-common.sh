@@ -226,6 +226,10 @@ drop_other_versions() {
   # A fixed path for the installer of the current build.
   printf '#!/bin/sh\nexec sh "$(dirname "$(readlink -f %s)")/../share/install.sh" "$@"\n' "$link" >"$prefix/install.sh"
   drop_unused_builds
+  # `*/share/install.sh uninstall` must not run the installer of a kept 0.1.0, which cannot uninstall a later release.
+  for other in "$prefix"/*/share; do
+    [ "$other" = "$home/share" ] || [ -f "$other/install-upgrade.sh" ] || rm -f "$other/install.sh"
+  done
 }
 
 drop_unused_builds() {
