@@ -143,7 +143,8 @@ WantedBy=multi-user.target
   async remove(): Promise<void> {
     const { script, unit, needrestart } = this.#files;
     if (this.isSystemd && existsSync(unit)) {
-      await mustRunTool('systemctl', ['disable', '--quiet', '--now', this.#name]);
+      // Stopping can take most of a command's time limit, so systemd is reloaded separately.
+      await mustRunTool('systemctl', ['disable', '--quiet', '--now', '--no-reload', this.#name]);
       await rm(unit, { force: true });
       await rm(needrestart, { force: true });
       await runTool('systemctl', ['daemon-reload']);
