@@ -76,7 +76,6 @@ const seconds: Readonly<Record<string, number>> = {
   'test/property': 300,
   'test/sim': 400,
   'test/model': 60,
-  'site-options': 60,
 };
 
 /** The durations of end-to-end test files, by their names in test/e2e. */
@@ -93,7 +92,14 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'logs-systemd': 90,
   'backups-one-host': 60,
   promotion: 200,
-  notifications: 300,
+  backups: 250,
+  'backup-restore': 260,
+  disaster: 210,
+  'cluster-backup': 240,
+  'upgrade-systemd': 360,
+  'upgrade-power-cuts': 500,
+  'site-options': 80,
+  notifications: 370,
   metrics: 130,
   secrets: 240,
   'reboot-alerts': 150,
