@@ -61,6 +61,8 @@ export const fullOnly: readonly string[] = [
   'test/unit/operations/large-file.test.ts',
   'test/unit/promotion/changes.test.ts',
   'test/unit/promotion/failures.test.ts',
+  'test/unit/operations/apply.test.ts',
+  'test/unit/promotion/promote.test.ts',
   'test/unit/schedule/times.test.ts',
 ];
 
