@@ -186,14 +186,14 @@ const e2eSeconds: Readonly<Record<string, number>> = {
  * deadlines.
  */
 const heavyJobs =
-  /^test\/(unit|sim|property|e2e\/(debian-package|real-databases|compose-projects|compose|systemd|rollout|sites|power-cut\.guest|gate-v2\.guest)\.test\.ts)$/;
+  /^test\/(unit|sim|property|e2e\/(debian-package|real-databases|compose-projects|compose|systemd|rollout|sites|power-cut\.guest)\.test\.ts)$/;
 
 /**
  * Returns a job's CPU weight. A job that mostly waits has weight 1, and two cores can handle a total of 3. The browser
- * tests need both cores.
+ * tests need both cores, and so does the emulated machine whose systemd commands have a time limit.
  */
 export function weightOf(job: string): number {
-  if (job === 'test/page') return 3;
+  if (job === 'test/page' || job === 'test/e2e/gate-v2.guest.test.ts') return 3;
   return heavyJobs.test(job) ? 2 : 1;
 }
 
