@@ -79,7 +79,7 @@ test('the address responds within 2 s after it is deleted or the network is rest
   }
 });
 
-test('a drained host gives up the address, and does not take it back', async () => {
+test('a drained host releases the address, and does not reclaim it', async () => {
   const { name } = cluster.host(holder);
   await cluster.json(0, ['host', 'drain', name, '--yes']);
   await moved();

@@ -136,7 +136,7 @@ test('the relay queues mail until it has an upstream, and bounces what that reje
   }
 });
 
-test('a stranger cannot relay mail, even without the firewall', async () => {
+test('a non-member cannot relay mail, even without the firewall', async () => {
   await set('firewall', 'off');
   await eventually(
     async () =>
