@@ -6,6 +6,7 @@ import { repositoryOperations } from './operations/repositories.ts';
 import { restoreOperations } from './restore/operations.ts';
 import { backupsKey } from './service.ts';
 import { backupsTopic } from './tasks/status.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
 
 export default definePlugin({
   operations: (tools) => [
@@ -15,16 +16,8 @@ export default definePlugin({
   ],
   host: (context) => {
     const agent = new BackupAgent(context);
-    const start = () => {
-      agent.start();
-      return Promise.resolve({
-        reconcile: () => Promise.resolve({ changes: [], failures: [] }),
-        stop: () => agent.stop(),
-        purge: () => agent.purge(),
-      });
-    };
     return {
-      plugin: { name: backupsTopic, start },
+      plugin: backgroundPlugin(backupsTopic, agent),
       services: { [backupsKey]: agent, [agentKey]: agent },
       ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
     };

@@ -5,6 +5,7 @@ import { renewRandomPool } from './random-pool.ts';
 import { startReporting } from './reporter.ts';
 import { clonesTopic } from './sightings.ts';
 import { Witness, witnessKey } from './witness.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
 
 export default definePlugin({
   operations: cloneOperations,
@@ -15,15 +16,7 @@ export default definePlugin({
     return {
       services: { [witnessKey]: witness },
       background: witness,
-      plugin: {
-        name: clonesTopic,
-        start: () =>
-          Promise.resolve({
-            reconcile: () => Promise.resolve({ changes: [], failures: [] }),
-            stop: () => Promise.resolve(),
-            purge: () => Promise.resolve(),
-          }),
-      },
+      plugin: backgroundPlugin(clonesTopic),
     };
   },
 });

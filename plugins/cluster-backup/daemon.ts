@@ -12,6 +12,7 @@ import commands from './commands.ts';
 import { ClusterBackups, clusterBackupsKey } from './daily.ts';
 import { externalTargets, factSchema, factsOf, isOnline } from './status.ts';
 import { latestAttempt, ownCopies, statusOf, topic } from './status.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
 
 export default definePlugin({
   operations: (tools) => [
@@ -60,15 +61,10 @@ export default definePlugin({
   ],
   host: (context) => {
     const backups = new ClusterBackups(context);
-    const running = {
-      reconcile: () => Promise.resolve({ changes: [], failures: [] }),
-      stop: () => Promise.resolve(),
-      purge: () => Promise.resolve(),
-    };
     return {
       services: { [clusterBackupsKey]: backups },
       background: backups,
-      plugin: { name: topic, start: () => Promise.resolve(running) },
+      plugin: backgroundPlugin(topic),
     };
   },
 });

@@ -4,21 +4,14 @@ import { LogAgent, pluginName } from './agent.ts';
 import { logOperations } from './operations.ts';
 import { scannerKey } from './search/scan.ts';
 import { logsKey } from './service.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
 
 export default definePlugin({
   operations: logOperations,
   host: (context) => {
     const agent = new LogAgent(context);
-    const start = async () => {
-      await agent.start();
-      return {
-        reconcile: () => Promise.resolve({ changes: [], failures: [] }),
-        stop: () => agent.stop(),
-        purge: () => agent.purge(),
-      };
-    };
     return {
-      plugin: { name: pluginName, start },
+      plugin: backgroundPlugin(pluginName, agent),
       services: { [logsKey]: agent, [scannerKey]: agent.scanner },
       ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
       // The log stops with the plugin, after the background work of other plugins has written its last lines.

@@ -2,17 +2,13 @@
 import { metricsKey } from '../../daemon/load/metrics-service.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { MetricsAgent } from './agent.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
 
 export default definePlugin({
   host: (context) => {
     const agent = new MetricsAgent(context);
-    const running = {
-      reconcile: () => Promise.resolve({ changes: [], failures: [] }),
-      stop: () => Promise.resolve(),
-      purge: () => Promise.resolve(),
-    };
     return {
-      plugin: { name: 'metrics', start: () => Promise.resolve(running) },
+      plugin: backgroundPlugin('metrics'),
       services: { [metricsKey]: agent },
       background: agent,
     };

@@ -9,6 +9,7 @@ import { readJson, writeFileAtomic } from '../shared/atomic-file.ts';
 import { notificationsTopic } from './ledger.ts';
 import { channelOperations } from './operations.ts';
 import { Sender, senderKey } from './sender.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
 
 export default definePlugin({
   operations: channelOperations,
@@ -34,13 +35,11 @@ export default definePlugin({
           );
       },
     });
-    const running = {
-      reconcile: () => Promise.resolve({ changes: [], failures: [] }),
-      stop: () => saved,
-      purge: () => saved.then(() => rm(file, { force: true })),
-    };
     return {
-      plugin: { name: notificationsTopic, start: () => Promise.resolve(running) },
+      plugin: backgroundPlugin(notificationsTopic, {
+        stop: () => saved,
+        purge: () => saved.then(() => rm(file, { force: true })),
+      }),
       services: { [senderKey]: sender },
       background: { start: () => sender.start(readJson(file)), stop: () => sender.stop() },
     };

@@ -11,6 +11,7 @@ import { BootCopies } from './vault/boot-copies.ts';
 import { Memory } from './vault/memory.ts';
 import { SecretStore, secretStoreKey } from './vault/secret-store.ts';
 import { secretsTopic } from './vault/status.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
 
 export default definePlugin({
   operations: (tools) => [...secretOperations, ...vaultOperations(tools)],
@@ -19,17 +20,7 @@ export default definePlugin({
     return {
       startsBeforeDocker: true,
       services: { [secretSource]: store.source, [secretStoreKey]: store },
-      plugin: {
-        name: secretsTopic,
-        start: async () => {
-          await store.start();
-          return {
-            reconcile: () => Promise.resolve({ changes: [], failures: [] }),
-            stop: () => store.stop(),
-            purge: () => store.purge(),
-          };
-        },
-      },
+      plugin: backgroundPlugin(secretsTopic, store),
     };
   },
   restoreAtBoot: ({ state, run }) => {

@@ -5,6 +5,7 @@ import { logsKey } from '../logs/service.ts';
 import { isInContainer } from '../shared/container.ts';
 import { taskOperations } from './operations/tasks.ts';
 import { runnerKey, TaskRunner } from './runner.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
 
 const name = 'tasks';
 const disabled = {
@@ -27,16 +28,12 @@ export default definePlugin({
       logs: () => context.find(logsKey),
       refusal: () => (context.refusesTasks ? disabled : isInContainer() ? contained : null),
     });
-    const start = () => {
-      runner.load();
-      return Promise.resolve({
-        reconcile: () => Promise.resolve({ changes: [], failures: [] }),
-        stop: () => Promise.resolve(runner.close()),
-        purge: () => Promise.resolve(runner.purge()),
-      });
-    };
     return {
-      plugin: { name, start },
+      plugin: backgroundPlugin(name, {
+        start: () => runner.load(),
+        stop: () => runner.close(),
+        purge: () => runner.purge(),
+      }),
       services: { [runnerKey]: runner },
       ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
     };
