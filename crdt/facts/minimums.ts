@@ -24,6 +24,13 @@ export const hostMinimums: Minimums = Object.freeze({
   engine: '20.10',
 });
 
+/** The sizes for `doctor --profile`. The memory allows for the share that the kernel reserves. */
+export const hostProfiles = {
+  minimal: hostMinimums,
+  dev: { ...hostMinimums, cpuCount: 2, memoryBytes: 3.5 * 2 ** 30, diskFreeBytes: 10 * 2 ** 30 },
+  production: { ...hostMinimums, cpuCount: 4, memoryBytes: 15 * 2 ** 30, diskFreeBytes: 50e9 },
+} satisfies Record<string, Minimums>;
+
 export interface Shortfall {
   readonly what: 'cpu' | 'memory' | 'disk' | 'kernel' | 'engine';
   readonly have: string;

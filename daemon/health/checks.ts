@@ -4,6 +4,7 @@ import type { NodeApi } from '../node-api.ts';
 import type { BackgroundWork, Check } from '../operations/operation-hooks.ts';
 import type { Problem } from './problem.ts';
 import type { HostRow } from '../operations/hosts/host-answers.ts';
+import { stoppedNotes } from '../operations/hosts/stopped-roles.ts';
 
 export function pluginChecks(): readonly Check[] {
   return operationHooks.flatMap(({ checks = [] }) => checks);
@@ -23,7 +24,10 @@ export function problemsOf(check: Check, node: NodeApi, nowMs: number): readonly
 export function hostNotes(node: NodeApi, id: string, nowMs: number): Pick<HostRow, 'notes'> {
   const host = node.hosts().find((one) => one.id === id);
   if (host === undefined) return {};
-  const notes = operationHooks.flatMap((hooks) => hooks.hostNotes?.(node, host, nowMs) ?? []);
+  const notes = [
+    ...operationHooks.flatMap((hooks) => hooks.hostNotes?.(node, host, nowMs) ?? []),
+    ...stoppedNotes(host),
+  ];
   return notes.length === 0 ? {} : { notes };
 }
 

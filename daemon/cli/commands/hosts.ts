@@ -314,6 +314,26 @@ export const hostCommands = section('hosts', {
     answer: typed<EditAnswer>(),
     view: edited,
   }),
+  'role stop': command({
+    summary: 'Stop roles on hosts until they are started again',
+    about:
+      "The roles' services stop on these hosts, and move to other hosts with the role where possible. `trellis host ls` shows the stopped roles.",
+    ...changes,
+    positionals: [rolesArg],
+    flags: roleChangeFlags,
+    examples: ['trellis role stop web --host h2'],
+    answer: typed<EditAnswer>(),
+    view: edited,
+  }),
+  'role start': command({
+    summary: 'Start stopped roles on hosts',
+    ...changes,
+    positionals: [rolesArg],
+    flags: roleChangeFlags,
+    examples: ['trellis role start web --host h2'],
+    answer: typed<EditAnswer>(),
+    view: edited,
+  }),
   'role create': command({
     summary: 'Create a role',
     ...changes,

@@ -200,13 +200,20 @@ export const monitoringCommands = section('looking', {
     flags: [
       onHost,
       {
+        name: 'profile',
+        kind: 'string',
+        value: 'NAME',
+        choices: ['minimal', 'dev', 'production'],
+        summary: 'Fail unless the host is large enough: minimal, dev or production',
+      },
+      {
         name: 'unattended',
         kind: 'boolean',
         summary: "Run only this host's checks whose failures no finding reports",
         only: 'api',
       },
     ],
-    examples: ['trellis doctor', 'trellis doctor --host h2'],
+    examples: ['trellis doctor', 'trellis doctor --host h2 --profile production'],
     handler: () => import('../handlers/doctor.ts'),
     otherEnv: 'forward',
     answer: typed<DoctorAnswer>(),

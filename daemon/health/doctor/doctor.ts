@@ -2,7 +2,7 @@
  * `trellis doctor`: checks what this host needs in order to work and suggests a fix for each problem. Checks never
  * change anything. Each has a timeout, and a check that throws is reported as failed without aborting the others.
  */
-import { shortfalls } from '../../../crdt/facts/minimums.ts';
+import { shortfalls, hostProfiles } from '../../../crdt/facts/minimums.ts';
 import { readInventoryFact, type InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
@@ -22,7 +22,7 @@ import type { Operation, OperationContext } from '../../operations/operation.ts'
 import { serviceProblems } from '../alerts/service-problems.ts';
 import type { HostTools } from '../../operations/tools.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
-import { handle } from '../../operations/handle.ts';
+import { handle, type ParamsOf } from '../../operations/handle.ts';
 import { dataDiskFault, pathsOf } from '../alerts/host-faults.ts';
 import {
   addressCheck,
@@ -62,10 +62,10 @@ export function doctorOperations(tools: HostTools): readonly Operation[] {
       if (given.host !== undefined) {
         const node = nodeOf(context, given);
         const host = findHost(node, given.host);
-        const call = { group: 'cluster', command: 'doctor', params: {} };
+        const call = { group: 'cluster', command: 'doctor', params: { profile: given.profile } };
         if (host.id !== node.self.host) return runOn(context, host, call) as Promise<DoctorAnswer>;
       }
-      return runChecks(context, tools, given.unattended);
+      return runChecks(context, tools, given);
     }),
   ];
 }
@@ -73,9 +73,10 @@ export function doctorOperations(tools: HostTools): readonly Operation[] {
 async function runChecks(
   context: OperationContext,
   tools: HostTools,
-  isUnattended: boolean,
+  { unattended: isUnattended, profile }: ParamsOf<typeof commands.doctor>,
 ): Promise<DoctorAnswer> {
-  const { node } = context;
+  // A profile is compared with the inventory, which only members collect.
+  const node = profile === undefined ? context.node : nodeOf(context);
   const checks: NamedCheck[] = [
     ['engine', () => engineCheck(context, tools)],
     ['iptables', () => iptablesCheck(tools)],
@@ -86,7 +87,7 @@ async function runChecks(
   ];
   if (node !== null && node.exclusion() === null) {
     checks.push(
-      ['minimums', () => minimumsCheck(context, node)],
+      ['minimums', () => minimumsCheck(context, node, profile)],
       ['state', () => stateCheck(node)],
       ['audit log', () => auditCheck(context, node, tools)],
       ['clock', () => clockCheck(context, node)],
@@ -227,19 +228,24 @@ function keysCheck(tools: HostTools): CheckResult {
   );
 }
 
-async function minimumsCheck(context: OperationContext, node: NodeApi): Promise<CheckResult> {
+async function minimumsCheck(
+  context: OperationContext,
+  node: NodeApi,
+  profile: keyof typeof hostProfiles | undefined,
+): Promise<CheckResult> {
   const fact = node.fact('inventory', node.self.node)?.value as InventoryFact | undefined;
   if (fact === undefined) return warn('no inventory yet', 'run `trellis host rescan`');
   // Ask the container engine directly, because this host's cached hardware and software inventory is refreshed rarely,
   // and the engine may have been installed or removed since.
   const { state = fact.engine.state, version = fact.engine.version } =
     (await context.runtime?.engine()) ?? {};
-  const short = shortfalls({ ...fact, engine: { ...fact.engine, state, version } }).map(
-    (shortfall) => shortfall.text,
-  );
+  const short = shortfalls(
+    { ...fact, engine: { ...fact.engine, state, version } },
+    hostProfiles[profile ?? 'minimal'],
+  ).map((shortfall) => shortfall.text);
   return short.length === 0
     ? good(`${fact.cpu.count} CPUs, ${inMiB(fact.memory.totalBytes)}`)
-    : warn(
+    : (profile === undefined ? warn : bad)(
         short.join('; '),
         'upgrade this host to meet the minimum requirements, or use another host',
       );

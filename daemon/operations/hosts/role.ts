@@ -21,8 +21,11 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { hostRolePut, newRolePuts } from './first-role.ts';
 import { approvedInputs } from '../planning/approval.ts';
+import { stoppedPuts, stoppedRoles } from './stopped-roles.ts';
 
 const createParams = { minHosts: z.int().min(0).max(minHostsMax).optional() };
+
+const verbs = ['add', 'rm', 'stop', 'start'] as const;
 
 type Change = ParamsOf<(typeof hostCommands)['role add']>;
 
@@ -31,8 +34,9 @@ export const roleOperations: readonly Operation[] = [
   handle(hostCommands['role show'], (context, given) =>
     findRole(memberOf(context, given), given.role),
   ),
-  handle(hostCommands['role add'], (context, given) => change(context, given, true)),
-  handle(hostCommands['role rm'], (context, given) => change(context, given, false)),
+  ...verbs.map((verb) =>
+    handle(hostCommands[`role ${verb}`], (context, given) => change(context, given, verb)),
+  ),
   handle(hostCommands['role create'], { params: createParams, run: create }),
   handle(hostCommands['role delete'], remove),
 ];
@@ -42,7 +46,8 @@ export function roleRows(node: NodeApi): RoleRow[] {
   const view = node.envView();
   const hosts = node.hosts().filter((host) => host.liveness !== 'left');
   const names = new Set(view.roles.keys());
-  for (const host of hosts) host.roles.forEach((role) => names.add(role));
+  for (const host of hosts)
+    [...host.roles, ...stoppedRoles(host)].forEach((role) => names.add(role));
   for (const service of view.services.values()) names.add(service.role);
   for (const storage of view.storage.values()) names.add(storage.role);
   return [...names].toSorted(compareText).map((name) => {
@@ -72,21 +77,24 @@ function findRole(node: NodeApi, name: string): RoleRow {
 async function change(
   context: OperationContext,
   given: Change,
-  isAdd: boolean,
+  verb: (typeof verbs)[number],
 ): Promise<EditAnswer> {
   const node = nodeOf(context, given);
-  const roles = chosenRoles(node, given, isAdd ? 'role add' : 'role rm');
+  const isAdd = verb === 'add' || verb === 'start';
+  const roles = chosenRoles(node, given, `role ${verb}`);
   const hosts =
     given.hosts === undefined ? [selfHost(node)] : given.hosts.map((name) => findHost(node, name));
   const puts: LeafPut[] = [];
   for (const host of hosts) {
-    if (isAdd) refuseDedicated(node, host, roles);
-    else refuseBound(node, host, roles);
-    for (const role of roles)
+    const own = verb === 'add' || verb === 'rm' ? roles : assignedRoles(host, roles, given);
+    if (isAdd) refuseDedicated(node, host, own);
+    else refuseBound(node, host, own);
+    puts.push(...stoppedPuts(host, own, verb === 'stop'));
+    for (const role of own)
       if (host.roles.includes(role) !== isAdd) puts.push(hostRolePut(host, role, isAdd));
   }
   const names = hosts.map((host) => host.name).join(' ');
-  const message = `role ${isAdd ? 'add' : 'rm'} ${roles.join(' ')} on ${names}`;
+  const message = `role ${verb} ${roles.join(' ')} on ${names}`;
   const answer = await editAndPlan(context, given, { message: message.slice(0, 500), puts });
   const known = new Set(
     roleRows(node)
@@ -106,6 +114,17 @@ async function change(
       `role ${missing.join(', ')} does not exist yet; define it in a file or run \`trellis role create\``,
     );
   return { ...answer, warnings: [...(answer.warnings ?? []), ...warnings] };
+}
+
+/** Returns those of `roles` that the host has, even if they are stopped. Throws if the operator named another. */
+function assignedRoles(host: HostView, roles: readonly string[], given: Change): readonly string[] {
+  const assigned = [...host.roles, ...stoppedRoles(host)];
+  const other = given.roles.find((role) => !assigned.includes(role));
+  if (other === undefined) return roles.filter((role) => assigned.includes(role));
+  throw new ClusterError('CONFLICT', {
+    reason: `${host.name} does not have the role ${other}`,
+    todo: 'choose a host from `trellis role ls` with --host',
+  });
 }
 
 function chosenRoles(node: NodeApi, given: Change, command: string): readonly string[] {
@@ -214,6 +233,7 @@ async function remove(
     .hosts()
     .filter((host) => host.roles.includes(row.name))
     .map((host) => hostRolePut(host, row.name, false));
+  puts.push(...node.hosts().flatMap((host) => stoppedPuts(host, [row.name], false)));
   const role = node.envView().roles.get(row.name);
   if (role !== undefined) {
     puts.push({ object: role.id, pointer: '/deleted', value: true });

@@ -124,6 +124,25 @@ describe('a dry run', () => {
     expect(await dryRunLines('role/create', { role: 'db' })).toEqual(['create role db']);
   });
 
+  test('a stopped role is shown on its host until it is started', async () => {
+    const web = { roles: ['web'], hosts: ['h1'] };
+    expect(await dryRunLines('role/stop', web)).toContain(
+      'move mail-0 from h1 to h2: h1 no longer has the role web',
+    );
+    await run('role/stop', web);
+    expect(await run('host/show', { host: 'h1' })).toMatchObject({
+      roles: [],
+      notes: [{ label: 'web stopped' }],
+    });
+    await expect(run('role/start', { ...web, hosts: ['h3'] })).rejects.toThrow(
+      'does not have the role',
+    );
+    await run('role/start', web);
+    const shown = await run('host/show', { host: 'h1' });
+    expect(shown).toMatchObject({ roles: ['web'] });
+    expect(shown).not.toHaveProperty('notes');
+  });
+
   test('shows the effect of picking a value in a conflict', async () => {
     const value = { operator: 'ada', session: 's' as never, hash: 'h' as never, atWallMs: 0 };
     node.conflictList.push({

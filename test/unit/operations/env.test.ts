@@ -425,15 +425,20 @@ describe('doctor', () => {
       kernel: { release: '6.1.0', cgroup: 'v2' },
       engine: { state: 'hung', endpoint: 'unix:///x', version: null },
     });
-    const found = async (state: 'ok' | 'absent') => {
+    const found = async (state: 'ok' | 'absent', params = {}) => {
       const runtime = {
         engine: () => Promise.resolve({ state, endpoint: 'unix:///x', version: '24.0.1' }),
       };
-      const { checks } = await run<DoctorAnswer>('cluster/doctor', {}, { runtime });
+      const { checks } = await run<DoctorAnswer>('cluster/doctor', params, { runtime });
       return checks.find(({ name }) => name === 'minimums');
     };
     expect(await found('ok')).toMatchObject({ result: 'ok' });
     expect((await found('absent'))?.detail).toContain('engine: have none');
+    expect(await found('ok', { profile: 'minimal' })).toMatchObject({ result: 'ok' });
+    expect(await found('ok', { profile: 'production' })).toMatchObject({
+      result: 'fail',
+      detail: expect.stringContaining('need at least 15360 MiB'),
+    });
   });
 
   test('reports an engine that responds but is misconfigured', async () => {
