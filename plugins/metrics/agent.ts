@@ -30,7 +30,7 @@ export class MetricsAgent implements MetricsService {
   #timer: Timer | null = null;
   #stopListening = (): void => {};
   /** Null if the cluster has changed since they were computed. */
-  #states: ReadonlyMap<string, Availability> | null = null;
+  #serviceStates: readonly (readonly [string, Availability])[] | null = null;
   #scrapedMs = -Infinity;
   #publishedMs = -Infinity;
 
@@ -42,7 +42,7 @@ export class MetricsAgent implements MetricsService {
   }
 
   start(): void {
-    this.#stopListening = this.#context.member.node.onChange(() => (this.#states = null));
+    this.#stopListening = this.#context.member.node.onChange(() => (this.#serviceStates = null));
     this.#schedule();
   }
 
@@ -77,7 +77,7 @@ export class MetricsAgent implements MetricsService {
     this.#publish();
     // A daemon that has just started would report the other hosts as down.
     return this.#context.isSynced()
-      ? environmentMetrics(situationOf(member.node, clock.wallMs(), leases.link))
+      ? environmentMetrics(situationOf(member.node, clock.wallMs(), leases.link), clock.wallMs())
       : [];
   }
 
@@ -112,7 +112,7 @@ export class MetricsAgent implements MetricsService {
     const usage = new Map([...services].map(([name, values]) => [`service/${name}`, values]));
     usage.set(`host/${node.self.host}`, host);
     const isObserver = this.#context.isSynced() && this.#observers().includes(node.self.host);
-    const states = isObserver ? (this.#states ??= this.#observe()) : null;
+    const states = isObserver ? this.#observe() : null;
     for (const one of this.#recorders)
       one.add({ wallMs: Math.round(clock.wallMs()), ms, usage, states });
   }
@@ -120,14 +120,16 @@ export class MetricsAgent implements MetricsService {
   #observe(): ReadonlyMap<string, Availability> {
     const {
       member: { node },
+      clock,
       leases,
     } = this.#context;
-    const services = serviceStatuses(node, guardedServices(worldOf(node, leases.link)));
+    this.#serviceStates ??= serviceStatuses(node, guardedServices(worldOf(node, leases.link))).map(
+      (one) => [`service/${one.row.name}`, serviceAvailability(node, one)],
+    );
+    const nowMs = clock.wallMs();
     return new Map([
-      ...node.hosts().map((one) => [`host/${one.id}`, hostAvailability(one)] as const),
-      ...services.map(
-        (one) => [`service/${one.row.name}`, serviceAvailability(node, one)] as const,
-      ),
+      ...node.hosts().map((one) => [`host/${one.id}`, hostAvailability(node, one, nowMs)] as const),
+      ...this.#serviceStates,
     ]);
   }
 

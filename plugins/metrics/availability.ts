@@ -4,8 +4,21 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import type { Availability } from './records.ts';
 import type { ServiceStatus } from '../../daemon/operations/services/service-status.ts';
 
+const joiningMsMax = 60_000;
+
+/** Whether a new host has yet to connect. Its liveness is `dead` until then, which is not an outage. */
+export function isJoining(node: NodeApi, host: HostView, nowMs: number): boolean {
+  return (
+    host.liveness === 'dead' &&
+    Math.abs(nowMs - (host.joinedAtWallMs ?? -Infinity)) < joiningMsMax &&
+    node.members().some((one) => one.node === host.node && one.lastSeenMs === null)
+  );
+}
+
 /** A host is suspect only for a few seconds, after which it is known to be alive or dead. */
-export function hostAvailability({ liveness }: HostView): Availability {
+export function hostAvailability(node: NodeApi, host: HostView, nowMs: number): Availability {
+  if (isJoining(node, host, nowMs)) return 'unknown';
+  const { liveness } = host;
   return liveness === 'alive' ? 'up' : liveness === 'dead' ? 'down' : 'unknown';
 }
 

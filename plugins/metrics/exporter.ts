@@ -5,7 +5,7 @@ import { findingsIn } from '../../daemon/health/findings/findings.ts';
 import { isInformational } from '../../daemon/health/findings/kinds.ts';
 import type { Situation } from '../../daemon/health/situation.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
-import { serviceAvailability } from './availability.ts';
+import { isJoining, serviceAvailability } from './availability.ts';
 import type { UsageName } from '../../daemon/operations/hosts/load-answers.ts';
 
 export const usageTopic = 'usage';
@@ -59,18 +59,20 @@ function usage(prefix: string, what: string, rows: Rows): readonly Metric[] {
   );
 }
 
-export function environmentMetrics(seen: Situation): readonly Metric[] {
+export function environmentMetrics(seen: Situation, nowMs: number): readonly Metric[] {
   const { cluster, env } = seen;
   const labeled = ({ labels, value }: MetricSample): MetricSample => ({
     labels: { cluster, env, ...labels },
     value,
   });
-  return gaugesOf(seen).map((one) => ({ ...one, samples: one.samples.map(labeled) }));
+  return gaugesOf(seen, nowMs).map((one) => ({ ...one, samples: one.samples.map(labeled) }));
 }
 
-function gaugesOf(seen: Situation): readonly Metric[] {
+function gaugesOf(seen: Situation, nowMs: number): readonly Metric[] {
   const { node } = seen.world;
-  const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
+  const hosts = node
+    .hosts()
+    .filter((one) => one.liveness !== 'left' && !isJoining(node, one, nowMs));
   const names = new Map<string, string>(
     hosts.flatMap((one) => (one.liveness === 'dead' ? [] : [[one.node, one.name]])),
   );
