@@ -44,7 +44,9 @@ export class TaskProcess {
   static async create(dir: string, saved: SavedTask): Promise<TaskProcess> {
     await writeFileAtomic(join(dir, 'task.json'), JSON.stringify(saved));
     const [text, path] = [
-      saved.text?.replace(/^\uFEFF/, '').replaceAll('\r\n', '\n'),
+      saved.text
+        ?.replace(/^\uFEFF/, '')
+        .replaceAll(saved.text.includes('\n') ? '\r\n' : '\r', '\n'),
       join(dir, 'script'),
     ];
     if (text !== undefined) await writeFile(path, text);

@@ -66,6 +66,13 @@ test('a script saved on Windows runs with its interpreter, arguments and variabl
   expect(task).toMatchObject({ state: 'exited', exitCode: 124, lines: [`X h1 ${task.id}`, 'end'] });
 });
 
+test('a carriage return ends a line only in a script without line feeds', async () => {
+  expect(await run({ text: '#!/bin/sh\recho a\recho b\r', cmd: [] })).toMatchObject({
+    lines: ['a', 'b'],
+  });
+  expect(await run({ text: 'echo "a\rb"\n', cmd: [] })).toMatchObject({ lines: ['a\rb'] });
+});
+
 test('an ID runs once, also in concurrent calls and after a restart', async () => {
   const command = { text: 'echo ran >>"$1"', cmd: [join(dir, 'count')] };
   const first = makeRunner('once');
