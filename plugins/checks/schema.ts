@@ -4,6 +4,7 @@ import { pointerOf } from '../../crdt/document/pointer.ts';
 import type { FileErrors, FileNode } from '../../crdt/file/file-tree.ts';
 import { keysIn, reporterFor } from '../../crdt/file/locate.ts';
 import { defineSchema } from '../../crdt/plugin-schema.ts';
+import type { Quantity } from './schema/bounds.ts';
 import { checkKind, checksLevel, combinationError, type CheckSpec } from './schema/kind.ts';
 
 declare module '../../crdt/plugin-schema.ts' {
@@ -30,6 +31,12 @@ function checkFile(
     const { name, role, timeZone } = check;
     const reason = combinationError(check);
     if (reason !== null) report(['checks', name], `the check ${reason}`);
+    for (const [key, min] of Object.entries(check.min ?? {}))
+      if (min > (check.max?.[key as Quantity] ?? Infinity))
+        report(
+          ['checks', name, 'min', key],
+          `the check can never pass, because max.${key} is lower`,
+        );
     if (
       role !== undefined &&
       existing?.hasRole?.(role) === false &&

@@ -12,6 +12,8 @@ export async function listFiles(
   signal: AbortSignal,
 ): Promise<Outcome> {
   const missing = files.find((path) => !existsSync(path));
+  if (missing?.includes('*'))
+    return failed(`${missing} does not exist; only \`except\` supports wildcards`);
   if (missing !== undefined) return failed(`${missing} does not exist`);
   const skipped = ['/proc', '/sys', ...except].flatMap((path) => [
     '-path',

@@ -46,6 +46,7 @@ test.each([
   ['{ min: { memory: 16 } }', 'size with a unit'],
   ['{ max: { diskUsed: 0.9 } }', 'percentage'],
   ['{ command: [ls], role: wbe }', 'there is no role wbe'],
+  ['{ min: { cores: 4 }, max: { cores: 2 } }', 'max.cores is lower'],
   ['{ max: {} }', 'is empty'],
 ])('%s is refused with its line', async (check, words) => {
   await expect(define(`x: ${check}`)).rejects.toThrow(new RegExp(`c.yaml.* line 3: .*${words}`));

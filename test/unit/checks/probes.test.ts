@@ -81,6 +81,9 @@ test('files with unusual names are compared, and exceptions are not', async () =
   expect(changes.map(({ item }) => item)).toEqual(
     names.slice(0, 4).map((name) => `${root}/etc/${name}`),
   );
+  expect(await listFiles(checkOf({ files: [`${root}/etc/*`] }), signal)).toMatchObject({
+    reason: expect.stringContaining('wildcards'),
+  });
   expect(await listFiles(checkOf({ files: [`${root}/ect`] }), signal)).toMatchObject({
     state: 'failing',
   });
