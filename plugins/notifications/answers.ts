@@ -25,6 +25,8 @@ export interface ChannelTest {
 }
 
 export interface ChannelAdded extends EditAnswer {
+  /** The secret in which the URL was stored. Omitted if no URL was given. */
+  readonly storedIn?: string;
   /** Omitted if no test was sent. */
   readonly test?: ChannelTest;
 }

@@ -124,7 +124,10 @@ async function add(
     refuse(
       `the channel needs a URL such as ${urlExamples[type]}; enter it at the prompt or on standard input`,
     );
-  const answer = await editAndPlan(context, options, edit);
+  const answer = {
+    ...(await editAndPlan(context, options, edit)),
+    ...(secretValue !== '' && { storedIn: secretOf(spec) }),
+  };
   if (given.noTest) return answer;
   if (activeChannels(node).some((one) => one.name === name))
     return { ...answer, test: await test(context, tools, name) };

@@ -38,5 +38,8 @@ export function testText(
 
 export function addedText(data: ChannelAdded, context: ViewContext): string {
   const test = data.test === undefined ? [] : [testText(data.test, context)];
-  return [edited(data, context).trimEnd(), ...test].join('\n');
+  const stored =
+    data.storedIn === undefined ? [] : [`stored the URL in the secret ${data.storedIn}`];
+  const isOnlyUrl = stored.length > 0 && data.hash === null && !data.warnings?.length;
+  return [...stored, ...(isOnlyUrl ? [] : [edited(data, context).trimEnd()]), ...test].join('\n');
 }

@@ -1,6 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { heldKey } from '../../../crdt/held-hosts.ts';
-import type { ChannelRow } from '../../../plugins/notifications/answers.ts';
+import type { ViewContext } from '../../../daemon/cli/view.ts';
+import type { ChannelAdded, ChannelRow } from '../../../plugins/notifications/answers.ts';
+import { addedText } from '../../../plugins/notifications/cli/views.ts';
 import { secretsFor } from '../../../plugins/secrets/vault/needs.ts';
 import { PageWorld } from '../../page/world.ts';
 
@@ -34,6 +36,14 @@ test('adding a channel again replaces its options and keeps its URL', async () =
   await world.call('channel/add', phone);
   expect(await row()).toMatchObject({ severity: 'warn' });
   expect([...world.vault.values.values()].map(String)).toEqual(['https://ntfy.test/topic']);
+});
+
+test('changing only the URL of a channel is reported as a change', async () => {
+  const answer = await world.call<ChannelAdded>('channel/add', {
+    ...phone,
+    secretUrl: 'https://ntfy.test/other',
+  });
+  expect(addedText(answer, {} as ViewContext)).toBe('stored the URL in the secret channel-phone');
 });
 
 test('the secret of a channel cannot be removed or set to something that is not a URL', async () => {
