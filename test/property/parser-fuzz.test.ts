@@ -33,6 +33,7 @@ import { parseChangeFile } from '../../plugins/promotion/model/change-file.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { openRequest, requestCharsMax } from '../../plugins/links/request.ts';
 import { parseAddress } from '../../plugins/links/operations.ts';
+import { channelTypes, urlError } from '../../plugins/notifications/schema/channel-types.ts';
 
 const frameBytesMax = 4 << 20;
 const leaseFrameBytesMax = 512 << 10;
@@ -101,6 +102,27 @@ const cborPieces = [
   '\x9a\0\x3f\xff\xfb',
 ];
 const longList = '\x9a\0\x3f\xff\xfb';
+
+/** Parses a file with one object for each template, in which the quoted input replaces `$`. */
+function sectionErrors(section: string, templates: readonly string[], input: string): string[] {
+  const objects = templates.map(
+    (one, at) => `  a${at}: { ${one.split('$').join(`"${input}"`)} }\n`,
+  );
+  const found = parseDesiredFile(
+    `apiVersion: trellis/v1\n${section}:\n${objects.join('')}`,
+    'site.yaml',
+  );
+  return 'errors' in found ? found.errors.map(({ message }) => message) : [];
+}
+
+const checkTemplates = [
+  'command: $, run: $',
+  'files: [$], except: [$]',
+  'log: $, source: $, within: $',
+  'url: $',
+  'min: { memory: $ }, max: { diskUsed: $ }',
+];
+const channelTemplates = ['type: $, secret: $', 'type: mail, to: [$], from: $, after: $'];
 
 const parsers: Readonly<Record<string, Parser>> = {
   '.env': {
@@ -260,6 +282,21 @@ const parsers: Readonly<Record<string, Parser>> = {
       const found = parseDesiredFile(text, 'site.yaml');
       return 'errors' in found ? found.errors.map(({ message }) => message) : [];
     },
+  },
+  'checks in a Trellis file': {
+    pieces: ['/', 'a', '*', ' ', "'", '|', 'http://', '@', '1', '.', '%', 'Gi', 'm'],
+    charsMax: 32 << 10,
+    parse: (input) => sectionErrors('checks', checkTemplates, input),
+  },
+  'channels in a Trellis file': {
+    pieces: ['ntfy', 'a', '@', '.', '-', '<', ',', ' ', '1', 'm'],
+    charsMax: 32 << 10,
+    parse: (input) => sectionErrors('channels', channelTemplates, input),
+  },
+  'URLs of channels': {
+    pieces: ['https://', 'smtp://', 'a', ':', '@', '/', '%', '?', '[', ' '],
+    charsMax: 2_000,
+    parse: (input) => channelTypes.flatMap((type) => urlError(type, input) ?? []),
   },
   templates: {
     pieces: [
