@@ -153,6 +153,15 @@ test('an IPv6 address grows from one host to two, moves, and is removed', async 
   expect(await holdersOf(cluster, address)).toEqual([holder]);
 });
 
+test("a host does not take its network's broadcast address, and says why", async () => {
+  const broadcast = '10.44.0.255';
+  await cluster.json(0, ['role', 'add', 'wrong', '--host', 'h1']);
+  await cluster.json(0, ['address', 'set', 'wrong', broadcast]);
+  await reports(0, `${broadcast} is a broadcast address`);
+  expect(await holdersOf(cluster, broadcast)).toEqual([]);
+  await cluster.json(0, ['address', 'rm', 'wrong', '--yes']);
+});
+
 test('if VRRP is blocked, one host yields and says why; removing the address leaves nothing', async () => {
   await onBoth('iptables -I INPUT -p 112 -j DROP');
   await eventually(async () => (await holdersOf(cluster, address)).length === 2, soon);

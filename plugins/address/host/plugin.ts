@@ -234,6 +234,9 @@ async function assertUnused(address: string, own: readonly InterfaceAddress[]): 
   const family = address.includes(':') ? '-6' : '-4';
   if ((await mustRunTool('ip', [family, 'route', 'show', 'via', address])) !== '')
     throw hostError(`${address} is a gateway of this host`, 'give the role an unused address');
+  const broadcast = [family, 'route', 'show', 'table', 'local', 'type', 'broadcast', address];
+  if ((await mustRunTool('ip', broadcast)) !== '')
+    throw hostError(`${address} is a broadcast address`, 'give the role an unused address');
 }
 
 function instanceOf(desired: DesiredAddress, own: readonly InterfaceAddress[]): Instance {
