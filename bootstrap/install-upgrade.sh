@@ -38,7 +38,7 @@ runs_from() { [ "$(readlink "/proc/$(main_pid "$1")/exe" 2>/dev/null)" = "$2/lib
 own_units() {
   for path in "$units"/trellis*.service "$units"/trellis*.slice; do
     case ${path##*/} in
-      trellis-lb.service | trellis-address.service | trellis-dns.service | trellis-time.service | trellis-mail.service) ;;
+      trellis-lb.service | trellis-network.service | trellis-address.service | trellis-dns.service | trellis-time.service | trellis-mail.service) ;;
       "$rollback_unit" | *'*'*) ;;
       *) echo "${path##*/}" ;;
     esac

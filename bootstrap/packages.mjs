@@ -18,6 +18,7 @@ export const enginePackages = [
   { name: 'rsync', has: () => onPath('rsync') },
   { name: 'btrfs-progs', has: () => onPath('btrfs') },
   { name: 'nftables', has: () => onPath('nft') },
+  { name: 'wireguard-tools', has: () => onPath('wg') },
 ];
 
 /** Debian packages that `npm test` needs, each with a check for whether it or an equivalent is installed. */
@@ -34,6 +35,7 @@ export const testPackages = [
   { name: 'haproxy', has: () => onPath('haproxy') },
   // Pebble is an ACME certificate authority for tests, and includes a DNS server.
   { name: 'pebble', has: () => onPath('pebble') },
+  { name: 'wireguard-go', has: () => onPath('wireguard-go') },
   { name: 'ebtables', has: () => onPath('ebtables') },
   { name: 'procps', has: () => onPath('ps') },
   { name: 'util-linux', has: () => onPath('nsenter') && onPath('unshare') },
@@ -56,6 +58,8 @@ export const fullPackages = [
   { name: 'openssh-client', has: () => onPath('ssh') },
   // aiosmtpd receives the mail of the notification tests.
   { name: 'python3-aiosmtpd', has: () => existsSync('/usr/lib/python3/dist-packages/aiosmtpd') },
+  // A packet capture shows that traffic between hosts is encrypted.
+  { name: 'tcpdump', has: () => onPath('tcpdump') },
   // Lintian checks the Debian package.
   { name: 'lintian', has: () => onPath('lintian') },
 ];

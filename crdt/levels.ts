@@ -60,6 +60,9 @@ export const earlierPortsMax = 64;
  */
 export const soleVoterLevel = 7;
 
+/** The first feature level with the private network, and with names for hosts and roles. */
+export const networkLevel = 7;
+
 interface FieldLevel {
   /** The kind of object that has the field, such as 'service', or 'settings' for an environment setting. */
   readonly of: string;
@@ -141,6 +144,12 @@ export const levelPointer = '/needs';
 /** Returns the write that raises an environment's feature level. */
 export function levelPut(level: number): LeafPut {
   return { object: 'settings', pointer: levelPointer, value: level };
+}
+
+/** Returns the first writes of a new environment, which encrypts its traffic if all releases can. */
+export function newEnvironmentPuts(level: number): readonly LeafPut[] {
+  const encrypt = { object: 'settings', pointer: '/network/encrypt', value: 'on' } as const;
+  return [levelPut(level), ...(level < networkLevel ? [] : [encrypt])];
 }
 
 /** Parses a feature level. Returns `firstLevel` for invalid values. */

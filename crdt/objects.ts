@@ -260,6 +260,8 @@ export interface Role {
   readonly isStrict?: true;
   /** Set if nothing is deployed to the role while the hardware of its hosts differs. */
   readonly isIdentical?: true;
+  /** The service that the role's name resolves to. Defaults to its only service. */
+  readonly service?: string;
   /** The floating IP address that one of the role's hosts holds. */
   readonly address?: string;
   /** The program that a host runs when it takes over the address. */

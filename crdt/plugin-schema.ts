@@ -45,3 +45,21 @@ export function defineSchema<Kinds = object, View = unknown, File = unknown, Exi
 export type KindsOf<Schemas> = Schemas extends readonly [{ kinds?: infer Kinds }, ...infer Others]
   ? Kinds & KindsOf<Others>
   : unknown;
+
+/** Returns the path at which a key of `env set`, such as 'logs.keep', is stored. */
+export function settingPointer(key: string): string {
+  return `/${key.replace('.', '/')}`;
+}
+
+/** Reads settings that are stored as text. Each parser returns null for an invalid value. */
+export function parseSettings(
+  leaves: ReadonlyMap<string, LeafValue>,
+  parsers: Readonly<Record<string, (text: string) => PluginSettings | null>>,
+): PluginSettings {
+  const settings: PluginSettings = {};
+  for (const [key, parse] of Object.entries(parsers)) {
+    const value = leaves.get(settingPointer(key));
+    if (typeof value === 'string') Object.assign(settings, parse(value));
+  }
+  return settings;
+}

@@ -43,7 +43,7 @@ import type { Login } from './trust/login-files.ts';
 import { recoveryFileText } from './trust/recovery.ts';
 import { writeSecretFile } from './trust/secret-file.ts';
 import { pinnedScript } from '../bootstrap/join-script.ts';
-import { firstLevel, knownLevel, levelPut } from '../crdt/levels.ts';
+import { firstLevel, knownLevel, newEnvironmentPuts } from '../crdt/levels.ts';
 import type { EditSession, NodeApi } from './node-api.ts';
 import type { MachineControl } from './member/machine-control.ts';
 import { discardRuntime, silenceGuard } from './member/discard-runtime.ts';
@@ -57,6 +57,7 @@ import {
 } from './store/machine-file.ts';
 import { stopContainers } from './exclusive/stop-containers.ts';
 import { daemonPlugins } from '../plugins/generated/daemon.ts';
+import { hintsOf } from './member/peer-addresses.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may
@@ -221,7 +222,7 @@ export class Daemon implements Lifecycle, MachineControl {
     const life = await this.#undoOnFailure(async () => {
       writeIssuingKey(stateDir, joined.issuingKeyPem);
       await this.#state.keepRecords(joined.records);
-      return await this.#becomeMember({ v: 1, clusterId, hints: joined.peers }, null);
+      return await this.#becomeMember({ v: 1, clusterId, hints: await hintsOf(joined) }, null);
     });
     return {
       ...(await endFormerLife(life)),
@@ -510,7 +511,7 @@ async function initEnvironment(node: NodeApi, session: EditSession): Promise<voi
   const { env } = node;
   const edit = {
     message: `environment ${env}: level ${knownLevel}`,
-    puts: [levelPut(knownLevel)],
+    puts: newEnvironmentPuts(knownLevel),
   };
   const edited = Promise.withResolvers<void>();
   node.edit(session, `env/${env}`, edit, (result) => {

@@ -21,6 +21,7 @@ import type { Slot } from '../crdt/plan.ts';
 import type { InstanceFiles, ViewFiles } from './files-api.ts';
 import type { SecretRef } from '../crdt/files/secrets.ts';
 import type { SecretSource } from './secrets-api.ts';
+import type { EncryptionStage } from '../crdt/facts/tunnel-fact.ts';
 
 export interface Plugin<Running extends RunningPlugin = RunningPlugin> {
   /** The plugin's name in kebab-case, unique on a host. Used as the prefix of logs, metrics and state keys. */
@@ -213,6 +214,17 @@ export interface DesiredView extends ViewFiles {
   readonly balanced?: readonly string[];
   /** Site domains and the load balancer addresses they resolve to. Omitted if there are none. */
   readonly siteNames?: readonly SiteName[];
+  /** The names of hosts and roles. */
+  readonly names?: readonly NamedAddress[];
+  /** Set while this host has an address in the private network. */
+  readonly tunnel?: DesiredTunnel;
+}
+
+export interface DesiredTunnel {
+  readonly stage: EncryptionStage;
+  readonly address: string;
+  /** The advertised address of each member, by its address in the private network. */
+  readonly advertised: Readonly<Record<string, string | null>>;
 }
 
 export interface DesiredInstance extends InstanceFiles {
@@ -473,6 +485,11 @@ export interface ServiceRoute {
    */
   readonly address?: string;
   readonly ports: readonly RoutePort[];
+  /**
+   * The targets for all undeclared ports, as in `RoutePort`, except that `remote` has addresses from `aliasOf`. Omitted
+   * if connections to such ports are refused.
+   */
+  readonly otherPorts?: Required<Pick<RoutePort, 'local' | 'remote' | 'inbound' | 'isExclusive'>>;
 }
 
 export interface RoutePort {
@@ -486,7 +503,7 @@ export interface RoutePort {
   /** The sorted container addresses of local instances that may currently receive traffic. */
   readonly local: readonly string[];
   /**
-   * The sorted advertised addresses of other hosts with a live instance. Each of them forwards `number` to its own
+   * The sorted addresses of other hosts with a live instance. Each of them forwards `number` to its own
    * instances.
    */
   readonly remote: readonly string[];
@@ -541,10 +558,13 @@ export interface SiteRequest {
   readonly protocol: 'http' | 'https' | 'h2c';
 }
 
-/** A site's domain and the load balancer address that it resolves to on this host and in its containers. */
-export interface SiteName {
+export interface NamedAddress {
   readonly name: string;
   readonly address: string;
+}
+
+/** A site's domain and the load balancer address that it resolves to on this host and in its containers. */
+export interface SiteName extends NamedAddress {
   /** The floating address of the site's load balancers, if they have one. */
   readonly floating?: string;
 }

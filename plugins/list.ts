@@ -5,6 +5,7 @@ export const plugins: readonly string[] = [
   'storage', // Storage replication and snapshots
   'files', // Configuration values and files
   'firewall', // Port filtering
+  'network', // The private network between hosts
   'address', // Floating addresses of roles
   'servers', // DNS, time and mail servers
   'clones', // Quarantine of copied hosts, and preparing disk images

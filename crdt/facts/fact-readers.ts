@@ -5,10 +5,12 @@
 import { readHostFact } from './host-fact.ts';
 import { readInstancesFact } from './instances-fact.ts';
 import { readTurnsFact } from './rollout-steps-fact.ts';
+import { readTunnelFact, tunnelTopic } from './tunnel-fact.ts';
 
 const readers: Readonly<Record<string, (value: unknown) => unknown>> = {
   host: readHostFact,
   docker: readInstancesFact,
+  [tunnelTopic]: readTunnelFact,
   turns: readTurnsFact,
 };
 

@@ -33,6 +33,17 @@ const portNumber = oneLeaf<number>({
   isGood: isWhole,
 });
 
+/** Stands for `host: auto` until `apply` allocates a port. */
+export const autoPort = 0;
+
+const hostPort: Form<number> = {
+  ...portNumber,
+  type: `${portNumber.type}, or auto`,
+  schema: { anyOf: [portNumber.schema, { const: 'auto' }] },
+  read: (node, ...rest) =>
+    node.kind === 'scalar' && node.text === 'auto' ? autoPort : portNumber.read(node, ...rest),
+};
+
 const reachForm: Form<PortReach | 'host'> = oneLeaf({
   type: `host, cluster, loopback or ${hostAddressHint}`,
   schema: { anyOf: [{ enum: ['host', ...reaches] }, { type: 'string', pattern: '[.:]' }] },
@@ -63,9 +74,9 @@ const parts: PartsOf<WrittenPort> = {
   },
   host: {
     about:
-      "The port number to publish on the host. If omitted, the port is only reachable through the service's name.",
+      "The port number to publish on the host. `auto` takes a free one from the environment's `ports.range`, and defaults to `expose: public` and `reach: cluster`. If omitted, the port is only reachable through the service's name.",
     example: '8080',
-    form: portNumber,
+    form: hostPort,
     privilege: 'none',
   },
   protocol: {
@@ -141,6 +152,10 @@ function readPorts(node: FileNode, path: string, errors: FileErrors): ReadPorts 
     if (seen.has(key)) errors.add(item, where, `${where}: ${key} is used twice in this service`);
     seen.add(key);
     if (host === undefined) return [one];
+    if (host === autoPort) {
+      const isOnOneAddress = reach === 'loopback' || isHostAddress(reach);
+      return [isOnOneAddress ? one : ({ expose: 'public', reach: 'cluster', ...one } as const)];
+    }
     const fixed = { number: `${host}/${protocol}`, place: bindAddressOf(reach) };
     if (
       open.some(

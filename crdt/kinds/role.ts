@@ -1,12 +1,13 @@
 /** Declares roles, which group hosts by purpose. Every service and storage belongs to one role. */
 import type { Role } from '../objects.ts';
 import type { Kind, ObjectSpec } from './field.ts';
-import { checkedText, flag, mark, whole } from './forms.ts';
+import { checkedText, flag, mark, nameOf, whole } from './forms.ts';
 import { readHostAddress } from '../addresses/host-address.ts';
 
 export interface RoleSpec extends ObjectSpec, Partial<Pick<Role, 'minHosts' | 'isDedicated'>> {
   readonly isStrict?: boolean;
   readonly isIdentical?: boolean;
+  readonly service?: string;
   readonly address?: string;
   readonly addressHook?: string;
 }
@@ -70,6 +71,17 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
         "Refuses to deploy the role's services while its hosts differ in architecture, number of CPUs, or memory (by over 5%).",
       example: 'true',
       form: mark,
+      level: 7,
+      change: 'nothing',
+      privilege: 'none',
+    },
+    service: {
+      title: 'main service',
+      promotion: 'travels',
+      about:
+        "The service that `ROLE.role.ENV.internal` resolves to. Defaults to the role's only service.",
+      example: 'site',
+      form: nameOf('service'),
       level: 7,
       change: 'nothing',
       privilege: 'none',

@@ -19,6 +19,8 @@ import { reportedInstances } from '../plan/reported.ts';
 import { envMembers } from './members.ts';
 import { leaseFactsOf } from './reported-leases.ts';
 import { withheldOn } from '../plan/withheld.ts';
+import { dialAddresses, natAddresses } from '../member/peer-addresses.ts';
+import type { HostView } from '../../crdt/model.ts';
 
 type PassedThrough =
   | 'votersWanted'
@@ -41,19 +43,20 @@ export interface LocalLeases extends Pick<LeaseDesiredInput, PassedThrough> {
   isNearlyReady(lease: LeaseName, isSharedFault: boolean): boolean;
 }
 
-const addressesMax = 8;
-
 export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDesiredInput {
   const { status, isFounded, ...passed } = local;
   const { env, self } = node;
   const view = node.envView();
   const hosts = envMembers(node);
-  const byHost = <T>(topic: string, read: (value: unknown) => T | null): Map<HostId, T> =>
+  const byHost = <T>(
+    topic: string,
+    read: (value: unknown, host: HostView) => T | null,
+  ): Map<HostId, T> =>
     new Map(
-      hosts.flatMap(({ id, node: owner }) => {
-        const entry = node.fact(topic, owner);
-        const value = entry === null ? null : read(entry.value);
-        return value === null ? [] : [[id, value] as const];
+      hosts.flatMap((host) => {
+        const entry = node.fact(topic, host.node);
+        const value = entry === null ? null : read(entry.value, host);
+        return value === null ? [] : [[host.id, value] as const];
       }),
     );
   const leaseFacts = leaseFactsOf(node);
@@ -70,7 +73,9 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
       node,
       hosts.find(({ id }) => id === self.host),
     ),
-    addresses: byHost('host', addressesOf),
+    addresses: byHost('host', (fact, host) =>
+      dialAddresses(fact as HostFact, natAddresses(node, host)),
+    ),
     leaseFacts,
     storageFacts: storageFactsOf(node),
     kept: node.kept,
@@ -141,12 +146,6 @@ function isFounder(node: TrellisNode, facts: readonly HostLeaseFact[]): boolean 
   if (first?.host !== node.self.host) return false;
   const reporters = new Set(facts.map(({ host }) => host));
   return first.record.invite === undefined || others.every(({ host }) => reporters.has(host));
-}
-
-function addressesOf(value: unknown): readonly string[] | null {
-  const { advertise, addresses } = value as HostFact;
-  const all = [advertise, ...addresses].filter((address) => address !== '');
-  return all.length === 0 ? null : [...new Set(all)].slice(0, addressesMax);
 }
 
 /** Returns the host's load from 0 to 1, as the higher of its CPU and memory utilization. */

@@ -14,6 +14,8 @@ import { handle } from '../operations/handle.ts';
 import { keyOf, type Problem } from './problem.ts';
 import { isAdvisory } from './checks.ts';
 import { awaitsApproval } from '../operations/planning/planning.ts';
+import { firstLevel, networkLevel } from '../../crdt/levels.ts';
+import { sendsThroughTunnel } from '../../crdt/facts/tunnel-fact.ts';
 
 export const statusOperations: readonly Operation[] = [
   // `all` and `redundancy` affect only the CLI's text output. The response is always complete.
@@ -27,7 +29,11 @@ export function statusOf(
   nowWallMs: number,
   leases: LeaseApi | null = null,
 ): StatusAnswer {
-  return statusIn(situationOf(node, nowWallMs, leases));
+  const status = statusIn(situationOf(node, nowWallMs, leases));
+  const { needs = firstLevel, encryption } = node.envView();
+  const isPlain =
+    needs >= networkLevel && status.hosts.length > 1 && !sendsThroughTunnel(encryption);
+  return { ...status, ...(isPlain && { encryption: 'off' }) };
 }
 
 export function statusIn(seen: Situation): StatusAnswer {

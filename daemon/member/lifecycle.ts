@@ -31,6 +31,7 @@ import { exitGuard } from '../exclusive/leave.ts';
 import { blobAccess } from './blob-access.ts';
 import { originCheck } from '../trust/call-origin.ts';
 import type { DoctorAnswer } from '../health/doctor/doctor-answers.ts';
+import { publicAddressesOf } from '../../crdt/addresses/public-address.ts';
 
 /** The settings with which the daemon was started. */
 export interface DaemonSettings extends MemberSettings {
@@ -287,8 +288,11 @@ function clusterAccess(
     apiPeers: () => {
       const isLive = (liveness: string): boolean => liveness === 'alive' || liveness === 'suspect';
       const others = node.members().filter(({ isSelf, liveness }) => !isSelf && isLive(liveness));
-      const own = addressPort(ownFact.advertise(), api.port());
-      return [own, ...others.flatMap((other) => addresses.apiOf(other.node) ?? [])];
+      const declared = node
+        .hosts()
+        .flatMap((host) => (host.id === node.self.host ? publicAddressesOf(host) : []));
+      const own = [ownFact.advertise(), ...declared].map((one) => addressPort(one, api.port()));
+      return [...own, ...others.flatMap((other) => addresses.apiOf(other.node) ?? [])];
     },
     dialAt: (peer, address) => {
       addresses.give(peer, address);

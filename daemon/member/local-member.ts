@@ -35,7 +35,7 @@ import { rosterView, type RosterAccess } from '../trust/roster-access.ts';
 import { AuditHeads } from './audit-heads.ts';
 import { Introductions } from './introductions.ts';
 import { LocalHostFact, lastAddressOf, type HostSettings } from './local-host-fact.ts';
-import { PeerAddresses } from './peer-addresses.ts';
+import { PeerAddresses, natAddresses } from './peer-addresses.ts';
 import { SessionWatch } from './session-watch.ts';
 import { TrellisNode } from '../node.ts';
 import { systemCrypto } from '../crypto.ts';
@@ -105,7 +105,11 @@ export class LocalMember {
     const { store, membership, paths, log, clock } = options;
     this.#options = options;
     this.#gateway = new Gateway(log);
-    this.addresses = new PeerAddresses(membership.hints, (node) => this.#hostFactOf(node));
+    this.addresses = new PeerAddresses(
+      membership.hints,
+      (node) => this.#hostFactOf(node),
+      (node) => this.#natAddressesOf(node),
+    );
     [this.node, this.network] = this.#createNode();
     this.roster = rosterView(this.node.replica.roster, {
       add: (signed) => this.node.addRecord(signed),
@@ -437,6 +441,11 @@ export class LocalMember {
 
   #others(): readonly MemberInfo[] {
     return this.node.allMembers().filter((member) => !member.isSelf);
+  }
+
+  #natAddressesOf(node: NodeId): readonly string[] {
+    const id = this.node.replica.roster.members().get(node)?.host;
+    return id === undefined ? [] : natAddresses(this.node, { id, node });
   }
 
   #hostFactOf(node: NodeId): HostFact | undefined {

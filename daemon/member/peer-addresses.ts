@@ -2,12 +2,22 @@
  * Looks up the addresses of other members in the status that they publish, falling back to the addresses that this host
  * received when it joined.
  */
+import { lookup } from 'node:dns/promises';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import { addressPort, tcpMultiaddr } from '../net/format-address.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
+import {
+  endpointAddress,
+  noTunnel,
+  tunnelTopic,
+  type TunnelFact,
+} from '../../crdt/facts/tunnel-fact.ts';
+import type { HostView } from '../../crdt/model.ts';
+import type { NodeApi } from '../node-api.ts';
 
 const peerPortDefault = 7440;
+const addressesMax = 8;
 
 export class PeerAddresses {
   readonly #hints: ReadonlyMap<NodeId, readonly string[]>;
@@ -17,8 +27,15 @@ export class PeerAddresses {
    */
   readonly #given = new Map<NodeId, string>();
   readonly #hostFactOf: (node: NodeId) => HostFact | undefined;
+  readonly #lastOf: (node: NodeId) => readonly string[];
 
-  constructor(hints: readonly PeerHint[], hostFactOf: (node: NodeId) => HostFact | undefined) {
+  /** `lastOf` returns addresses to try after those that a member has published. */
+  constructor(
+    hints: readonly PeerHint[],
+    hostFactOf: (node: NodeId) => HostFact | undefined,
+    lastOf: (node: NodeId) => readonly string[] = () => [],
+  ) {
+    this.#lastOf = lastOf;
     this.#hints = new Map(hints.map(({ node, addresses }) => [node as NodeId, addresses]));
     this.#hostFactOf = hostFactOf;
   }
@@ -29,9 +46,9 @@ export class PeerAddresses {
     const known =
       fact === undefined || fact.peerPort === 0
         ? []
-        : [fact.advertise, ...fact.addresses]
-            .filter((address) => address !== '')
-            .map((address) => tcpMultiaddr(address, fact.peerPort));
+        : dialAddresses(fact, this.#lastOf(node)).map((address) =>
+            tcpMultiaddr(address, fact.peerPort),
+          );
     const given = this.#given.get(node);
     const first =
       given === undefined ? [] : [tcpMultiaddr(given, fact?.peerPort || peerPortDefault)];
@@ -50,4 +67,43 @@ export class PeerAddresses {
     if (fact === undefined || fact.apiPort === 0 || fact.advertise === '') return null;
     return addressPort(fact.advertise, fact.apiPort);
   }
+}
+
+/**
+ * Returns the addresses of a member that does not respond at its advertised one: where its tunnel responds, and last its
+ * address inside the tunnel. Other members are dialed directly, so that a broken tunnel costs no quorum.
+ */
+export function natAddresses(
+  node: Pick<NodeApi, 'self' | 'fact'>,
+  peer: Pick<HostView, 'id' | 'node'>,
+): readonly string[] {
+  const tunnelOf = (owner: NodeId) =>
+    (node.fact(tunnelTopic, owner)?.value ?? noTunnel) as TunnelFact;
+  const { seen, relays } = tunnelOf(node.self.node);
+  if (!(peer.id in seen || peer.id in relays)) return [];
+  return [endpointAddress(seen[peer.id] ?? '') ?? [], tunnelOf(peer.node).address ?? []].flat();
+}
+
+/** Returns the IP addresses at which daemons and guards dial a member, best first. */
+export function dialAddresses(fact: HostFact, last: readonly string[]): readonly string[] {
+  const own = [...new Set([fact.advertise, ...fact.addresses])].filter((one) => one !== '');
+  return [...new Set([...own.slice(0, last.length === 0 ? addressesMax : 2), ...last])];
+}
+
+/** Adds the address through which this host joined, because the admitting member may not know its own public address. */
+export async function hintsOf({
+  peer,
+  peers,
+}: {
+  readonly peer: string;
+  readonly peers: readonly PeerHint[];
+}): Promise<readonly PeerHint[]> {
+  const [first, ...others] = peers;
+  const found = await lookup(peer.replaceAll(/^\[|\]?:\d+$/g, '')).catch(() => null);
+  if (first === undefined || found === null) return peers;
+  const used = tcpMultiaddr(
+    found.address,
+    Number(first.addresses[0]?.split('/').at(-1) ?? peerPortDefault),
+  );
+  return [{ ...first, addresses: [...new Set([used, ...first.addresses])] }, ...others];
 }

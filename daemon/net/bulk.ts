@@ -4,6 +4,7 @@
  * transfer took 48 ms. If the member cannot be dialed, for example because it is behind NAT, the main connection is
  * used instead.
  */
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Connection, Stream } from '@libp2p/interface';
 import type { NodeId } from '../../crdt/ids.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
@@ -12,6 +13,8 @@ import { abortConnection } from './abort-connection.ts';
 import { timeoutOr } from './timeout-signal.ts';
 
 const openTimeoutMs = 10_000;
+const natWaitMs = 1_000;
+const redialMs = 30_000;
 
 export interface BulkOptions {
   readonly dialer: Dialer;
@@ -30,6 +33,8 @@ export interface BulkOptions {
 export class Bulk {
   readonly #options: BulkOptions;
   readonly #connections = new Map<NodeId, Connection>();
+  /** Dials that are in progress or have recently failed, by the member's main connection. */
+  readonly #dials = new WeakMap<Connection, Promise<void>>();
 
   constructor(options: BulkOptions) {
     this.#options = options;
@@ -78,17 +83,21 @@ export class Bulk {
     if (isSmall) return control;
     const open = this.#usable(node);
     if (open !== null) return open;
-    try {
-      return await this.#options.dialer.dial(node, (connection) => {
-        const other = this.#usable(node);
-        if (other === null) this.#connections.set(node, connection);
-        return Promise.resolve(other ?? connection);
-      });
-    } catch {
-      // This host cannot open a second connection to the peer, for example because of NAT, so share the main
-      // connection.
-      return control;
-    }
+    if (!this.#dials.has(control)) this.#dials.set(control, this.#dial(node, control));
+    await this.#dials.get(control);
+    return this.#usable(node) ?? control;
+  }
+
+  /** Never rejects. A member that dialed this host may be behind NAT, so streams do not wait for long. */
+  async #dial(node: NodeId, control: Connection): Promise<void> {
+    const forget = (): void => void this.#dials.delete(control);
+    const dial = this.#options.dialer
+      .dial(node, (connection) => Promise.resolve(this.#connections.set(node, connection)))
+      .then(forget, () => setTimeout(forget, redialMs).unref());
+    await Promise.race([
+      dial,
+      delay(control.direction === 'inbound' ? natWaitMs : openTimeoutMs / 2, null, { ref: false }),
+    ]);
   }
 
   #usable(node: NodeId): Connection | null {

@@ -52,7 +52,7 @@ export interface OperationHooks {
   /** Lists the storage that the cluster map shows. */
   storageOnMap?(world: LeaseWorld): readonly Omit<KnownStorage, 'lease'>[];
   /** Changes a parsed file before `apply` compares it with the cluster. `inputs` are those of the committed plan. */
-  adjustFile?(file: DesiredFile, inputs: PlanInputs | undefined): DesiredFile;
+  adjustFile?(file: DesiredFile, inputs: PlanInputs | undefined, node: NodeApi): DesiredFile;
   /**
    * Returns more fields for `apply` to write with the file, or null. `write` stores the data that they refer to, and is
    * called after all validation, except in a dry run.

@@ -16,6 +16,7 @@ import { hasContainer } from './rollout/slot-states.ts';
 import { containerSettings } from '../../crdt/containers/container-settings.ts';
 import { keyOf } from './placement/order.ts';
 import { withheldReason } from './withheld.ts';
+import { hostPaths } from './host-paths.ts';
 
 export interface ReportedInstance {
   readonly host: HostView;
@@ -156,13 +157,15 @@ export class HostReports {
   /** Returns the instances that may receive traffic. `places` contains the planned placements. */
   live(places: readonly Placement[]): readonly LiveInstance[] {
     const planned = new Map(places.map((one) => [keyOf(one), one.host]));
+    const pathTo = hostPaths(this.#options);
     return this.instances().flatMap(({ host, instance, isDead }) => {
       // Containers survive a restart of the container engine, so instances in an unknown state are usable as a last
       // resort.
       const isRunning = instance.state === 'running' || instance.state === 'unknown';
       // Local instances have an address before they start, so their routes can be set up in advance.
       const isComing = host.id === this.#options.self && !goneStates.has(instance.state);
-      if (host.address === null || !(isRunning || isComing)) return [];
+      const path = pathTo(host);
+      if (path === null || !(isRunning || isComing)) return [];
       const isPlanned = planned.get(slotKey(instance.serviceId, instance.slot)) === host.id;
       const { service, slot, address } = instance;
       const isSuspect = host.liveness === 'suspect';
@@ -171,7 +174,7 @@ export class HostReports {
           service,
           slot,
           host: host.id,
-          hostAddress: host.address,
+          ...path,
           address,
           isRunning,
           isHealthy: isHealthyInstance(instance),

@@ -3,7 +3,7 @@ import type { HostId } from '../../crdt/ids.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { DesiredView } from '../../plugins/api.ts';
 import type { CommittedPlan, FactEntry } from '../node-api.ts';
-import type { LiveInstance } from './render/render-input.ts';
+import type { LiveInstance, HostPath } from './render/render-input.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { PlannedService } from './explain/planned-services.ts';
 import type { PluginSettings } from '../../crdt/plugin-schema.ts';
@@ -55,5 +55,6 @@ export interface RenderContext {
   readonly live: readonly LiveInstance[];
   /** The ports that all plugins have declared. */
   readonly listeners: readonly Listener[];
+  readonly pathTo: (host: HostView) => HostPath | null;
   facts(topic: string): readonly FactEntry[];
 }

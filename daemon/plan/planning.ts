@@ -35,6 +35,7 @@ import { isHostLocal } from './data/storage-files.ts';
 import { soleVoterOf } from './leases/sole-voter.ts';
 import { planHooks } from '../../plugins/generated/plan.ts';
 import { declaredListeners } from './listeners.ts';
+import { desiredTunnel, hostPaths } from './host-paths.ts';
 
 export class Planning {
   readonly #options: PlanningOptions;
@@ -338,6 +339,7 @@ export class Planning {
       envLevel: this.#options.envView().needs,
       inputs: committed.inputs,
       addresses: this.#options.envView().addresses,
+      hasOtherPorts: (this.#options.envView().encryption ?? 'off') !== 'off',
       live,
       held: this.#options.leases.held(),
       holders: this.#options.leases.holders(),
@@ -349,7 +351,8 @@ export class Planning {
       reach: (other) => this.#options.reach(other),
       sha256: (bytes) => crypto.sha256(bytes),
     });
-    return this.#withPlugins({ self, view: this.leases.withReadyLeases(view), committed, live });
+    const own = { ...this.leases.withReadyLeases(view), ...desiredTunnel(this.#options, host) };
+    return this.#withPlugins({ self, view: own, committed, live });
   }
 
   #withPlugins(own: Pick<RenderContext, 'self' | 'view' | 'committed' | 'live'>): DesiredView {
@@ -357,6 +360,7 @@ export class Planning {
       ...own,
       document: this.#options.envView(),
       hosts: this.#options.hosts(),
+      pathTo: hostPaths(this.#options),
       listeners: declaredListeners(own.committed.inputs, this.#options.envView()),
       facts: (topic) => this.#options.factsOf?.(topic) ?? [],
     };

@@ -12,6 +12,7 @@ import type { FirewallPorts } from './host/ports.ts';
 import { leaseTopic } from '../../daemon/exclusive/facts.ts';
 import type { LocalMember } from '../../daemon/member/local-member.ts';
 import { FirewallFirst } from './firewall-first.ts';
+import { natAddresses } from '../../daemon/member/peer-addresses.ts';
 
 export default definePlugin({
   operations: firewallOperations,
@@ -65,7 +66,11 @@ function firewallPorts(
       const owner = others().find(({ id }) => id === host)?.node;
       const fact = owner === undefined ? undefined : factOf(owner);
       const isKnown = fact !== undefined && fact.advertise !== '' && fact.peerPort !== 0;
-      return isKnown ? knock(fact.advertise, fact.peerPort) : Promise.resolve(false);
+      if (!isKnown) return Promise.resolve(false);
+      return knock(
+        natAddresses(node, { id: host, node: owner! }).at(-1) ?? fact.advertise,
+        fact.peerPort,
+      );
     },
     ownPorts: () => {
       // Include the ports of other members on the same machine, because their traffic passes through the same firewall

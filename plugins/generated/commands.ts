@@ -4,6 +4,7 @@ import sites from '../sites/commands.ts';
 import storage from '../storage/commands.ts';
 import files from '../files/commands.ts';
 import firewall from '../firewall/commands.ts';
+import network from '../network/commands.ts';
 import address from '../address/commands.ts';
 import servers from '../servers/commands.ts';
 import clones from '../clones/commands.ts';
@@ -27,6 +28,7 @@ export const pluginCommands = [
   storage,
   files,
   firewall,
+  network,
   address,
   servers,
   clones,

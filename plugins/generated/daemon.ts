@@ -4,6 +4,7 @@ import sites from '../sites/daemon.ts';
 import storage from '../storage/daemon.ts';
 import files from '../files/daemon.ts';
 import firewall from '../firewall/daemon.ts';
+import network from '../network/daemon.ts';
 import address from '../address/daemon.ts';
 import servers from '../servers/daemon.ts';
 import clones from '../clones/daemon.ts';
@@ -27,6 +28,7 @@ export const daemonPlugins = [
   storage,
   files,
   firewall,
+  network,
   address,
   servers,
   clones,

@@ -1,8 +1,10 @@
 /** Generated from `plugins/list.ts` by `npm run generate`. */
+import names from '../names/hooks.ts';
 import sites from '../sites/hooks.ts';
 import storage from '../storage/hooks.ts';
 import files from '../files/hooks.ts';
 import firewall from '../firewall/hooks.ts';
+import network from '../network/hooks.ts';
 import address from '../address/hooks.ts';
 import servers from '../servers/hooks.ts';
 import clones from '../clones/hooks.ts';
@@ -18,10 +20,12 @@ import upgrade from '../upgrade/hooks.ts';
 import promotion from '../promotion/hooks.ts';
 
 export const operationHooks = [
+  names,
   sites,
   storage,
   files,
   firewall,
+  network,
   address,
   servers,
   clones,

@@ -2,6 +2,7 @@
 import sites from '../sites/plan.ts';
 import files from '../files/plan.ts';
 import firewall from '../firewall/plan.ts';
+import network from '../network/plan.ts';
 import address from '../address/plan.ts';
 import servers from '../servers/plan.ts';
 import secrets from '../secrets/plan.ts';
@@ -15,6 +16,7 @@ export const planHooks = [
   sites,
   files,
   firewall,
+  network,
   address,
   servers,
   secrets,

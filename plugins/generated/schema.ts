@@ -1,6 +1,7 @@
 /** Generated from `plugins/list.ts` by `npm run generate`. */
 import sites from '../sites/schema.ts';
 import firewall from '../firewall/schema.ts';
+import network from '../network/schema.ts';
 import servers from '../servers/schema.ts';
 import clones from '../clones/schema.ts';
 import reboots from '../reboots/schema.ts';
@@ -16,6 +17,7 @@ import promotion from '../promotion/schema.ts';
 export const pluginSchemas = [
   sites,
   firewall,
+  network,
   servers,
   clones,
   reboots,

@@ -5,7 +5,8 @@ import { assertRole } from '../../daemon/operations/environments/edit-settings.t
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
-import { settingParsers, settingPointer } from './schema.ts';
+import { settingParsers } from './schema.ts';
+import { settingPointer } from '../../crdt/plugin-schema.ts';
 
 function setting(
   key: keyof typeof settingParsers,

@@ -1,6 +1,6 @@
 /** Adds the settings of the stored log and of syslog. Each is stored as the text that the operator typed. */
 import { parseDuration, parseSize } from '../../crdt/durations.ts';
-import { defineSchema, type PluginSettings } from '../../crdt/plugin-schema.ts';
+import { defineSchema, type PluginSettings, parseSettings } from '../../crdt/plugin-schema.ts';
 
 export interface SyslogServer {
   readonly host: string;
@@ -56,10 +56,6 @@ export const settingParsers = {
   },
 } satisfies Record<string, (text: string) => PluginSettings | null>;
 
-export function settingPointer(key: string): string {
-  return `/${key.replace('.', '/')}`;
-}
-
 export default defineSchema({
   settings: {
     level,
@@ -70,13 +66,6 @@ export default defineSchema({
       '/syslog/role': 'syslog.role opens a port on the hosts of a role',
       '/syslog/upstream': 'syslog.upstream sends the logs of all hosts to a server',
     },
-    read: (leaves) => {
-      const settings: PluginSettings = {};
-      for (const [key, parse] of Object.entries(settingParsers)) {
-        const value = leaves.get(settingPointer(key));
-        if (typeof value === 'string') Object.assign(settings, parse(value));
-      }
-      return settings;
-    },
+    read: (leaves) => parseSettings(leaves, settingParsers),
   },
 });

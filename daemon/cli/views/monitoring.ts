@@ -34,6 +34,9 @@ export function statusReport(data: StatusAnswer, { style, params }: ViewContext)
     ...(data.setAside ?? []),
     ...(data.drains ?? []),
     ...(data.placing ?? []),
+    ...(data.encryption === 'off'
+      ? ['encryption between hosts is off; turn it on with `trellis env set network.encrypt on`']
+      : []),
   ].map((line) => style.warn(line));
   if (remarks.length > 0) lines.push('', ...remarks);
   return lines.join('\n');

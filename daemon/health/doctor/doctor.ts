@@ -38,6 +38,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import { count } from '../../../crdt/listed.ts';
 import { alertChecks, problemsOf } from '../checks.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { natAddresses } from '../../member/peer-addresses.ts';
 
 const checkLogAdvice = `check the daemon log: ${logLocation}`;
 const checkTimeoutMs = 5_000;
@@ -295,9 +296,10 @@ async function portsCheck(
   const tries = others.flatMap((host) => {
     const fact = hostFactOf(node, host);
     if (fact === null) return [];
+    const address = natAddresses(node, host).at(-1) ?? fact.advertise;
     return [fact.peerPort, fact.apiPort, ...leasePortOf(context, host.node)].map(async (port) => {
-      const problem = await tools.probe(fact.advertise, port, probeTimeoutMs);
-      return problem === null ? null : `${host.name} ${fact.advertise}:${port} (${problem})`;
+      const problem = await tools.probe(address, port, probeTimeoutMs);
+      return problem === null ? null : `${host.name} ${address}:${port} (${problem})`;
     });
   });
   const closed = (await Promise.all(tries)).filter((one) => one !== null);

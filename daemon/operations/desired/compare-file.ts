@@ -181,7 +181,7 @@ export async function parse(
   const inputs = was === undefined ? node.committedPlan()?.inputs : undefined;
   if ('ok' in read)
     return operationHooks.reduce(
-      (file, hooks) => hooks.adjustFile?.(file, inputs) ?? file,
+      (file, hooks) => hooks.adjustFile?.(file, inputs, node) ?? file,
       keepVersions(read.ok, existing.services),
     );
   throw 'tooLarge' in read

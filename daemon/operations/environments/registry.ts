@@ -10,7 +10,7 @@ import {
   registeredEnvironments,
   storedChain,
 } from '../../../crdt/environments.ts';
-import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
+import { firstLevel, knownLevel, newEnvironmentPuts } from '../../../crdt/levels.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { environmentCommands as commands } from '../../cli/commands/environments.ts';
 import { ClusterError } from '../../errors.ts';
@@ -47,7 +47,7 @@ async function create(
   const created = context.at(name);
   await editDocument(created, {
     message: `environment ${name}: level ${level}`,
-    puts: [levelPut(level)],
+    puts: newEnvironmentPuts(level),
   });
   const notes: string[] = [];
   if (before !== undefined && !empty)

@@ -37,6 +37,8 @@ export interface StatusAnswer {
   readonly unplaceable: readonly string[];
   /** Whether the configuration or the hosts have changed since the plan was committed. */
   readonly planIsStale: boolean;
+  /** Set if the environment has several hosts and could encrypt their traffic, but does not. */
+  readonly encryption?: 'off';
   /** One line for each difference between the desired and the actual state. */
   readonly differences: readonly string[];
   /**

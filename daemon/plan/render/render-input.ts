@@ -8,13 +8,18 @@ import type { Goal } from '../rollout/rollout-goals.ts';
 import type { DesiredJobRun, DrainingInstance } from '../../../plugins/api.ts';
 import type { Holder } from '../leases/leases.ts';
 
+/** How this host reaches the services of a host. */
+export interface HostPath {
+  readonly hostAddress: string;
+  /** Set if `hostAddress` is in the private network. */
+  readonly tunnel?: 'working' | 'broken';
+}
+
 /** An instance that is currently reachable. */
-export interface LiveInstance {
+export interface LiveInstance extends HostPath {
   readonly service: string;
   readonly slot: string;
   readonly host: HostId;
-  /** The advertised address of the instance's host. */
-  readonly hostAddress: string;
   /** The container's IP address on its host. */
   readonly address: string | null;
   /** False only for local instances that have not started yet. */
@@ -89,6 +94,8 @@ export interface RenderInput {
    * their own.
    */
   readonly addresses?: ReadonlyMap<string, number> | undefined;
+  /** Whether services are reachable on undeclared ports, which needs the private network. */
+  readonly hasOtherPorts?: boolean;
   readonly live: readonly LiveInstance[];
   /**
    * The leases under which this host may run services now, each with its epoch (a number that increases with every new

@@ -13,6 +13,7 @@ import type { FixedPort, RoutePort, ServiceRoute, DesiredInstance } from '../../
 import type { LiveInstance, RenderInput } from './render-input.ts';
 import type { Placement } from '../../../crdt/plan.ts';
 import { imageOf } from '../rollout/rollout-records.ts';
+import { aliasOf } from '../../../crdt/addresses/tunnel-address.ts';
 
 /**
  * Routes traffic to healthy instances, or to all running ones if none is healthy. Hosts that have stopped responding
@@ -31,7 +32,7 @@ export function renderRoutes(
       service,
       all: [...service.ports, ...imagePortsOf(service, imageOf(service, input.inputs.images))],
     }))
-    .filter(({ all }) => all.length > 0)
+    .filter(({ service, all }) => all.length > 0 || hasOtherPorts(service, input))
     .toSorted((a, b) => compareText(a.service.name, b.service.name))
     .map(({ service, all }) => {
       const live = (byService.get(service.name) ?? []).map((instance) =>
@@ -54,14 +55,12 @@ export function renderRoutes(
       );
       const isExclusive = leaseNameOfService(service.id, input.inputs) !== null;
       const place = input.addresses?.get(service.name);
+      const address = place === undefined ? undefined : serviceAddressOf(input.clusterId, place);
+      const local = addressesOf(targets.filter(({ host }) => host === input.self.id));
+      const others = targets.filter(({ host }) => host !== input.self.id);
       const ports = all.flatMap((port): RoutePort[] => {
         const number = numbers.get(`${service.name}/${port.name}`);
         if (number === undefined) return [];
-        const isLocal = (target: LiveInstance): boolean => target.host === input.self.id;
-        const local = addressesOf(targets.filter(isLocal));
-        const remote = targets
-          .filter((target) => !isLocal(target))
-          .map((target) => target.hostAddress);
         return [
           {
             name: port.name,
@@ -70,7 +69,7 @@ export function renderRoutes(
             container: port.container,
             ...insideOf(port, own),
             local,
-            remote: [...new Set(remote)].toSorted(compareText),
+            remote: hostAddressesOf(others),
             inbound,
             ...(isExclusive && { isExclusive }),
             ...fixedOf(service, port, taken),
@@ -80,10 +79,28 @@ export function renderRoutes(
       return {
         service: service.name,
         name: serviceHost(service.name, input.env),
-        ...(place === undefined ? {} : { address: serviceAddressOf(input.clusterId, place) }),
+        ...(address !== undefined && { address }),
+        ...(address !== undefined &&
+          hasOtherPorts(service, input) && {
+            otherPorts: { local, remote: aliasesOf(others, address), inbound, isExclusive },
+          }),
         ports: ports.toSorted((a, b) => compareText(a.name, b.name)),
       };
     });
+}
+
+/** The undeclared ports of a service in the host's network would be those of the host itself. */
+function hasOtherPorts({ networkMode, run }: Service, input: RenderInput): boolean {
+  return input.hasOtherPorts === true && networkMode !== 'host' && run === undefined;
+}
+
+function hostAddressesOf(instances: readonly LiveInstance[]): readonly string[] {
+  return [...new Set(instances.map(({ hostAddress }) => hostAddress))].toSorted(compareText);
+}
+
+function aliasesOf(instances: readonly LiveInstance[], serviceAddress: string): readonly string[] {
+  const tunneled = instances.filter(({ tunnel }) => tunnel !== undefined);
+  return hostAddressesOf(tunneled).map((host) => aliasOf(host, serviceAddress));
 }
 
 /** Returns the declared ports, such as '8080/tcp', of local services that use the host network. */
@@ -137,6 +154,7 @@ function targetsOf(live: readonly LiveInstance[]): readonly LiveInstance[] {
     // Instances on dead hosts are a last resort. They may still work, because containers keep running when only the
     // daemon dies.
     (instance) => !instance.isDead,
+    (instance) => instance.tunnel !== 'broken',
     (instance) => instance.isLeaving !== true,
     (instance) => instance.isHealthy,
     (instance) => !instance.isSuspect,

@@ -10,6 +10,7 @@ import { save } from '../data/save.ts';
 import { store } from '../data/store.ts';
 import { Problem } from '../parts/problem.tsx';
 import { at, go, route, setQuery } from '../route.ts';
+import { Connections } from '../parts/connections.tsx';
 
 /** A fingerprint of the data that the map depends on. The map is reloaded when it changes. */
 const seen = computed(() =>
@@ -66,6 +67,7 @@ export default function ClusterMap() {
       <p class="muted on-screen">
         Click a box to show its connections. Click it again to open its page.
       </p>
+      <Connections />
     </>
   );
 }

@@ -107,7 +107,7 @@ export class HostsFiles {
  * determines which service each short name refers to for this container.
  */
 export function hostsText(
-  view: Pick<DesiredView, 'routes' | 'virtualAddress' | 'siteNames'>,
+  view: Pick<DesiredView, 'routes' | 'virtualAddress' | 'siteNames' | 'names'>,
   self: Pick<OwnHosts, 'hostname' | 'address'> &
     Partial<OwnHosts> &
     Pick<DesiredInstance, 'networkNames'>,
@@ -131,7 +131,7 @@ export function hostsText(
     ...(networkNames === undefined
       ? []
       : shortNameLines(view.routes, { hostname, lines: own }, networkNames)),
-    ...(view.siteNames ?? [])
+    ...[...(view.names ?? []), ...(view.siteNames ?? [])]
       .filter(({ name }) => name.includes('.') && !taken.has(name))
       .map(({ name, address }) => `${address}\t${name}`),
   ];

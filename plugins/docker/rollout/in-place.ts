@@ -165,7 +165,8 @@ export class InPlaceReplacement {
 /** Whether another instance of the service can take the traffic while this container is replaced. */
 function hasOthers({ service }: DesiredInstance, old: Observed, { routes }: DesiredView): boolean {
   const address = old.labels[label.bind]?.split(' ')[0];
-  const ports = routes.find((route) => route.service === service)?.ports ?? [];
+  const route = routes.find((one) => one.service === service);
+  const ports = [route?.ports ?? [], route?.otherPorts ?? []].flat();
   return ports.some(
     ({ local, remote }) => remote.length > 0 || local.some((other) => other !== address),
   );

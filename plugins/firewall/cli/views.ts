@@ -23,6 +23,9 @@ export function firewallReport(data: FirewallAnswer, { style }: ViewContext): st
   return [
     headLine(data, style),
     table(['PORT', 'OPEN TO', 'REQUIRED BY', 'CONNECTION ATTEMPTS'], rows, style).trimEnd(),
+    data.portRange === undefined
+      ? ''
+      : `public ports are allocated from ${data.portRange}; open that range in any firewall in front of the hosts`,
     formatOutgoing(data),
     ...data.refused.map((row) => style.warn(formatBlocked(row))),
     ...data.others.map(formatOtherFirewall),

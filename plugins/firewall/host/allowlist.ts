@@ -7,6 +7,7 @@ import type { DesiredHostPort } from '../schema/desired.ts';
 import { distinctNetworks } from './networks.ts';
 import { isProtocol, ruleKey, type Policy, type Protocol } from './policy.ts';
 import { isPort } from '../../shared/network-rules.ts';
+import { tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
 
 export interface AllowlistEntry extends PortRange {
   /** The allowed networks, or null to allow anyone. */
@@ -23,8 +24,8 @@ export interface Listener {
   readonly program: string;
 }
 
-/** DHCP client ports stay open, because DHCP replies do not belong to any tracked connection. */
-export const dhcpPorts = [68, 546];
+/** The tunnel's port stays open, as do DHCP client ports, whose replies do not belong to any tracked connection. */
+export const openUdpPorts = [68, 546, tunnelPort];
 
 /**
  * The maximum number of ports that stay open automatically because a process was already listening on them when the
@@ -40,7 +41,7 @@ export function unmanagedListeners(all: readonly Listener[], policy: Policy): re
   const ours = new Set([
     ...policy.rules.map((rule) => ruleKey({ ...rule, at: null })),
     ...policy.neverClosed.map((port) => ruleKey({ protocol: 'tcp', port, at: null })),
-    ...dhcpPorts.map((port) => ruleKey({ protocol: 'udp', port, at: null })),
+    ...openUdpPorts.map((port) => ruleKey({ protocol: 'udp', port, at: null })),
   ]);
   return all.filter((one) => !ours.has(ruleKey({ ...one, at: null }))).slice(0, takenMax);
 }

@@ -10,6 +10,7 @@ import type { Destination } from '../schema/desired.ts';
 import type { OutgoingLimits } from '../schema/outgoing.ts';
 import { addressOf, distinctNetworks, isIpv6 } from './networks.ts';
 import { type HostState, strangeBridgesOf } from './policy.ts';
+import { tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
 
 const ports = { dns: '53, 853', mail: '25, 465, 587' };
 const linkScope = ['224.0.0.0/24', '255.255.255.255', 'fe80::/10', 'ff02::/16'];
@@ -51,6 +52,7 @@ export function outgoingChains(
       ...base('output'),
       'oifname "lo" accept',
       'udp sport . udp dport { 68 . 67, 546 . 547 } accept',
+      `udp sport ${tunnelPort} accept`,
       'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept',
       ...exceptions.filter(({ isShared }) => isShared !== true).flatMap(exceptionRules),
       'goto out',
@@ -66,7 +68,7 @@ export function outgoingChains(
       // Service names and published ports lead to containers. Queries to former DNS servers are translated too, but leave.
       'ct status dnat meta l4proto { tcp, udp } th dport != 53 accept',
       ...strangeBridgesOf(around).map((name) => `oifname "${name}" goto out_external`),
-      ...['tr-*', 'br-*', 'docker0'].map((name) => `oifname "${name}" accept`),
+      ...['tr-*', 'br-*', 'docker0', 'trellis-*'].map((name) => `oifname "${name}" accept`),
       'goto out_external',
     ],
     out_external: ['meta nfproto @trial goto out_tried', ...limitRules(kept)],

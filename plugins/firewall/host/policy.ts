@@ -4,7 +4,12 @@
  * injected into the nftables text. No side effects.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { DesiredFirewall, DesiredInside, DesiredRule } from '../schema/desired.ts';
+import type {
+  DesiredFirewall,
+  DesiredInside,
+  DesiredRule,
+  FirewallTunnel,
+} from '../schema/desired.ts';
 import { addressOf, distinctNetworks, isIpv6 } from './networks.ts';
 import { isPort } from '../../shared/network-rules.ts';
 import { isContainerBridge } from '../../shared/bridge.ts';
@@ -27,6 +32,9 @@ export interface Policy {
   readonly rules: readonly Rule[];
   /** Access rules between services, or null if every container can reach every service. */
   readonly callees: readonly Callee[] | null;
+  /** The containers that may use undeclared ports, by service address. */
+  readonly otherPorts?: Readonly<Record<string, readonly string[]>>;
+  readonly tunnel?: FirewallTunnel | undefined;
 }
 
 export interface Rule {
@@ -135,7 +143,8 @@ export function policyOf(desired: DesiredFirewall, around: HostState): Policy {
       ),
     ),
     rules,
-    callees: desired.inside === undefined ? null : calleesOf(desired.inside, around),
+    tunnel: desired.tunnel,
+    ...(desired.inside === undefined ? { callees: null } : calleesOf(desired.inside, around)),
   };
 }
 
@@ -151,7 +160,13 @@ function rulesOf(desired: DesiredFirewall, own: ReadonlySet<string>): readonly R
   // Behind 1:1 NAT the advertised address is not a local one, so ports are forwarded on all addresses.
   const isTranslated = !own.has(addressOf(desired.advertise) ?? '');
   const rules = new Map<string, Rule>();
-  for (const rule of desired.rules.slice(0, rulesMax)) {
+  const { tunnel, advertise } = desired;
+  const limited = desired.rules.slice(0, rulesMax);
+  const tunneled =
+    tunnel === undefined
+      ? []
+      : limited.flatMap((rule) => (rule.at === advertise ? { ...rule, at: tunnel.address } : []));
+  for (const rule of [...limited, ...tunneled]) {
     const { protocol, port, from } = rule;
     if (!isProtocol(protocol) || !isPort(port) || rule.at?.startsWith('127.') === true) continue;
     const isAnywhere = rule.at === undefined || (rule.at === desired.advertise && isTranslated);
@@ -166,17 +181,25 @@ function rulesOf(desired: DesiredFirewall, own: ReadonlySet<string>): readonly R
   return [...rules.values()];
 }
 
+/** Whether a rule is for a cluster port outside the tunnel, where only existing connections may continue. */
+export function isPlainPath({ tunnel }: Policy, { at, desired }: Rule): boolean {
+  return tunnel?.isRequired === true && desired.kind === 'number' && at !== tunnel.address;
+}
+
 export function ruleKey({ protocol, port, at }: Pick<Rule, 'protocol' | 'port' | 'at'>): string {
   return `${protocol} ${port} ${at ?? ''}`;
 }
 
-function calleesOf({ instances, callees }: DesiredInside, around: HostState): readonly Callee[] {
+function calleesOf(
+  { instances, callees, otherPorts = {} }: DesiredInside,
+  around: HostState,
+): Pick<Policy, 'callees' | 'otherPorts'> {
   const byService = Map.groupBy(around.containers, ({ instance }) =>
     Object.hasOwn(instances, instance) ? instances[instance] : undefined,
   );
   const addressesOf = (service: string): readonly string[] =>
     (byService.get(service) ?? []).map(({ address }) => address);
-  return callees
+  const declared = callees
     .slice(0, rulesMax)
     .filter(({ protocol, container }) => isProtocol(protocol) && isPort(container))
     .map(({ service, portName, protocol, number = 0, container, address = '', callers }) => ({
@@ -187,6 +210,10 @@ function calleesOf({ instances, callees }: DesiredInside, around: HostState): re
       addresses: ipv4Of([address, ...addressesOf(service)]),
       callers: ipv4Of(callers.flatMap(addressesOf)),
     }));
+  const others = ipv4Of(Object.keys(otherPorts)).map(
+    (address) => [address, ipv4Of(otherPorts[address]!.flatMap(addressesOf))] as const,
+  );
+  return { callees: declared, otherPorts: Object.fromEntries(others) };
 }
 
 function ipv4Of(texts: readonly string[]): readonly string[] {

@@ -18,6 +18,7 @@ import { changedPorts, filterOf, type Attempt } from './verdict.ts';
 import { isNarrower, unmanagedListeners, buildAllowlist, type Allowlist } from './allowlist.ts';
 import type { Witness } from './witness.ts';
 import { blocksMore, outgoingChains } from './outgoing.ts';
+import { isSameValue } from '../../../crdt/same-value.ts';
 
 export interface Parts {
   readonly context: PluginContext;
@@ -156,7 +157,11 @@ export class FirewallReconciler {
     this.#keys = { world, walls };
     if (loaded === 'same') return [];
     this.#sweeps = 0;
-    const isAll = loaded === 'made' || before === null || isNarrower(kept, before.kept);
+    const isAll =
+      loaded === 'made' ||
+      before === null ||
+      isNarrower(kept, before.kept) ||
+      !isSameValue(before.policy.otherPorts, policy.otherPorts);
     this.#unswept =
       isAll || this.#unswept === null
         ? null

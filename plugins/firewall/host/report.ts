@@ -12,6 +12,7 @@ import type { FirewallRow, RefusedRow } from './report-types.ts';
 import { filterOf } from './verdict.ts';
 import { unmanagedListeners, rangeOf } from './allowlist.ts';
 import type { AllowlistEntry, Listener, Allowlist } from './allowlist.ts';
+import { tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
 
 export interface ReportInput {
   readonly desired: DesiredFirewall;
@@ -33,21 +34,31 @@ const refusedRowsMax = 50;
 /** Returns the report's rows, sorted by port. */
 export function rowsOf(found: ReportInput): readonly FirewallRow[] {
   const counted = countedOf(found);
+  const { tunnel } = found.policy;
+  // A port has a rule for both the advertised and the tunnel address, and is listed once.
+  const isListed = ({ at, desired }: Rule): boolean =>
+    (at === tunnel?.address) === (desired.kind === 'number' && tunnel?.isRequired === true);
   return [
     ...neverClosedRows(found),
-    ...found.policy.rules.map((rule) => counted(ruleRow(rule, found))),
+    ...found.policy.rules.filter(isListed).map((rule) => counted(ruleRow(rule, found))),
     ...(found.wall ?? []).map((entry) => counted(allowlistRow(entry, found))),
     ...listenerRows(found).map(counted),
   ].toSorted((a, b) => Number.parseInt(a.port) - Number.parseInt(b.port));
 }
 
 function neverClosedRows({ policy, around }: ReportInput): readonly FirewallRow[] {
-  return policy.neverClosed.map((port) => ({
+  const row = (port: string, owner: string): FirewallRow => ({
     kind: 'never-closed',
-    port: `${port}/tcp`,
+    port,
     from: everybody,
-    askedBy: `${around.sshPorts.includes(port) || port === 22 ? 'SSH' : 'Trellis'}, never closed`,
-  }));
+    askedBy: `${owner}, never closed`,
+  });
+  return [
+    ...policy.neverClosed.map((port) =>
+      row(`${port}/tcp`, around.sshPorts.includes(port) || port === 22 ? 'SSH' : 'Trellis'),
+    ),
+    ...(policy.tunnel === undefined ? [] : [row(`${tunnelPort}/udp`, 'Trellis')]),
+  ];
 }
 
 function ruleRow(rule: Rule, { desired, policy, opened, isClosing }: ReportInput): FirewallRow {

@@ -10,8 +10,9 @@
  * counters would be lost.
  */
 import { isIpv6, maskOf } from './networks.ts';
-import { callersByDestination, type Policy, type Rule } from './policy.ts';
-import { dhcpPorts, type AllowlistEntry, type Allowlist } from './allowlist.ts';
+import { callersByDestination, type Policy, type Rule, isPlainPath } from './policy.ts';
+import { openUdpPorts, type AllowlistEntry, type Allowlist } from './allowlist.ts';
+import { aliasNetwork, probePort } from '../../../crdt/addresses/tunnel-address.ts';
 
 export interface Table {
   /** The nftables text of the chains, without the hash that identifies the loaded table. */
@@ -163,7 +164,7 @@ function entranceRules({ strangeBridges }: Policy): string[] {
 
 function outsideRules(policy: Policy, numbered: Numbered): string[] {
   const chains = new Map<number, string>();
-  const verdictOf = ({ from }: Rule): string => {
+  const verdictOf = (from: { readonly group: number } | null): string => {
     if (from === null) return 'goto admit';
     const chain =
       chains.get(from.group) ??
@@ -175,10 +176,24 @@ function outsideRules(policy: Policy, numbered: Numbered): string[] {
   // Rules for a specific address come before rules for all addresses.
   const portRules = (['ip', 'ip6', ''] as const).flatMap((family) => {
     const [rules, key] = [byPlace.get(family) ?? [], `${family && `${family} daddr . `}${port}`];
-    const entries = rules.map((rule) => `${placeOf(rule)} : ${verdictOf(rule)}`);
+    const entries = rules.map(
+      (rule) =>
+        `${placeOf(rule)} : ${isPlainPath(policy, rule) ? 'goto refuse' : verdictOf(rule.from)}`,
+    );
     return [...networkRules(rules, key), ...listing(entries, (list) => `${key} vmap ${list}`)];
   });
+  const { tunnel } = policy;
+  const aliases = Object.entries(tunnel?.aliases ?? {}).map(
+    ([alias, group]) => `${alias} : ${verdictOf({ group })}`,
+  );
   return [
+    ...(tunnel === undefined
+      ? []
+      : [
+          `iifname != "${tunnel.link}" ip daddr ${tunnel.address} goto shut`,
+          `iifname "${tunnel.link}" udp dport ${probePort} accept`,
+        ]),
+    ...listing(aliases, (list) => `ip daddr vmap ${list}`),
     // Block traffic from outside to service addresses. A neighboring machine could otherwise route those addresses to
     // this host and reach services as if it were a local container.
     ...listing(policy.serviceAddresses, (list) => `ip daddr ${list} goto shut`),
@@ -186,7 +201,7 @@ function outsideRules(policy: Policy, numbered: Numbered): string[] {
     'fib daddr type != local accept',
     ...listing(policy.neverClosed, (list) => `tcp dport ${list} accept`),
     ...portRules,
-    ...listing(dhcpPorts, (list) => `udp dport ${list} accept`),
+    ...listing(openUdpPorts, (list) => `udp dport ${list} accept`),
     'meta nfproto @trial goto tried',
     'goto kept',
   ];
@@ -221,7 +236,10 @@ function networkRules(rules: readonly Rule[], key: string): string[] {
   });
 }
 
-function insideRules({ callees, groups, rules, bridge }: Policy, numbered: Numbered): string[] {
+function insideRules(
+  { callees, groups, rules, bridge, otherPorts = {}, tunnel }: Policy,
+  numbered: Numbered,
+): string[] {
   const allowed = rules.filter(
     ({ protocol, from, desired }) =>
       protocol === 'tcp' && from !== null && desired.kind === 'fixed',
@@ -250,6 +268,8 @@ function insideRules({ callees, groups, rules, bridge }: Policy, numbered: Numbe
     ...ended,
     'meta nfproto ipv6 accept',
     ...listing(entries(places), (list) => `ip daddr . ${port} vmap ${list}`),
+    ...listing(entries(new Map(Object.entries(otherPorts))), (list) => `ip daddr vmap ${list}`),
+    ...(tunnel === undefined ? [] : [`ip daddr ${aliasNetwork} fib daddr type unicast goto hold`]),
     `fib daddr type local goto ${byNumber}`,
     ...listing(members, (list) => `ip daddr ${list} goto ${byNumber}`),
     'accept',

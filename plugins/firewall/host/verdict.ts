@@ -2,7 +2,7 @@
 import { distinctNetworks, isIpv6, matcherOf } from './networks.ts';
 import { callersByDestination, ownAddresses, ruleKey } from './policy.ts';
 import type { Interface, Policy, Protocol, Rule } from './policy.ts';
-import { dhcpPorts, type Allowlist } from './allowlist.ts';
+import { openUdpPorts, type Allowlist } from './allowlist.ts';
 import { hasPort } from '../schema/settings.ts';
 import { isContainerBridge } from '../../shared/bridge.ts';
 
@@ -48,7 +48,10 @@ export function filterOf(
   };
 }
 
-function containerFilter({ callees, groups }: Policy, own: ReadonlySet<string>): ConnectionFilter {
+function containerFilter(
+  { callees, groups, otherPorts }: Policy,
+  own: ReadonlySet<string>,
+): ConnectionFilter {
   if (callees === null) return () => true;
   const { numbers, places } = callersByDestination(callees);
   const isMember = matcherOf(groups[0] ?? []);
@@ -57,6 +60,7 @@ function containerFilter({ callees, groups }: Policy, own: ReadonlySet<string>):
     const isAtHost = own.has(destination) || isMember(destination);
     const callers =
       places.get(`${destination} . ${protocol} . ${port}`) ??
+      otherPorts?.[destination] ??
       (isAtHost ? numbers.get(`${protocol} . ${port}`) : undefined);
     return callers?.includes(source) ?? true;
   };
@@ -74,7 +78,7 @@ function portFilter({ neverClosed, rules, groups }: Policy, wall: Allowlist): Co
       byKey.get(ruleKey({ protocol, port, at: destination })) ??
       byKey.get(ruleKey({ protocol, port, at: null }));
     if (rule !== undefined) return admits(rule, source);
-    if (doors === undefined || (protocol === 'udp' && dhcpPorts.includes(port))) return true;
+    if (doors === undefined || (protocol === 'udp' && openUdpPorts.includes(port))) return true;
     return doors.some(
       (door) => hasPort(door, { protocol, port }) && (door.has === null || door.has(source)),
     );

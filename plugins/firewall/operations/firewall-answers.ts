@@ -13,6 +13,8 @@ export interface FirewallAnswer extends FirewallReport {
    * (`actual`).
    */
   readonly hosts: 'potential' | 'actual';
+  /** The ports from which `host: auto` allocates, such as '30000-30999'. */
+  readonly portRange?: string;
 }
 
 export interface FirewallKeptAnswer {

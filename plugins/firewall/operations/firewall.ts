@@ -20,6 +20,7 @@ import { setHostPort } from './host-ports.ts';
 import { queryFirewall } from '../service.ts';
 import { declaredListeners } from '../../../daemon/plan/listeners.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
+import { formatPortRange } from '../../network/schema.ts';
 
 export function firewallOperations(tools: HostTools): readonly Operation[] {
   const plugin = (): RunningFirewall => tools.plugin(firewallName);
@@ -59,7 +60,14 @@ async function show(
     supposed === undefined
       ? ((await plugin.describe()) ?? withoutRules(node))
       : await plugin.suppose(previewFirewall(node, supposed));
-  return { host: selfHost(node).name, policy: supposed ?? policy, hosts, ...report };
+  const { portRange } = node.envView();
+  return {
+    host: selfHost(node).name,
+    policy: supposed ?? policy,
+    hosts,
+    ...report,
+    ...(portRange && { portRange: formatPortRange(portRange) }),
+  };
 }
 
 function withoutRules(node: NodeApi): FirewallReport {

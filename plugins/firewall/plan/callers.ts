@@ -16,7 +16,7 @@ const knownHosts = new WeakMap<PlanInputs, ReadonlyMap<string, readonly HostId[]
 /**
  * Returns the services that may connect to each port, sorted and keyed by '<service>/<port>': the service itself,
  * services that list it in `dependsOn`, and services that share a network with it (which can reach it on the same host
- * anyway).
+ * anyway). The callers of a service's undeclared ports are keyed by its name.
  */
 export function callersOf(inputs: PlanInputs): ReadonlyMap<string, readonly string[]> {
   const found = knownCallers.get(inputs);
@@ -29,8 +29,13 @@ export function callersOf(inputs: PlanInputs): ReadonlyMap<string, readonly stri
     inputs.services.flatMap((caller) => networksOf(caller).map((name) => ({ caller, name }))),
     ({ name }) => name,
   );
+  const undeclared = inputs.services.map((service) => ({
+    service,
+    port: { name: '' },
+    key: service.name,
+  }));
   const callers = new Map(
-    numberedPorts(inputs).map(({ service, port, key }) => {
+    [...numberedPorts(inputs), ...undeclared].map(({ service, port, key }) => {
       const all = [
         { caller: service },
         ...(needs.get(service.name) ?? []).filter(

@@ -11,6 +11,7 @@ import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import type { FactEntry } from '../../../daemon/node-api.ts';
 import { isRoutable } from '../../../daemon/plan/render/render-settings.ts';
 import type { Listener } from '../../../daemon/plan/plan-hooks.ts';
+import type { DesiredTunnel } from '../../api.ts';
 
 export interface FirewallInputs {
   readonly clusterId: ClusterId;
@@ -24,6 +25,9 @@ export interface FirewallInputs {
   readonly hosts: readonly HostView[];
   /** Instances that are running, planned or about to start. May contain duplicates. */
   readonly instances: readonly Pick<Placement, 'serviceName' | 'slot' | 'host'>[];
+  readonly tunnel?: DesiredTunnel | undefined;
+  /** The services that are reachable on undeclared ports. */
+  readonly otherPorts?: readonly { readonly service: string; readonly address: string }[];
   readonly listeners: readonly Listener[];
   readonly facts: (topic: string) => readonly FactEntry[];
 }

@@ -11,6 +11,7 @@ import type { DesiredFirewall, DesiredRule } from '../schema/desired.ts';
 import { callersOf, hostsOfServices } from './callers.ts';
 import { isChosen, numberedPorts } from './firewall-inputs.ts';
 import type { FirewallInputs, NumberedPort } from './firewall-inputs.ts';
+import { aliasOf, tunnelInterfaceOf } from '../../../crdt/addresses/tunnel-address.ts';
 
 /** The index of the host group that contains all cluster members. */
 const membersGroup = 0;
@@ -18,7 +19,7 @@ const membersGroup = 0;
 export function portRules(
   world: FirewallInputs,
   members: readonly HostId[],
-): Pick<DesiredFirewall, 'rules' | 'groups'> {
+): Pick<DesiredFirewall, 'rules' | 'groups' | 'tunnel'> {
   const groups = new Map([[members.join(), { place: membersGroup, hosts: members }]]);
   const groupOf = (all: readonly HostId[]): number => {
     const hosts = [...new Set(all)].toSorted(compareText);
@@ -32,7 +33,32 @@ export function portRules(
     ...fixedRules(world, others),
     ...numberRules(world, others, groupOf),
   ];
-  return { rules, groups: [...groups.values()].map(({ hosts }) => hosts) };
+  const tunnel = tunnelOf(world, groupOf);
+  return { rules, ...tunnel, groups: [...groups.values()].map(({ hosts }) => hosts) };
+}
+
+function tunnelOf(
+  world: FirewallInputs,
+  groupOf: (hosts: readonly HostId[]) => number,
+): Pick<DesiredFirewall, 'tunnel'> {
+  const { tunnel, self, settings, otherPorts = [] } = world;
+  if (tunnel === undefined) return {};
+  const hostsOf = hostsOfServices(world);
+  const aliases = (['declared', 'closed'].includes(settings.policy) ? otherPorts : [])
+    .filter(({ service }) => hostsOf(service).includes(self))
+    .map(({ service, address }) => {
+      const callers = callersOf(world.inputs).get(service) ?? [];
+      return [aliasOf(tunnel.address, address), groupOf(callers.flatMap(hostsOf))] as const;
+    });
+  const { address, stage } = tunnel;
+  return {
+    tunnel: {
+      link: tunnelInterfaceOf(self),
+      address,
+      isRequired: stage === 'on',
+      aliases: Object.fromEntries(aliases),
+    },
+  };
 }
 
 interface OthersPorts {

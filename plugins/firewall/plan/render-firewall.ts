@@ -22,6 +22,7 @@ import { callersOf } from './callers.ts';
 import { isChosen, numberedPorts, type FirewallInputs } from './firewall-inputs.ts';
 import { portRules } from './port-rules.ts';
 import { outgoingOf } from './outgoing.ts';
+import { tunnelTopic, type TunnelFact } from '../../../crdt/facts/tunnel-fact.ts';
 
 export function renderFirewall(around: RenderContext): Pick<DesiredView, 'firewall'> {
   const { self, view, committed, document, hosts, live } = around;
@@ -39,6 +40,10 @@ export function renderFirewall(around: RenderContext): Pick<DesiredView, 'firewa
       ...live.map(({ service, slot, host }) => ({ serviceName: service, slot, host })),
       ...view.instances.map(({ service, slot }) => ({ serviceName: service, slot, host: self })),
     ],
+    tunnel: view.tunnel,
+    otherPorts: view.routes.flatMap(({ service, address, otherPorts }) =>
+      otherPorts && address ? { service, address } : [],
+    ),
     listeners: around.listeners,
     facts: (topic) => around.facts(topic),
   });
@@ -59,6 +64,7 @@ export function firewallOf(world: FirewallInputs): DesiredFirewall {
   const members = membersOf(world);
   const ports = numberedPorts(world.inputs);
   const own = ports.flatMap(({ service }) => ownAddressOf(world, service.name) ?? []);
+  own.push(...(world.otherPorts ?? []).map(({ address }) => address));
   const ids = members.map(({ host }) => host);
   return {
     policy,
@@ -66,7 +72,7 @@ export function firewallOf(world: FirewallInputs): DesiredFirewall {
     members,
     ...portRules(world, ids),
     serviceAddresses:
-      ports.length === 0 ? [] : [virtualAddressOf(world.clusterId), ...new Set(own)],
+      ports.length + own.length === 0 ? [] : [virtualAddressOf(world.clusterId), ...new Set(own)],
     ...(policy === 'declared' || policy === 'closed' ? { inside: insideOf(world) } : {}),
     hostPorts: hostPortsOf(world),
   };
@@ -86,11 +92,18 @@ function ownAddressOf(
  */
 function membersOf({ hosts, facts }: FirewallInputs): readonly FirewallMember[] {
   const declared = new Map(facts('host').map(({ owner, value }) => [owner, value]));
+  const tunnels = new Map(
+    facts(tunnelTopic).map(({ owner, value }) => [owner, (value as TunnelFact).address]),
+  );
   return hosts
     .filter(({ liveness }) => liveness !== 'left')
     .toSorted((a, b) => compareText(a.id, b.id))
     .map(({ id, node, name, address }) => {
-      const all = [address ?? [], readHostFact(declared.get(node))?.addresses ?? []].flat();
+      const all = [
+        address ?? [],
+        tunnels.get(node) ?? [],
+        readHostFact(declared.get(node))?.addresses ?? [],
+      ].flat();
       return { host: id, name, addresses: [...new Set(all)].toSorted(compareText) };
     });
 }
@@ -114,7 +127,15 @@ function insideOf(world: FirewallInputs): DesiredInside {
       callers: (callers.get(one.key) ?? []).filter((name) => here.has(name)),
     };
   });
-  return { instances: Object.fromEntries(own), callees };
+  const others = (world.otherPorts ?? []).map(
+    ({ service, address }) =>
+      [address, (callers.get(service) ?? []).filter((name) => here.has(name))] as const,
+  );
+  return {
+    instances: Object.fromEntries(own),
+    callees,
+    ...(others.length > 0 && { otherPorts: Object.fromEntries(others) }),
+  };
 }
 
 /**

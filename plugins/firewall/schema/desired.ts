@@ -22,11 +22,22 @@ export interface DesiredFirewall {
    * `closed` firewall policy.
    */
   readonly hostPorts: readonly DesiredHostPort[];
+  readonly tunnel?: FirewallTunnel;
   /** Omitted if this host may connect anywhere. */
   readonly outgoing?: {
     readonly limits: OutgoingLimits;
     readonly exceptions: readonly Destination[];
   };
+}
+
+/** This host's end of the private network. */
+export interface FirewallTunnel {
+  readonly link: string;
+  readonly address: string;
+  /** Whether cluster ports refuse new connections from outside the tunnel. */
+  readonly isRequired: boolean;
+  /** The group of hosts that may use each alias of a local service. By default all members may. */
+  readonly aliases: Readonly<Record<string, number>>;
 }
 
 /** A server that stays reachable when outgoing traffic is restricted. */
@@ -63,6 +74,8 @@ export interface DesiredInside {
   /** The service of each instance on this host. */
   readonly instances: Readonly<Record<string, string>>;
   readonly callees: readonly DesiredCallee[];
+  /** The services on this host that may use undeclared ports, by the address of the service that they call. */
+  readonly otherPorts?: Readonly<Record<string, readonly string[]>>;
 }
 
 export interface DesiredCallee {

@@ -11,7 +11,7 @@ import { hash32 } from '../../../crdt/hash32.ts';
 
 export interface Target {
   readonly address: string;
-  /** The destination as 'address:port'. */
+  /** The destination as 'address:port', or as an address if the port is kept. */
   readonly to: string;
   readonly isLocal: boolean;
 }
@@ -30,7 +30,7 @@ export function inboundTargetsOf(port: RoutePort): Target[] {
 }
 
 /** Returns the addresses of the local containers that receive traffic from other hosts. */
-export function inboundOf(port: RoutePort): readonly string[] {
+export function inboundOf(port: Pick<RoutePort, 'inbound' | 'local'>): readonly string[] {
   return port.inbound ?? port.local;
 }
 
@@ -54,17 +54,22 @@ export function balance(
   targets: readonly Target[],
 ): string[] {
   const { protocol } = route.port;
-  const rule = (source: string, share: string, to: string) =>
-    [
-      `-A ${chain}`,
-      source,
-      destination,
-      `-p ${protocol} -m ${protocol} --dport ${port}`,
-      match,
-      `-m comment --comment "${sanitizeComment(itemOf(route))}"`,
-      share,
-      `-j DNAT --to-destination ${to}`,
-    ]
+  const comment = `-m comment --comment "${sanitizeComment(itemOf(route))}"`;
+  return spread(
+    chain,
+    [destination, `-p ${protocol} -m ${protocol} --dport ${port}`, match, comment],
+    targets,
+  );
+}
+
+/** Balances the connections that have all of `matches`. */
+export function spread(
+  chain: string,
+  matches: readonly string[],
+  targets: readonly Target[],
+): string[] {
+  const rule = (source: string, share: string, to: string): string =>
+    [`-A ${chain}`, source, ...matches, share, `-j DNAT --to-destination ${to}`]
       .filter((part) => part !== '')
       .join(' ');
   const isAlone = targets.length === 1;

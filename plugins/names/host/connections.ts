@@ -7,6 +7,7 @@ interface Client {
   readonly port: string;
   /** The address that the client connected to, before translation. */
   readonly to: string;
+  readonly toPort: string;
 }
 
 /** The maximum number of clients per call to `ss`. */
@@ -21,23 +22,28 @@ const clientsMax = 100;
  * namespace. Clients that are still connecting are left alone, and reach the new target on their next attempt.
  *
  * `target` is the previous instance ('address:port'), which clients reached on port `number` of one of `addresses`.
- * Returns false if conntrack is not installed.
+ * If `number` is null, `target` is an address and all ports are closed. Returns false if conntrack is not installed.
  */
 export async function closeConnections(
   addresses: readonly string[],
-  number: string,
+  number: string | null,
   target: string,
   signal: AbortSignal,
 ): Promise<boolean> {
   const [host = '', port = ''] = target.split(':');
-  const end = ['--orig-port-dst', number, '--reply-src', host, '--reply-port-src', port];
+  const end = [
+    '--reply-src',
+    host,
+    ...(number === null ? [] : ['--orig-port-dst', number, '--reply-port-src', port]),
+  ];
   for (const address of addresses) {
     const which = ['-p', 'tcp', '--orig-dst', address, ...end];
     const { isMissing, stdout } = await runTool('conntrack', ['-L', ...which], { signal });
     if (isMissing) return false;
+    if (stdout === '') continue;
     // Close the sockets before deleting the conntrack entries, because an interrupted run needs those entries to find
     // the clients again.
-    await closeClientSockets(clientsIn(stdout), number, signal);
+    await closeClientSockets(clientsIn(stdout), signal);
     signal.throwIfAborted();
     // Ignore exit code 1, which means that there was no such connection.
     await runTool('conntrack', ['-D', ...which], { signal });
@@ -56,30 +62,33 @@ export function clientsIn(text: string): readonly Client[] {
     const port = /\bsport=(\d+)/.exec(line)?.[1];
     if (!line.includes(' ESTABLISHED ')) return [];
     if (address === undefined || to === undefined || port === undefined) return [];
-    return [{ address, port, to }];
+    return [{ address, port, to, toPort: /\bdport=(\d+)/.exec(line)![1]! }];
   });
 }
 
-async function closeClientSockets(
-  clients: readonly Client[],
-  number: string,
-  signal: AbortSignal,
-): Promise<void> {
+async function closeClientSockets(clients: readonly Client[], signal: AbortSignal): Promise<void> {
   if (clients.length === 0) return;
   for (const pid of await onePidPerNetwork()) {
     const here = await addressesOf(pid);
     const own = clients.filter(({ address }) => here.includes(` ${address}\n`));
     for (let at = 0; at < own.length; at += clientsMax) {
-      const sockets = own.slice(at, at + clientsMax).map(({ address, port, to }) => {
+      const sockets = own.slice(at, at + clientsMax).map(({ address, port, to, toPort }) => {
         const mapped = `( src [::ffff:${address}] and dst [::ffff:${to}] )`;
-        return `( ( ( src ${address} and dst ${to} ) or ${mapped} ) and sport = :${port} )`;
+        return `( ( ( src ${address} and dst ${to} ) or ${mapped} ) and sport = :${port} and dport = :${toPort} )`;
       });
-      const filter = `( ${sockets.join(' or ')} ) and dport = :${number}`;
+      const filter = `( ${sockets.join(' or ')} )`;
       const ss = ['ss', '-K', '-H', '-t', '-n', 'state', 'established', filter];
       // If the kernel cannot kill sockets, the connection fails on the client's next packet.
       await runTool('nsenter', [`--net=/proc/${pid}/ns/net`, ...ss], { signal });
     }
   }
+}
+
+/** Returns a process in the network namespace that has this address. */
+export async function pidAt(address: string): Promise<string | undefined> {
+  for (const pid of await onePidPerNetwork())
+    if ((await addressesOf(pid)).includes(` ${address}\n`)) return pid;
+  return undefined;
 }
 
 /** Returns one PID for each network namespace that has visible processes. */

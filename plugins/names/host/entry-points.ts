@@ -25,7 +25,7 @@ export interface EntryPoint {
  * addresses.
  */
 export function entryPointsOf(
-  { virtualAddress, advertise }: DesiredView,
+  { virtualAddress, advertise, tunnel }: DesiredView,
   found: {
     readonly routes: readonly UsableRoute[];
     readonly open: readonly OpenPort[];
@@ -44,7 +44,9 @@ export function entryPointsOf(
       return { key: String(number), protocol, port: number, addresses, targets, isExclusive };
     };
     const targets = targetsOf(port).map(({ to }) => to);
-    const ways = [way(port.number, [virtualAddress, advertise], targets)];
+    const ways = [
+      way(port.number, [virtualAddress, advertise, tunnel?.address ?? []].flat(), targets),
+    ];
     if (address !== undefined) {
       const key = `${address}:${port.container}`;
       ways.push({ ...way(port.container, [address], targets), key });

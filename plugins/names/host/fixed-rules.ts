@@ -90,7 +90,7 @@ interface FixedEntrance {
 function entrancesOf(
   { reach, isPublic }: OpenPort['fixed'],
   ways: readonly Target[],
-  { advertise, isAdvertiseLocal, isLoopbackLed }: RuleInputs,
+  { advertise, isAdvertiseLocal, isLoopbackLed, tunnel }: RuleInputs,
 ): FixedEntrance[] {
   const toLocal = { match: '-m addrtype --dst-type LOCAL', targets: ways };
   // Only IPv4 addresses get rules; the daemon proxies IPv6 (see `reserved-ports.ts`). The address may move between
@@ -112,7 +112,9 @@ function entrancesOf(
     return [{ ...toLocal, destination: '! -d 127.0.0.0/8' }, ...(own.length > 0 ? [loopback] : [])];
   }
   if (isAdvertiseLocal || isLoopback(advertise))
-    return [{ destination: `-d ${advertise}/32`, match: '', targets: ways }];
+    return [advertise, tunnel ?? []]
+      .flat()
+      .map((one) => ({ destination: `-d ${one}/32`, match: '', targets: ways }));
   return [{ ...toLocal, destination: '! -d 127.0.0.0/8' }];
 }
 

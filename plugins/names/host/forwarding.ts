@@ -4,7 +4,7 @@
  */
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { DesiredView, ItemFailure, PluginContext } from '../../api.ts';
+import type { DesiredView, ItemFailure, PluginContext, RoutePort } from '../../api.ts';
 import { bridgeNameOf } from '../../shared/bridge.ts';
 import { inboundOf } from './balance.ts';
 import {
@@ -31,12 +31,19 @@ import { refreshNameServers } from './name-servers.ts';
 import type { Bridge, OpenPort, RuleInputs } from './rule-inputs.ts';
 import { chainsOf, renderRules, type Chains } from './rules.ts';
 import type { StateFile } from './state.ts';
-import { isChosen, keyOf, withVirtualAddress, type UsableRoute } from './usable-routes.ts';
+import {
+  isChosen,
+  keyOf,
+  withVirtualAddress,
+  type UsableRoute,
+  type OtherPorts,
+} from './usable-routes.ts';
 import { Watch } from './watch.ts';
 import { writeIfChanged } from '../../shared/atomic-file.ts';
 
 export interface Found {
   readonly routes: readonly UsableRoute[];
+  readonly otherPorts: readonly OtherPorts[];
   readonly interfaces: readonly Interface[];
   readonly taken: ReadonlySet<string>;
 }
@@ -79,13 +86,14 @@ export class Forwarding {
   /** Applies the forwarding rules. If it rejects, the old rules may still be active. */
   async keep(view: DesiredView, found: Found, signal: AbortSignal): Promise<Forwarded> {
     const { context, iptables, state, fixed, projectBridges } = this.#parts;
-    const { interfaces, taken } = found;
+    const { interfaces, taken, otherPorts } = found;
     const isAdvertiseLocal = hasAddress(interfaces, view.advertise);
     const routes = isAdvertiseLocal ? found.routes : withVirtualAddress(found.routes, view);
     const own = bridgeNameOf(context.self);
-    const near = bridgesOf(interfaces, localAddresses(routes), own);
+    const near = bridgesOf(interfaces, localAddresses(routes, otherPorts), own);
     // A host without services does not need iptables.
-    if (routes.length === 0 && near.length === 0 && state.now.rules === null) return nothing;
+    if (routes.length + otherPorts.length + near.length === 0 && state.now.rules === null)
+      return nothing;
     const tables = await readTables(iptables, signal);
     const bridges = near.map((one) => ({
       ...one,
@@ -101,18 +109,17 @@ export class Forwarding {
       engineTarget: (key) => engineTarget(key, tables),
     });
     const isOpen = new Set(checked.open.map(({ key }) => key));
-    const others = routes.filter(
-      (route) =>
-        isChosen(route) &&
-        route.port.fixed !== undefined &&
-        !isOpen.has(openKey(route.port.fixed, route.port.protocol)),
-    );
+    const others = routes
+      .filter(isChosen)
+      .filter(({ port }) => !isOpen.has(openKey(port.fixed!, port.protocol)));
     const inputs: RuleInputs = {
       hostId: view.hostId,
       virtualAddress: view.virtualAddress,
       advertise: view.advertise,
       isAdvertiseLocal,
       routes,
+      otherPorts,
+      tunnel: view.tunnel?.address,
       bridges,
       closed: internalNetworks(tables.filter.rules),
       projectBridges: bridgesWithoutRules(projectBridges(), {
@@ -168,13 +175,22 @@ export class Forwarding {
    */
   async #keepRestore(inputs: RuleInputs): Promise<void> {
     const keys = new Set(inputs.open.map(({ key }) => key));
-    const routes = inputs.routes.map(preferLocal);
+    const routes = inputs.routes.map((route) => ({ ...route, port: preferLocal(route.port) }));
+    const otherPorts = (inputs.otherPorts ?? []).map(preferLocal);
     const open = openPortsOf(routes).filter(({ key }) => keys.has(key));
     // The boot rules need not allow outgoing container traffic, because Docker creates its own rules again after a
     // boot.
     const bridges = inputs.bridges.map((bridge) => ({ ...bridge, isLetOut: true }));
     const nameServers = { ...inputs.nameServers, former: [] };
-    const atBoot = { ...inputs, routes, open, bridges, nameServers, projectBridges: [] };
+    const atBoot = {
+      ...inputs,
+      routes,
+      otherPorts,
+      open,
+      bridges,
+      nameServers,
+      projectBridges: [],
+    };
     const rules = renderRules(atBoot);
     const script = restoreScript({
       rules,
@@ -183,25 +199,28 @@ export class Forwarding {
       loopbackBridges: loopbackBridges(atBoot),
     });
     const { stateDir } = this.#parts.context;
-    const addresses = routeLines([...byAddress(routes).keys()], inputs.virtualAddress);
+    const addresses = routeLines([...byAddress(routes, otherPorts).keys()], inputs.virtualAddress);
     await writeIfChanged(join(stateDir, restoreRoutesName), addresses, 0o600);
     await writeIfChanged(join(stateDir, restoreRulesName), restoreRules(rules), 0o600);
     await writeIfChanged(join(stateDir, restoreScriptName), script, 0o755);
   }
 }
 
-export function localAddresses(routes: readonly UsableRoute[]): string[] {
-  return [...new Set(routes.flatMap(({ port }) => [...port.local, ...inboundOf(port)]))];
+export function localAddresses(
+  routes: readonly UsableRoute[],
+  otherPorts: readonly OtherPorts[],
+): string[] {
+  const ports = [...routes.map(({ port }) => port), ...otherPorts];
+  return [...new Set(ports.flatMap((port) => [...port.local, ...inboundOf(port)]))];
 }
 
 /**
  * Prefers local instances for the boot rules. A host that boots without its daemon may be isolated, so only its own
  * instances are sure to be reachable.
  */
-function preferLocal(route: UsableRoute): UsableRoute {
-  const own = inboundOf(route.port);
-  if (own.length === 0) return route;
-  return { ...route, port: { ...route.port, local: own, remote: [] } };
+function preferLocal<Port extends RoutePort | OtherPorts>(port: Port): Port {
+  const own = inboundOf(port);
+  return own.length === 0 ? port : { ...port, local: own, remote: [] };
 }
 
 /** Returns the address that the engine forwards a published port to. `key` comes from `openKey`. */

@@ -13,7 +13,7 @@ const namesMax = 5_000;
 
 /** Renders the block with its markers, or '' if there are no names. */
 export function renderHostsBlock(
-  view: Pick<DesiredView, 'hostId' | 'virtualAddress' | 'routes' | 'siteNames'>,
+  view: Pick<DesiredView, 'hostId' | 'virtualAddress' | 'routes' | 'siteNames' | 'names'>,
 ): string {
   const names = [...new Set(view.routes.map((route) => route.name))]
     .filter(isHostName)
@@ -22,6 +22,9 @@ export function renderHostsBlock(
   const sites = (view.siteNames ?? []).filter(({ name }) => isHostName(name)).slice(0, namesMax);
   const lines = [
     ...names.map((name) => `${view.virtualAddress} ${name}`),
+    ...(view.names ?? [])
+      .filter(({ name }) => isHostName(name))
+      .map(({ name, address }) => `${address} ${name}`),
     ...sites.map(({ name, address }) => `${address} ${name}${siteMark}`),
   ];
   if (lines.length === 0) return '';
@@ -82,7 +85,8 @@ function marked(block: string, hostId: HostId): string {
 function isOurLine(line: string): boolean {
   if (line.endsWith(siteMark)) return true;
   const [address = '', name = '', ...rest] = line.split(' ');
-  return rest.length === 0 && address.startsWith('169.254.') && name.endsWith('.internal');
+  const isOurs = address.startsWith('169.254.') || /^[^.]+\.host\./.test(name);
+  return rest.length === 0 && isOurs && name.endsWith('.internal');
 }
 
 /** Returns the index just after the line that begins at `start`, including its line break. */

@@ -42,11 +42,20 @@ import { renderHostsBlock, replaceHostsBlock } from './hosts-block.ts';
 import { purgeRules, readTables } from './iptables.ts';
 import { byAddress } from './service-address-rules.ts';
 import { chainsOf } from './rules.ts';
-import { isChosen, itemOf, keyOf, usableRoutes, type UsableRoute } from './usable-routes.ts';
+import {
+  isChosen,
+  itemOf,
+  keyOf,
+  usableRoutes,
+  type UsableRoute,
+  otherPortsOf,
+  type OtherPorts,
+} from './usable-routes.ts';
 import { entryPointsOf, type EntryPoint } from './entry-points.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { openState } from './state.ts';
 import { leadsOf } from './balance.ts';
+import { runTool } from '../../shared/tools.ts';
 
 export interface NamesConfig {
   /** The iptables command. Use 'iptables-nft' or 'iptables-legacy' if it must match the engine's backend. */
@@ -127,6 +136,8 @@ export class RunningNames implements RunningPlugin {
       return { changes: [], failures: [], pending };
     }
     const { routes, failures: unusable } = usableRoutes(view);
+    const otherPorts = otherPortsOf(view);
+    const containers = localAddresses(routes, otherPorts);
     const run = new Run(unusable, this.#parts.fixed.hasRight);
     await run.step('former-rules', () => this.#removePreviousHosts(run, signal));
     const interfaces = (await run.step('address', () => readInterfaces(signal))) ?? [];
@@ -136,27 +147,27 @@ export class RunningNames implements RunningPlugin {
     const chosen = new Set(routes.filter(isChosen).map(keyOf));
     const taken = new Set([...listening].filter((key) => !chosen.has(key)));
     for (const route of routes) noteTaken(run, view, route, taken);
-    await run.step('address', () => this.#keepAddresses(run, view, { interfaces, routes }, signal));
-    const kept = await run.step('rules', () =>
-      this.#rules.keep(view, { routes, interfaces, taken }, signal),
-    );
-    if (kept !== null) this.#forwardedTo = new Set(localAddresses(routes));
+    const found = { routes, otherPorts, interfaces, taken };
+    await run.step('address', () => this.#keepAddresses(run, view, found, signal));
+    const kept = await run.step('rules', () => this.#rules.keep(view, found, signal));
+    if (kept !== null) this.#forwardedTo = new Set(containers);
     if (kept !== null) this.#leads = leadsOf(view);
     run.changes.push(...(kept?.changes ?? []));
     run.failures.push(...(kept?.failures ?? []));
-    await run.step('hairpin', () => keepHairpin(run, routes, interfaces, signal));
+    await run.step('hairpin', () => keepHairpin(run, containers, interfaces, signal));
     await run.step('hosts-file', () => this.#keepHostsBlock(run, renderHostsBlock(view)));
     // Clear connections only if the new rules are active. Otherwise the next packet would reach the old target again.
     if (kept !== null) {
       const own = interfaces.flatMap((one) => one.addresses.map(({ address }) => address));
       const ways = entryPointsOf(view, { routes, own, open: kept.open });
       const places = {
-        stable: [view.virtualAddress, view.advertise],
+        stable: [view.virtualAddress, view.advertise, view.tunnel?.address ?? []].flat(),
         own,
         chosen: new Set(routes.filter(isChosen).map(({ port }) => port.number)),
       };
       await run.step('udp-flows', () => this.#forgetFlows(ways, places, signal));
-      await run.step('connections', () => this.#closeStaleConnections(ways, signal));
+      await run.step('connections', () => this.#closeStaleConnections(ways, view, signal));
+      await run.step('connections', () => this.#forgetOtherPorts(otherPorts, view, signal));
     }
     this.#parts.context.publish({
       virtualAddress: view.virtualAddress,
@@ -197,7 +208,7 @@ export class RunningNames implements RunningPlugin {
   async #keepAddresses(
     run: Run,
     view: DesiredView,
-    { interfaces, routes }: Omit<Found, 'taken'>,
+    { interfaces, routes, otherPorts }: Found,
     signal: AbortSignal,
   ): Promise<void> {
     const old = this.#parts.state.now.virtualAddress;
@@ -206,7 +217,7 @@ export class RunningNames implements RunningPlugin {
       run.changes.push(`address ${old} removed from lo`);
     }
     // Record the addresses before adding them, because an unrecorded address would never be removed.
-    const wanted = [...byAddress(routes).keys()];
+    const wanted = [...byAddress(routes, otherPorts).keys()];
     const former = this.#parts.state.now.ownAddresses;
     const all = [...new Set([...former, ...wanted])];
     await this.#parts.state.save({ virtualAddress: view.virtualAddress, ownAddresses: all });
@@ -294,16 +305,27 @@ export class RunningNames implements RunningPlugin {
    * Closes connections to an exclusive service's previous host. If that host lost power, clients would otherwise wait
    * until their own timeout.
    */
-  async #closeStaleConnections(ways: readonly EntryPoint[], signal: AbortSignal): Promise<void> {
+  async #closeStaleConnections(
+    ways: readonly EntryPoint[],
+    { tunnel }: DesiredView,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const plain = (target: string): string =>
+      target.replace(/^[\d.]+/, (one) => tunnel?.advertised[one] ?? one);
     const exclusive: Record<string, readonly string[]> = {};
     for (const { key, protocol, port, addresses, targets, isExclusive } of ways) {
       if (protocol !== 'tcp' || !isExclusive) continue;
       const before = this.#parts.state.now.exclusive[key] ?? [];
       // While the service has no instance, keep remembering its previous targets and leave their connections open,
       // because the same instance may come back.
-      exclusive[key] = targets.length === 0 ? before : targets;
+      // When encryption is switched, the same instance is reached at another address.
+      const same = before.filter((old) =>
+        targets.some((now) => plain(now) === old || now === plain(old)),
+      );
+      const current = [...new Set([...targets, ...same])];
+      exclusive[key] = targets.length === 0 ? before : current;
       if (targets.length === 0) continue;
-      for (const gone of before.filter((target) => !targets.includes(target))) {
+      for (const gone of before.filter((target) => !current.includes(target))) {
         const isDone = await closeConnections(addresses, String(port), gone, signal);
         if (!isDone) this.#parts.context.log.info('names.conntrack-missing', { ports: 1 });
       }
@@ -311,6 +333,32 @@ export class RunningNames implements RunningPlugin {
     // After an abort, keep the previous targets on record so that the next reconcile closes their connections.
     signal.throwIfAborted();
     await this.#parts.state.save({ exclusive });
+  }
+
+  /** Deletes stale UDP flows and closes stale connections on undeclared ports. */
+  async #forgetOtherPorts(
+    all: readonly OtherPorts[],
+    view: DesiredView,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const otherPorts: Record<string, readonly string[]> = {};
+    const stale: string[] = [];
+    for (const { address, local, remote, isExclusive } of all) {
+      const targets = [...local, ...remote];
+      const before = this.#parts.state.now.otherPorts[address] ?? [];
+      // Without a target, flows lead to a closed port on the virtual address.
+      otherPorts[address] =
+        targets.length > 0 ? targets : [...new Set([...before, view.virtualAddress])];
+      for (const gone of before.filter((target) => !otherPorts[address]!.includes(target))) {
+        stale.push(gone);
+        if (isExclusive && gone !== view.virtualAddress)
+          await closeConnections([address], null, gone, signal);
+      }
+    }
+    for (const target of new Set(stale))
+      await runTool('conntrack', ['-D', '-p', 'udp', '--reply-src', target], { signal });
+    signal.throwIfAborted();
+    await this.#parts.state.save({ otherPorts });
   }
 
   async #dropAddress(signal: AbortSignal): Promise<void> {
@@ -383,11 +431,11 @@ function noteTaken(
 
 async function keepHairpin(
   run: Run,
-  routes: readonly UsableRoute[],
+  containers: readonly string[],
   interfaces: readonly Interface[],
   signal: AbortSignal,
 ): Promise<void> {
-  const bridges = bridgesOf(interfaces, localAddresses(routes)).map(({ name }) => name);
+  const bridges = bridgesOf(interfaces, containers).map(({ name }) => name);
   const changed = await setHairpin(bridges, signal);
   if (changed.length > 0) run.changes.push(`enabled hairpin mode for ${changed.join(', ')}`);
 }

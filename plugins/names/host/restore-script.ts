@@ -62,6 +62,7 @@ loopback() {
 
 # The firewall first: no port is to be open for a moment. Without it, services are still worth being reached.
 [ ! -r "$here/../firewall/restore.sh" ] || sh "$here/../firewall/restore.sh" || echo 'the firewall rules were not loaded' >&2
+[ ! -r "$here/../network/restore.sh" ] || sh "$here/../network/restore.sh" boot || echo 'the private network was not restored' >&2
 
 ip -4 addr show dev lo | grep -q ' ${virtualAddress}/32 ' || ip addr add ${virtualAddress}/32 dev lo scope host
 ${labelLine(`"$here/${restoreRulesName}"`)}

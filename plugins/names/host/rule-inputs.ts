@@ -3,7 +3,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { FixedPort } from '../../api.ts';
 import type { Target } from './balance.ts';
 import type { NameServers } from './name-servers.ts';
-import type { UsableRoute } from './usable-routes.ts';
+import type { UsableRoute, OtherPorts } from './usable-routes.ts';
 
 /** A bridge that local containers are attached to. */
 export interface Bridge {
@@ -30,6 +30,9 @@ export interface RuleInputs {
   readonly advertise: string;
   /** The validated and sorted routes, with unique port numbers. See `usableRoutes`. */
   readonly routes: readonly UsableRoute[];
+  readonly otherPorts?: readonly OtherPorts[];
+  /** This host's address in the private network. */
+  readonly tunnel?: string | undefined;
   /**
    * False if no interface has the advertised address (behind 1:1 NAT, as in clouds). Traffic then arrives on a
    * different local address.

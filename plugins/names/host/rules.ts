@@ -3,7 +3,7 @@
  *
  * Chain names include the host ID, so that several daemons can share a machine:
  * - NAT, from PREROUTING and OUTPUT: forwards a port on the virtual address to any live target, and a port on the
- *   advertised address to a local container.
+ *   advertised or tunnel address to a local container.
  * - POST, from POSTROUTING: masquerades traffic sent to the virtual address, because a target cannot reply to a
  *   link-local source, and containers on one bridge would reply directly and bypass the translation.
  * - FWD, from FORWARD and DOCKER-USER: accepts translated traffic regardless of the engine's policy, unless it comes
@@ -86,6 +86,15 @@ export function renderRules(inputs: RuleInputs): RuleSet {
     const entrance = { chain: chains.nat, port: route.port.number, match: '' };
     const destination = `-d ${virtualAddress}/32`;
     nat.push(...balance({ ...entrance, destination }, route, targetsOf(route.port)));
+  }
+  for (const route of inputs.tunnel === undefined ? [] : routes) {
+    const entrance = {
+      chain: chains.nat,
+      port: route.port.number,
+      match: '',
+      destination: `-d ${inputs.tunnel}/32`,
+    };
+    nat.push(...balance(entrance, route, inboundTargetsOf(route.port)));
   }
   const origin = inputs.isAdvertiseLocal ? ` --ctorigdst ${advertise}` : '';
   for (const route of routes.filter((one) => hasInbound(inputs, one))) {

@@ -6,14 +6,19 @@
  * passes a single rule. Traffic to a service passes at most 64 plus the rules of its subchain: 35 for 1,000 single-port
  * services, or 340 at the limit of 10,000.
  *
- * A service address is local, so that host processes can route to it. Nothing may answer on a port that the service
- * does not have, neither a host process nor another service, so such traffic goes to the NONE chain and from there to a
- * closed port.
+ * A service address is local, so that host processes can route to it. With the private network, undeclared ports are
+ * translated to a local container or to the service's alias on another host, whose ANY chain leads to its containers.
+ * Traffic without a target must not reach a host process, so it goes to the NONE chain and from there to a closed port.
  */
 import { linkLocalNetwork } from '../../../crdt/addresses/service-address.ts';
-import { balance, targetsOf } from './balance.ts';
+import { balance, targetsOf, spread, type Target } from './balance.ts';
 import type { RuleInputs, ChainRules } from './rule-inputs.ts';
-import type { UsableRoute } from './usable-routes.ts';
+import type { UsableRoute, OtherPorts } from './usable-routes.ts';
+import {
+  aliasBlockOf,
+  aliasOf,
+  tunnelInterfaceOf,
+} from '../../../crdt/addresses/tunnel-address.ts';
 
 /** The number of /24 blocks per subchain. */
 const partBlocks = 4;
@@ -27,9 +32,10 @@ interface ServiceAddressRules extends ChainRules {
 
 export function serviceAddressRules(
   chains: { readonly nat: string; readonly post: string; readonly forward: string },
-  { routes, virtualAddress }: Pick<RuleInputs, 'routes' | 'virtualAddress'>,
+  { routes, virtualAddress, otherPorts = [], tunnel, hostId }: RuleInputs,
 ): ServiceAddressRules {
-  const services = byAddress(routes);
+  const services = byAddress(routes, otherPorts);
+  const undeclared = new Map(otherPorts.map((one) => [one.address, one]));
   if (services.size === 0) return { nat: [], post: [], forward: [], chains: [] };
   const named = (purpose: string): string => chains.nat.replace('-NAT-', `-${purpose}-`);
   const [own, none] = [named('OWN'), named('NONE')];
@@ -48,13 +54,28 @@ export function serviceAddressRules(
           targetsOf(route.port),
         ),
       );
-    rules.push(`-A ${chain} ${destination} -j ${none}`);
+    const { local = [], remote = [] } = undeclared.get(address) ?? {};
+    const targets = [...samePort(local, true), ...samePort(remote, false)];
+    rules.push(
+      ...(targets.length > 0
+        ? spread(chain, [destination], targets)
+        : [`-A ${chain} ${destination} -j ${none}`]),
+    );
   }
   const ways = [...parts.keys()].map(
     (part) => `-A ${own} -d 169.254.${part * partBlocks}.0/22 -j ${named(`OWN${part}`)}`,
   );
+  const [any, link] = [named('ANY'), tunnelInterfaceOf(hostId)];
+  const tunneled = (rules: (self: string) => readonly string[]): readonly string[] =>
+    tunnel === undefined ? [] : rules(tunnel);
   return {
     nat: [
+      ...tunneled((self) => [
+        `-A ${chains.nat} -d ${aliasBlockOf(self)} -i ${link} -j ${any}`,
+        ...otherPorts.flatMap(({ address, inbound }) =>
+          spread(any, [`-d ${aliasOf(self, address)}/32`], samePort(inbound, false)),
+        ),
+      ]),
       `-A ${chains.nat} -d ${linkLocalNetwork} -j ${own}`,
       ...ways,
       ...[...parts.values()].flat(),
@@ -64,19 +85,38 @@ export function serviceAddressRules(
       ),
     ],
     // Host processes use the virtual address as their source, which other hosts cannot reply to, so masquerade it.
-    post: [`-A ${chains.post} -s ${virtualAddress}/32 ! -o lo -j MASQUERADE`],
+    post: [
+      `-A ${chains.post} -s ${virtualAddress}/32 ! -o lo -j MASQUERADE`,
+      // A peer accepts only this host's own address as a source.
+      ...tunneled(() => [`-A ${chains.post} -o ${link} -m conntrack --ctstate DNAT -j MASQUERADE`]),
+    ],
     forward: [
+      ...tunneled((self) =>
+        [self, aliasBlockOf(self)].map(
+          (one) => `-A ${chains.forward} -m conntrack --ctstate DNAT --ctorigdst ${one} -j ACCEPT`,
+        ),
+      ),
       `-A ${chains.forward} -m conntrack --ctstate DNAT --ctorigdst ${linkLocalNetwork} -j ACCEPT`,
     ],
-    chains: [own, none, ...[...parts.keys()].map((part) => named(`OWN${part}`))],
+    chains: [
+      own,
+      none,
+      ...tunneled(() => [any]),
+      ...[...parts.keys()].map((part) => named(`OWN${part}`)),
+    ],
   };
+}
+
+function samePort(addresses: readonly string[], isLocal: boolean): readonly Target[] {
+  return addresses.map((address) => ({ address, to: address, isLocal }));
 }
 
 /** Groups routes by service address, sorted by address. If a container port has several names, the first is used. */
 export function byAddress(
   routes: readonly UsableRoute[],
+  otherPorts: readonly OtherPorts[] = [],
 ): ReadonlyMap<string, readonly UsableRoute[]> {
-  const found = new Map<string, UsableRoute[]>();
+  const found = new Map<string, UsableRoute[]>(otherPorts.map(({ address }) => [address, []]));
   for (const route of routes) {
     const { address, port } = route;
     if (address === undefined) continue;

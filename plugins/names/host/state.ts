@@ -20,6 +20,8 @@ export interface NamesState {
    * kept while its service has no running instance.
    */
   readonly exclusive: Targets;
+  /** The last targets of undeclared ports, by service address. */
+  readonly otherPorts: Targets;
   /** The published ports that are forwarded to services, such as 'tcp/8080'. */
   readonly fixed: readonly string[];
   /** The host's DNS servers, or null if they have never been read. */
@@ -38,6 +40,7 @@ const emptyState: NamesState = {
   rules: null,
   udp: {},
   exclusive: {},
+  otherPorts: {},
   fixed: [],
   nameServers: null,
   hasEngineRules: false,

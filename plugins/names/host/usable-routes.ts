@@ -3,7 +3,7 @@
  * and the rules are text for tools that run as root, so only exact addresses, numbers and plain names are let through.
  */
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
-import type { DesiredView, ItemFailure, RoutePort } from '../../api.ts';
+import type { DesiredView, ItemFailure, RoutePort, ServiceRoute } from '../../api.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { octetsOf } from '../../../crdt/addresses/networks.ts';
 import { isPort } from '../../shared/network-rules.ts';
@@ -14,6 +14,9 @@ export interface UsableRoute {
   readonly address?: string;
   readonly port: RoutePort;
 }
+
+/** The route for all undeclared ports of a service. */
+export type OtherPorts = NonNullable<ServiceRoute['otherPorts']> & { readonly address: string };
 
 /** The maximum number of ports that one host forwards. Further ports are skipped and reported. */
 const routesMax = 10_000;
@@ -110,13 +113,29 @@ function unusable({ port }: UsableRoute): string | null {
   return null;
 }
 
+export function otherPortsOf({ routes }: Pick<DesiredView, 'routes'>): readonly OtherPorts[] {
+  return routes.flatMap(({ address = '', otherPorts }) => {
+    if (otherPorts === undefined || !isLinkLocal(address)) return [];
+    const { local, remote, inbound, isExclusive } = otherPorts;
+    return {
+      address,
+      local: usable(local),
+      remote: usable(remote),
+      inbound: usable(inbound),
+      isExclusive,
+    };
+  });
+}
+
+function usable(addresses: readonly string[]): readonly string[] {
+  return [...new Set(addresses.filter(isIpv4))].toSorted(compareText).slice(0, targetsMax);
+}
+
 /**
  * Cleans a port's target addresses: removes invalid ones, removes this host from the remote targets, and sorts and
  * truncates each list.
  */
 function cleaned(port: RoutePort, advertise: string): RoutePort {
-  const usable = (addresses: readonly string[]) =>
-    [...new Set(addresses.filter(isIpv4))].toSorted(compareText).slice(0, targetsMax);
   return {
     ...port,
     local: usable(port.local),

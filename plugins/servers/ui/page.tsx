@@ -1,4 +1,4 @@
-/** The Network view: floating addresses, the DNS, time and mail servers, and the restrictions on outgoing traffic. */
+/** The Network view: the private network, floating addresses, network servers, and outgoing traffic. */
 import { useSignal } from '@preact/signals';
 import type { EnvDetails } from '../../../daemon/operations/environments/env-answers.ts';
 import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
@@ -11,6 +11,7 @@ import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
 import type { FloatingAddressRow } from '../../address/service.ts';
 import type { NetworkServerRow } from '../answers.ts';
 import { AddressDialog, SettingDialog } from './dialogs.tsx';
+import { Connections } from '../../../daemon/ui/parts/connections.tsx';
 
 const pollIntervalMs = 3_000;
 
@@ -32,6 +33,20 @@ const serverKeys = {
 };
 
 const groups = [
+  [
+    'network',
+    'Private network',
+    {
+      encrypt: 'Encryption between hosts: on or off',
+      range: 'The addresses of the hosts, by default 10.214.0.0/16',
+      mtu: 'The largest packet, by default detected',
+    },
+  ],
+  [
+    'ports',
+    'Public ports',
+    { range: 'The ports that services are allocated, such as 30000-30999' },
+  ],
   ['dns', 'DNS', serverKeys],
   ['time', 'Time', serverKeys],
   ['mail', 'Mail relay', serverKeys],
@@ -60,6 +75,7 @@ export default function Network() {
       <PageHead title="Network" of={addresses}>
         <span class="muted">Only admins can change these settings</span>
       </PageHead>
+      <Connections />
       {addresses.data !== null && <Addresses rows={addresses.data} />}
       {env !== null &&
         groups.map(([group, title, keys]) => (

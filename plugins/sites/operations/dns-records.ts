@@ -5,29 +5,11 @@
 import type { HostView } from '../../../crdt/model.ts';
 import { domainsOf, type ResolvedSite } from '../schema/resolve.ts';
 import { isAddressName } from '../../../crdt/addresses/site-name.ts';
-import { isAddress } from '../../../crdt/facts/fact-fields.ts';
 import { addressesOf } from '../certificates/domain-check.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { hostFactOf } from '../../../daemon/operations/hosts/host-rows.ts';
 import type { DnsRecordRow, NameInDns } from './site-answers.ts';
-import { readNetwork } from '../../../crdt/addresses/networks.ts';
-
-/** The host metadata key for the public address of the router or cloud NAT in front of a host. */
-const publicAddressKey = 'public-address';
-
-const privateNetworks = [
-  '10.0.0.0/8',
-  '100.64.0.0/10',
-  '127.0.0.0/8',
-  '169.254.0.0/16',
-  '172.16.0.0/12',
-  '192.168.0.0/16',
-];
-
-function isPrivate(address: string): boolean {
-  if (address.includes(':')) return !/^[23]/.test(address);
-  return privateNetworks.some((one) => readNetwork(`${address}/${one.split('/')[1]}`) === one);
-}
+import { isPrivateAddress, publicAddressesOf } from '../../../crdt/addresses/public-address.ts';
 
 export async function namesInDns(
   node: NodeApi,
@@ -43,7 +25,7 @@ export async function namesInDns(
             type: floating.includes(':') ? 'AAAA' : 'A',
             value: floating,
             host: `role ${one.role}`,
-            isPrivate: isPrivate(floating),
+            isPrivate: isPrivateAddress(floating),
           },
         ];
   const own = new Set([
@@ -62,9 +44,8 @@ export async function namesInDns(
 }
 
 function addressesOfHost(node: NodeApi, host: HostView): readonly string[] {
-  const declared = (host.meta[publicAddressKey] ?? '').split(/[\s,]+/).filter(isAddress);
   return [
-    ...declared,
+    ...publicAddressesOf(host),
     ...(host.address === null ? [] : [host.address]),
     ...(hostFactOf(node, host)?.addresses ?? []),
   ];
@@ -79,12 +60,12 @@ function recordsOf(node: NodeApi, host: HostView): readonly DnsRecordRow[] {
   const [v4, v6] = [false, true].map((isV6) =>
     all.filter((address) => address.includes(':') === isV6),
   );
-  const a = v4!.find((address) => !isPrivate(address)) ?? v4![0];
-  const aaaa = v6!.find((address) => !isPrivate(address));
+  const a = v4!.find((address) => !isPrivateAddress(address)) ?? v4![0];
+  const aaaa = v6!.find((address) => !isPrivateAddress(address));
   return [
     ...(a === undefined
       ? []
-      : [{ type: 'A' as const, value: a, host: host.name, isPrivate: isPrivate(a) }]),
+      : [{ type: 'A' as const, value: a, host: host.name, isPrivate: isPrivateAddress(a) }]),
     ...(aaaa === undefined
       ? []
       : [{ type: 'AAAA' as const, value: aaaa, host: host.name, isPrivate: false }]),

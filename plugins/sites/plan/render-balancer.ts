@@ -93,8 +93,9 @@ function poolsOf(
     const instances = live.get(service.name) ?? [];
     const isExclusive = route.isExclusive === true;
     const candidates = hostsOf(service, instances, around).flatMap((host): Candidate[] => {
-      const address = host.id === around.self ? around.view.advertise : host.address;
-      if (address === null || address === '') return [];
+      const address =
+        host.id === around.self ? around.view.advertise : around.pathTo(host)?.hostAddress;
+      if (address === undefined || address === '') return [];
       const serving = servingOn({ id: host.id, address }, route, { instances, self: around.self });
       const leads = reported.get(host.node)?.[key] ?? '';
       return [{ host: host.id, name: host.name, address, serving, leads }];

@@ -1,0 +1,90 @@
+/** The status that a host publishes about its end of the private network. */
+import { isHostAddress } from '../addresses/host-address.ts';
+import { octetsOf } from '../addresses/networks.ts';
+import { enumOr, fieldsOf, numberOr, textOr } from './fact-fields.ts';
+import type { HostFact } from './host-fact.ts';
+
+export const tunnelTopic = 'network';
+
+/**
+ * The steps of turning encryption on. Hosts at neighboring steps can reach each other. `accepting` and `sending`
+ * accept traffic on both paths, and send it in plain text and through the tunnel respectively.
+ */
+export const encryptionStages = ['off', 'accepting', 'sending', 'on'] as const;
+export type EncryptionStage = (typeof encryptionStages)[number];
+
+/** The maps list only exceptions, by host ID, so that the status stays small in a large cluster. */
+export interface TunnelFact {
+  /** `unused` means that encryption is off, or that no other machine is a member. */
+  readonly state: 'unused' | 'starting' | 'up' | 'failed';
+  readonly problem: { readonly text: string; readonly todo: string } | null;
+  /** The step that the host's forwarding rules, firewall and load balancer have applied. */
+  readonly stage: EncryptionStage;
+  readonly key: string;
+  readonly address: string | null;
+  readonly driver: 'kernel' | 'wireguard-go';
+  /** The largest tunnel MTU that the host's network interfaces allow, or 0 if it is unknown. */
+  readonly mtu: number;
+  readonly peerCount: number;
+  /** The peers that the host does not reach directly. */
+  readonly indirect: readonly string[];
+  readonly relays: Readonly<Record<string, string>>;
+  /** The endpoints at which peers respond, where they differ from the advertised ones. */
+  readonly seen: Readonly<Record<string, string>>;
+  /** The largest packet that reached a peer, where a full-size one did not. */
+  readonly pathMtus: Readonly<Record<string, number>>;
+}
+
+/** Keys and addresses are passed to programs that run as root, so only exact ones are accepted. */
+export function readTunnelFact(value: unknown): TunnelFact {
+  const fields = fieldsOf(value);
+  const [key, address] = [textOr(fields['key']), textOr(fields['address'])];
+  const isUsable = /^[A-Za-z\d+/]{42}[AEIMQUYcgkosw048]=$/.test(key) && octetsOf(address) !== null;
+  const { text, todo } = fieldsOf(fields['problem']);
+  const isText = (one: unknown): boolean => typeof one === 'string';
+  const mapOf = <T>(name: string, isValid: (one: unknown) => boolean): Record<string, T> =>
+    Object.fromEntries(
+      Object.entries(fieldsOf(fields[name])).filter(([, one]) => isValid(one)),
+    ) as Record<string, T>;
+  return {
+    state: enumOr(fields['state'], ['starting', 'up', 'failed'], 'unused'),
+    problem: text === undefined ? null : { text: textOr(text), todo: textOr(todo) },
+    stage: enumOr(fields['stage'], encryptionStages, 'off'),
+    key: isUsable ? key : '',
+    address: isUsable ? address : null,
+    driver: enumOr(fields['driver'], ['wireguard-go'], 'kernel'),
+    mtu: Math.floor(numberOr(fields['mtu'])),
+    peerCount: numberOr(fields['peerCount']),
+    indirect: Array.isArray(fields['indirect'])
+      ? (fields['indirect'].filter(isText) as string[])
+      : [],
+    relays: mapOf('relays', isText),
+    seen: mapOf('seen', (one) => endpointAddress(textOr(one)) !== null),
+    pathMtus: mapOf('pathMtus', Number.isInteger),
+  };
+}
+
+export const noTunnel = readTunnelFact(null);
+
+/** Returns the IP address in 'address:port' or '[address]:port', or null if the endpoint is invalid. */
+export function endpointAddress(endpoint: string): string | null {
+  const [, ipv4, address = ipv4, port] =
+    /^(?:([\d.]+)|\[([\da-f:]+)\]):([1-9]\d*)$/.exec(endpoint) ?? [];
+  return isHostAddress(address) && Number(port) <= 65_535 ? address : null;
+}
+
+export function sendsThroughTunnel(stage: EncryptionStage | undefined): boolean {
+  return stage === 'sending' || stage === 'on';
+}
+
+/** Whether the host has a direct or relayed path to a peer. */
+export function reaches(own: TunnelFact, peer: string): boolean {
+  return own.state === 'up' && (!own.indirect.includes(peer) || peer in own.relays);
+}
+
+/** Whether two daemons share a network stack, so that their traffic never leaves the machine. */
+export function sharesMachine(a: HostFact | undefined, b: HostFact | undefined): boolean {
+  if (a === undefined || b === undefined) return false;
+  const isLoopback = [a, b].every(({ advertise }) => /^(127\.|::1$)/.test(advertise));
+  return isLoopback || (a.bootId === b.bootId && a.addresses.includes(b.advertise));
+}

@@ -1,0 +1,27 @@
+import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
+import { allocatePorts } from './operations/public-ports.ts';
+import { networkSettings } from './operations/settings.ts';
+import { networkProblems, tunnelChecks } from './operations/status.ts';
+
+const unfinished = {
+  subject: 'network.encrypt',
+  text: 'a switch of the encryption between hosts has not finished, so hosts accept plain text',
+  todo: 'run `trellis env set network.encrypt on`, or `off`',
+};
+
+export default defineHooks({
+  settings: networkSettings,
+  adjustFile: (file, _, node) => allocatePorts(file, node),
+  doctorChecks: tunnelChecks,
+  checks: [
+    { code: 'tunnel', severity: 'alarm', holdMs: 30_000, skipsDoctor: true, find: networkProblems },
+    {
+      code: 'encryption-switch',
+      severity: 'warn',
+      holdMs: 300_000,
+      skipsDoctor: true,
+      find: (node) =>
+        ['on', 'off', undefined].includes(node.envView().encryption) ? [] : [unfinished],
+    },
+  ],
+});
