@@ -19,8 +19,8 @@ const makeMsMax = 15 * 60_000;
 /** The packages on a minimal machine. busybox is used to build test images. */
 const present = ['ca-certificates', 'curl', 'iproute2', 'procps', 'busybox-static'];
 /**
- * The packages that the installer (`bootstrap/install-engine.sh`) installs, plus haproxy, which a load balancer
- * installs.
+ * The packages that the installer (`bootstrap/install-engine.sh`) installs, plus those that the daemon installs when
+ * it needs them.
  */
 const toInstall = [
   'docker.io',
@@ -30,6 +30,8 @@ const toInstall = [
   'rsync',
   'btrfs-progs',
   'haproxy',
+  'wireguard-tools',
+  'wireguard-go',
 ];
 
 /** Returns the path of the root file system. Needs root, mmdebstrap and, on first use, a Debian mirror. */

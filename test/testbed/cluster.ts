@@ -20,6 +20,8 @@ export interface ClusterOptions extends TestbedOptions {
   readonly roles?: readonly (readonly string[])[];
   /** The environment of each host. The first is 'prod', and each new one is put first in the chain. */
   readonly envs?: readonly ['prod', ...string[]];
+  /** Turns encryption off in the first environment, for tests of the plain path. */
+  readonly isPlain?: boolean;
 }
 
 /**
@@ -54,6 +56,8 @@ export class TestCluster {
         cluster.found(options.roles?.[0]),
         ...others.map(({ index }) => cluster.startDaemon(index)),
       ]);
+      if (options.isPlain === true)
+        await cluster.ask(0, 'env/set', { key: 'network.encrypt', value: ['off'] });
       const envOf = (index: number): string => options.envs?.[index] ?? 'prod';
       const groups = Map.groupBy(cluster.bed.hosts.keys(), envOf);
       const envs = [...groups.keys()];

@@ -13,6 +13,7 @@ const packages = [
   ['systemd', 'systemd-sysv', 'systemd-resolved', 'dbus', 'kmod', 'procps', 'libstdc++6'],
   ['docker.io', 'iptables', 'iproute2', 'nftables', 'conntrack', 'rsync', 'btrfs-progs'],
   ['haproxy', 'ufw', 'busybox-static', 'ca-certificates', 'curl', 'openssl'],
+  ['wireguard-tools', 'wireguard-go'],
 ].flat();
 
 /** The programs that checks and tasks are compared with. They share one root file system. */
