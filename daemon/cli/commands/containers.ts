@@ -120,6 +120,17 @@ const commandArg = {
 } as const;
 const execContextFlags = [
   {
+    name: 'set-env',
+    short: 'e',
+    kind: 'variables',
+    value: 'K=V',
+    param: 'environment',
+    pairsOf: 'env',
+    summary:
+      'Set an environment variable (same as `--env K=V`); K without a value passes your local value',
+    default: {},
+  },
+  {
     name: 'user',
     short: 'u',
     kind: 'string',
@@ -146,17 +157,6 @@ const execContextFlags = [
 ] as const;
 const terminalSize = { kind: 'integer', min: 1, max: 10_000, only: 'api' } as const;
 const execFlags = [
-  {
-    name: 'set-env',
-    short: 'e',
-    kind: 'variables',
-    value: 'K=V',
-    param: 'environment',
-    pairsOf: 'env',
-    summary:
-      'Set an environment variable (same as `--env K=V`); K without a value passes your local value',
-    default: {},
-  },
   ...execContextFlags,
   { name: 'is-tty', kind: 'boolean', summary: 'Allocate a TTY', only: 'api' },
   { ...terminalSize, name: 'columns', summary: 'Width of the TTY' },
