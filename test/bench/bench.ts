@@ -37,6 +37,7 @@ import { monitoringBenches } from './monitoring.ts';
 import { taskBenches } from './tasks.ts';
 import { environmentFamily } from './environments.ts';
 import { promotionBenches } from './promotion.ts';
+import { networkBenches } from './network.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -58,6 +59,7 @@ const families: readonly BenchGroup[] = [
   logBenches,
   backupBenches,
   addressBenches,
+  networkBenches,
   taskBenches,
   upgradeBenches,
   promotionBenches,

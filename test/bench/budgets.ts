@@ -112,6 +112,37 @@ export const budgets: readonly Budget[] = [
     unit: 's',
     budget: '2 s more than without one',
   },
+  {
+    id: 'tunnel-throughput',
+    what: 'Throughput between containers on two hosts',
+    unit: 'Mbit/s',
+    budget: '90 % of WireGuard alone',
+  },
+  {
+    id: 'tunnel-latency',
+    what: 'A request between containers on two hosts',
+    unit: 'ms',
+    budget: '0.2 ms more than WireGuard alone',
+  },
+  {
+    id: 'tunnel-failover',
+    what: 'Failover of an exclusive service with encryption',
+    unit: 's',
+    budget: '0.2 s more than without',
+  },
+  {
+    id: 'tunnel-switch',
+    what: 'Requests lost while encryption is turned on',
+    unit: 'requests',
+    budget: 'none',
+  },
+  {
+    id: 'relay-throughput',
+    what: 'Throughput through a relay',
+    unit: 'Mbit/s',
+    budget: '90 % of WireGuard alone',
+  },
+  { id: 'relay-failover', what: 'Outage when a relay fails', unit: 's', budget: '15 s' },
   { id: 'task-10', what: 'Running a command on 10 hosts', unit: 's', budget: '1 s' },
   {
     id: 'address-failover',
