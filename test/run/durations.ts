@@ -63,6 +63,12 @@ export const fullOnly: readonly string[] = [
   'test/unit/promotion/failures.test.ts',
   'test/unit/operations/apply.test.ts',
   'test/unit/promotion/promote.test.ts',
+  'test/unit/api/web-ui.test.ts',
+  'test/unit/logger.test.ts',
+  'test/unit/operations/rollout-progress.test.ts',
+  'test/unit/promotion/rules.test.ts',
+  'test/unit/secrets/vault.test.ts',
+  'test/unit/secrets/waiting.test.ts',
   'test/unit/schedule/times.test.ts',
 ];
 

@@ -233,8 +233,8 @@ it('takes the client of a connection from the first source address in a conntrac
     `tcp      6 431999 ESTABLISHED src=${from} dst=10.144.0.1 sport=${port} dport=20003 src=172.18.0.2 dst=${from} sport=5432 dport=${port} [ASSURED] mark=0 use=1`;
   const text = `${line('10.144.0.1', 40_001)}\n${line('172.18.0.9', 40_002)}\n`;
   expect(clientsIn(text)).toEqual([
-    { address: '10.144.0.1', port: '40001', to: '10.144.0.1' },
-    { address: '172.18.0.9', port: '40002', to: '10.144.0.1' },
+    { address: '10.144.0.1', port: '40001', to: '10.144.0.1', toPort: '20003' },
+    { address: '172.18.0.9', port: '40002', to: '10.144.0.1', toPort: '20003' },
   ]);
   expect(clientsIn(line('10.144.0.1', 40_001).replace('ESTABLISHED', 'SYN_SENT'))).toEqual([]);
   expect(clientsIn('')).toEqual([]);

@@ -85,9 +85,15 @@ describe('a production host with --env staging', () => {
       });
     expect(reports.length).toBeGreaterThan(30);
     expect(refused).toEqual(
-      ['cluster info', 'host show', 'host rescan', 'host load', 'audit ls', 'task report'].map(
-        (name) => `${name}: WRONG_ENVIRONMENT`,
-      ),
+      [
+        'cluster info',
+        'host show',
+        'host rescan',
+        'host load',
+        'audit ls',
+        'network routes',
+        'task report',
+      ].map((name) => `${name}: WRONG_ENVIRONMENT`),
     );
   });
 

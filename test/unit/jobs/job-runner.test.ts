@@ -35,7 +35,8 @@ beforeEach(() => {
   granted = new Map();
   job = serviceOf(0, { run: '* * * * *', isExclusive: true, runSince: startMs / 1_000 });
 });
-afterEach(() => rmSync(dir, { recursive: true, force: true }));
+// A runner may still be writing its state.
+afterEach(() => rmSync(dir, { recursive: true, force: true, maxRetries: 5 }));
 
 class Host {
   readonly node: NodeId;

@@ -420,7 +420,7 @@ describe('doctor', () => {
     node.setFact('inventory', 'h1', {
       v: 1,
       cpu: { count: 4 },
-      memory: { totalBytes: 2 ** 34 },
+      memory: { totalBytes: 2 ** 33 },
       stateDisk: null,
       kernel: { release: '6.1.0', cgroup: 'v2' },
       engine: { state: 'hung', endpoint: 'unix:///x', version: null },

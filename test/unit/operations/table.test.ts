@@ -37,6 +37,7 @@ const internal = new Set([
   'lock/prepare',
   'log/read',
   'log/search',
+  'network/routes',
   'account/sessions',
   'machine/report',
   'operator/redeem',
