@@ -30,6 +30,13 @@ export function readHostFact(value: unknown): HostFact | null {
   };
 }
 
+/** Whether two daemons share a network stack, so that their traffic never leaves the machine. */
+export function sharesMachine(a: HostFact | undefined, b: HostFact | undefined): boolean {
+  if (a === undefined || b === undefined) return false;
+  const isLoopback = [a, b].every(({ advertise }) => /^(127\.|::1$)/.test(advertise));
+  return isLoopback || (a.bootId === b.bootId && a.addresses.includes(b.advertise));
+}
+
 function addressesOf(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.filter(isAddress).slice(0, addressesMax) : [];
 }

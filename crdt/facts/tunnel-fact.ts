@@ -2,7 +2,6 @@
 import { isHostAddress } from '../addresses/host-address.ts';
 import { octetsOf } from '../addresses/networks.ts';
 import { enumOr, fieldsOf, numberOr, textOr } from './fact-fields.ts';
-import type { HostFact } from './host-fact.ts';
 
 export const tunnelTopic = 'network';
 
@@ -80,11 +79,4 @@ export function sendsThroughTunnel(stage: EncryptionStage | undefined): boolean 
 /** Whether the host has a direct or relayed path to a peer. */
 export function reaches(own: TunnelFact, peer: string): boolean {
   return own.state === 'up' && (!own.indirect.includes(peer) || peer in own.relays);
-}
-
-/** Whether two daemons share a network stack, so that their traffic never leaves the machine. */
-export function sharesMachine(a: HostFact | undefined, b: HostFact | undefined): boolean {
-  if (a === undefined || b === undefined) return false;
-  const isLoopback = [a, b].every(({ advertise }) => /^(127\.|::1$)/.test(advertise));
-  return isLoopback || (a.bootId === b.bootId && a.addresses.includes(b.advertise));
 }

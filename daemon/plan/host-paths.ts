@@ -1,10 +1,9 @@
 /** Decides at which address this host reaches the services of another host. */
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import { type HostFact, sharesMachine } from '../../crdt/facts/host-fact.ts';
 import {
   noTunnel,
   reaches,
   sendsThroughTunnel,
-  sharesMachine,
   tunnelTopic,
   type TunnelFact,
 } from '../../crdt/facts/tunnel-fact.ts';

@@ -7,11 +7,10 @@ import {
   tunnelPort,
 } from '../../crdt/addresses/tunnel-address.ts';
 import { compareText } from '../../crdt/codec.ts';
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import { type HostFact, sharesMachine } from '../../crdt/facts/host-fact.ts';
 import {
   endpointAddress,
   noTunnel,
-  sharesMachine,
   tunnelTopic,
   type TunnelFact,
 } from '../../crdt/facts/tunnel-fact.ts';

@@ -32,8 +32,9 @@ interface ServiceAddressRules extends ChainRules {
 
 export function serviceAddressRules(
   chains: { readonly nat: string; readonly post: string; readonly forward: string },
-  { routes, virtualAddress, otherPorts = [], tunnel, hostId }: RuleInputs,
+  inputs: RuleInputs,
 ): ServiceAddressRules {
+  const { routes, virtualAddress, otherPorts = [] } = inputs;
   const services = byAddress(routes, otherPorts);
   const undeclared = new Map(otherPorts.map((one) => [one.address, one]));
   if (services.size === 0) return { nat: [], post: [], forward: [], chains: [] };
@@ -65,17 +66,10 @@ export function serviceAddressRules(
   const ways = [...parts.keys()].map(
     (part) => `-A ${own} -d 169.254.${part * partBlocks}.0/22 -j ${named(`OWN${part}`)}`,
   );
-  const [any, link] = [named('ANY'), tunnelInterfaceOf(hostId)];
-  const tunneled = (rules: (self: string) => readonly string[]): readonly string[] =>
-    tunnel === undefined ? [] : rules(tunnel);
+  const tunneled = tunnelRules({ ...chains, any: named('ANY') }, inputs);
   return {
     nat: [
-      ...tunneled((self) => [
-        `-A ${chains.nat} -d ${aliasBlockOf(self)} -i ${link} -j ${any}`,
-        ...otherPorts.flatMap(({ address, inbound }) =>
-          spread(any, [`-d ${aliasOf(self, address)}/32`], samePort(inbound, false)),
-        ),
-      ]),
+      ...tunneled.nat,
       `-A ${chains.nat} -d ${linkLocalNetwork} -j ${own}`,
       ...ways,
       ...[...parts.values()].flat(),
@@ -85,25 +79,39 @@ export function serviceAddressRules(
       ),
     ],
     // Host processes use the virtual address as their source, which other hosts cannot reply to, so masquerade it.
-    post: [
-      `-A ${chains.post} -s ${virtualAddress}/32 ! -o lo -j MASQUERADE`,
-      // A peer accepts only this host's own address as a source.
-      ...tunneled(() => [`-A ${chains.post} -o ${link} -m conntrack --ctstate DNAT -j MASQUERADE`]),
-    ],
+    post: [`-A ${chains.post} -s ${virtualAddress}/32 ! -o lo -j MASQUERADE`, ...tunneled.post],
     forward: [
-      ...tunneled((self) =>
-        [self, aliasBlockOf(self)].map(
-          (one) => `-A ${chains.forward} -m conntrack --ctstate DNAT --ctorigdst ${one} -j ACCEPT`,
-        ),
-      ),
+      ...tunneled.forward,
       `-A ${chains.forward} -m conntrack --ctstate DNAT --ctorigdst ${linkLocalNetwork} -j ACCEPT`,
     ],
     chains: [
       own,
       none,
-      ...tunneled(() => [any]),
+      ...tunneled.chains,
       ...[...parts.keys()].map((part) => named(`OWN${part}`)),
     ],
+  };
+}
+
+function tunnelRules(
+  { nat, post, forward, any }: Readonly<Record<keyof ChainRules | 'any', string>>,
+  { tunnel, hostId, otherPorts = [] }: RuleInputs,
+): ServiceAddressRules {
+  if (tunnel === undefined) return { nat: [], post: [], forward: [], chains: [] };
+  const [link, block] = [tunnelInterfaceOf(hostId), aliasBlockOf(tunnel)];
+  return {
+    nat: [
+      `-A ${nat} -d ${block} -i ${link} -j ${any}`,
+      ...otherPorts.flatMap(({ address, inbound }) =>
+        spread(any, [`-d ${aliasOf(tunnel, address)}/32`], samePort(inbound, false)),
+      ),
+    ],
+    // A peer accepts only this host's own address as a source.
+    post: [`-A ${post} -o ${link} -m conntrack --ctstate DNAT -j MASQUERADE`],
+    forward: [tunnel, block].map(
+      (one) => `-A ${forward} -m conntrack --ctstate DNAT --ctorigdst ${one} -j ACCEPT`,
+    ),
+    chains: [any],
   };
 }
 
