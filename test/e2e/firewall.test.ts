@@ -109,7 +109,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await h2.mustExec('docker run -d -p 9090:80 demo/site:1');
     for (const at of [`${h1.ip}:8081`, `${h2.ip}:8081`, `${h1.ip}:25565`, `${h2.ip}:9090`])
       await reaches(out, at);
-    await reaches(h1, `${h2.ip}:${dbNumber}`);
+    await reaches(h1, `h2.host.prod.internal:${dbNumber}`);
     await reaches(h2, `${h1.ip}:8080`);
     await isKeptFrom(out, `${h2.ip}:${dbNumber}`);
     await isKeptFrom(out, `${h1.ip}:8080`);
@@ -168,7 +168,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     expect(warnings?.[0]).toMatch(/^h1 .* would block: blog to db\/http;/);
     await cluster.json(0, ['env', 'set', 'firewall', 'declared']);
     await isKeptFrom(h1, db, await inside(h1, 'blog'));
-    await isKeptFrom(h1, `${h2.ip}:${dbNumber}`, await inside(h1, 'blog'));
+    await isKeptFrom(h1, `h2.host.prod.internal:${dbNumber}`, await inside(h1, 'blog'));
     await reaches(h1, db, await inside(h1, 'shop'));
     await reaches(out, `${h2.ip}:8081`);
     expect((await show(0)).refused).toMatchObject([{ from: 'blog', to: 'db/http' }]);
@@ -207,7 +207,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await cluster.waitReady(3);
     await isKeptFrom(out, `${h2.ip}:${dbNumber}`);
     await h1.changeAddress('10.44.0.77');
-    await reaches(h1, `${h2.ip}:${dbNumber}`);
+    await reaches(h1, `h2.host.prod.internal:${dbNumber}`);
     await cluster.waitReady(3);
   });
 
@@ -231,7 +231,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await h2.powerCut();
     await h2.boot();
     await h2.startEngine();
-    await reaches(h1, `${h2.ip}:${dbNumber}`);
+    await reaches(h1, `h2.host.prod.internal:${dbNumber}`);
     await isKeptFrom(out, `${h2.ip}:${dbNumber}`);
     await isKeptFrom(out, `${h2.ip}:9090`);
     await cluster.startDaemon(1);

@@ -213,8 +213,7 @@ describe('sites', { timeout: 600_000 }, () => {
     await moved.changeAddress(moved.ip.replace(/\d+$/, '77'));
     for (const at of balancers) {
       await eventually(
-        async () =>
-          at.readFile('/var/lib/trellis/plugins/balancer/current/haproxy.cfg').includes(moved.ip),
+        async () => (await at.mustExec('wg show all endpoints')).includes(`${moved.ip}:7442`),
         soon,
       );
       await eventually(async () => (await database(at)).startsWith('1 db-'), soon);
