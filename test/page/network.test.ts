@@ -46,6 +46,10 @@ test('sets and removes an address, and changes a setting after showing its effec
 
 test('the map shows each pair of hosts as direct, relayed or unreachable', async () => {
   const [a, b, c] = [0, 1, 2].map((index) => world.host(index).node.self.host);
+  for (const index of [0, 1, 2]) {
+    world.host(index).advertise = `192.0.2.${index + 1}`;
+    world.host(index).publish();
+  }
   const publish = (index: number, more = {}) =>
     world.host(index).node.publishFact(tunnelTopic, { state: 'up', peerCount: 2, ...more });
   // Simulated hosts have no tunnel, so the test confirms each step of the switch for them.

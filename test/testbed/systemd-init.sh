@@ -57,6 +57,8 @@ mount -t tmpfs -o mode=755 tmpfs dev
 for device in null zero full random urandom tty loop-control btrfs-control; do
   [ ! -e "/dev/$device" ] || cp -a "/dev/$device" dev/
 done
+mkdir dev/net
+cp -a /dev/net/tun dev/net/
 for number in $(seq 0 255); do mknod -m 600 "dev/loop$number" b 7 "$number"; done
 mount --mkdir -t devpts -o newinstance,ptmxmode=666,mode=620,gid=5 devpts dev/pts
 ln -s pts/ptmx dev/ptmx
