@@ -84,6 +84,8 @@ export class AutoPark {
   readonly #stopping = new Map<HostId, StoppingVoter>();
   /** The time at which this guard started or another voter last announced its shutdown. */
   #sinceMs: number;
+  /** When another guard last connected, which it also does after a reboot. */
+  #connectedMs = -Infinity;
   #resuming: Promise<unknown> | null = null;
   #parking: Promise<void> | null = null;
   /**
@@ -109,6 +111,10 @@ export class AutoPark {
     this.#sinceMs = this.#parts.nowMs();
     this.#stopping.set(from, { sinceMs: this.#sinceMs, isDisconnected: false });
     if (!this.#isEnding && !this.#isMajorityLeft()) void this.#park();
+  }
+
+  onConnected(): void {
+    this.#connectedMs = this.#parts.nowMs();
   }
 
   /** Records that the last connection to another guard has closed. */
@@ -149,7 +155,7 @@ export class AutoPark {
     const dueMs = nowMs() + shutdownStayMsMax;
     // A voter that has rebooted is reachable some time before it votes again.
     const votesAfterMs = silenceMs(status().chosen?.config.ttlMsMax ?? 0) + stayMs;
-    let neededMs = -Infinity;
+    let neededMs = this.#connectedMs;
     // Keep repeating the shutdown announcement. A host that is in the middle of handing over a lease cannot act on it
     // yet, and must do so later if the handover fails.
     for (let round = 0; say(); round += 1) {

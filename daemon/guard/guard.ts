@@ -259,7 +259,8 @@ export class Guard {
       nowMs: () => clocks.monoMs(),
       onMessage: (from, message) => this.#onMessage(from, message),
       onPeer: (host) => {
-        if (!this.#mesh.isReachable(host)) this.#autoPark.onDisconnected(host);
+        if (this.#mesh.isReachable(host)) this.#autoPark.onConnected();
+        else this.#autoPark.onDisconnected(host);
         this.#clients.statusChanged();
       },
     });

@@ -283,6 +283,17 @@ describe('a voter whose machine shuts down', () => {
     await ending;
   });
 
+  test('also stays up if that voter returned just before the shutdown began', async () => {
+    const voter = new Holder([h1, h2, h3]);
+    voter.other = renewing;
+    voter.work.onConnected();
+    const ending = voter.work.end(() => Promise.resolve(true));
+    await eventually(() => voter.said >= 2, { withinMs: 10_000 });
+    voter.nowMs = 7_000;
+    voter.hear(h2, h3);
+    await ending;
+  });
+
   test('exits immediately if the other voters form a quorum', async () => {
     const voter = new Holder([h1, h2, h3]);
     voter.other = renewing;
