@@ -200,7 +200,10 @@ describe('a disconnected host', { timeout: 120_000 }, () => {
       );
     // Wait until each host also forwards traffic to the other one.
     for (const [index, other] of [h2, cluster.bed.host(0)].entries()) {
-      const count = `iptables-save -t nat | grep -c -- '--to-destination ${other.ip}:'`;
+      const [address] = (await h2.mustExec(`getent hosts ${other.name}.host.prod.internal`)).split(
+        ' ',
+      );
+      const count = `iptables-save -t nat | grep -c -- '--to-destination ${address}:'`;
       // Each port has two rules: one for its cluster port, and one for its container port at the service address.
       const wanted = index === 0 ? '4' : '6';
       await eventually(
