@@ -133,13 +133,14 @@ describe('staging next to production', { timeout: 300_000 }, () => {
     ] as const) {
       const rows = await cluster.json<NameRow[]>(0, ['names', 'show', '--env', env]);
       const { name, number } = rows.find(({ service }) => service === 'site')!;
-      for (const host of [name, cluster.bed.host(server).ip]) {
+      for (const host of [name, `h${server + 1}.host.${env}.internal`]) {
         await eventually(async () => (await fetchOn(inside, `${host}:${number}`)) === env, {
           withinMs: 30_000,
           what: `${host} responds in ${env}`,
         });
         expect(await fetchOn(outside, `${host}:${number}`)).toBeNull();
       }
+      expect(await fetchOn(outside, `${cluster.bed.host(server).ip}:${number}`)).toBeNull();
     }
   });
 
