@@ -35,6 +35,8 @@ export class Bulk {
   readonly #connections = new Map<NodeId, Connection>();
   /** Dials that are in progress or have recently failed, by the member's main connection. */
   readonly #dials = new WeakMap<Connection, Promise<void>>();
+  /** Other streams wait for a connection's first, because libp2p aborts one that gets more than ten before it is ready. */
+  readonly #firstStreams = new WeakMap<Connection, Promise<unknown>>();
 
   constructor(options: BulkOptions) {
     this.#options = options;
@@ -53,11 +55,15 @@ export class Bulk {
     const both = timeoutOr(openTimeoutMs, signal);
     try {
       const connection = await this.#connection(node, isSmall);
+      const first = this.#firstStreams.get(connection);
+      if (first !== undefined) await first;
       both.throwIfAborted();
-      return await connection.newStream(protocol, {
+      const opening = connection.newStream(protocol, {
         signal: both,
         maxOutboundStreams: this.#options.streamsPerPeerMax,
       });
+      if (first === undefined) this.#firstStreams.set(connection, Promise.allSettled([opening]));
+      return await opening;
     } catch (error) {
       if (signal?.aborted === true) throw signal.reason;
       throw this.unreachable(node, error);
