@@ -50,7 +50,7 @@ export const networkBenches: BenchGroup = {
       for (const index of [0, 1])
         await cluster.bed
           .host(index)
-          .mustExec(`wg set wg9 peer $(cat /root/3.pub) allowed-ips 10.99.0.${2 - index}`);
+          .mustExec(`wg set tunl9 peer $(cat /root/3.pub) allowed-ips 10.99.0.${2 - index}`);
       await throughput(context, 'relay-throughput', client, {
         ours: 'server',
         [peer]: '10.99.0.2',
@@ -69,6 +69,7 @@ export const networkBenches: BenchGroup = {
 
 const spokes = { 'h1 h3': 'direct', 'h1 h4': 'direct', 'h2 h3': 'direct', 'h2 h4': 'direct' };
 
+/** Daemons ignore interfaces named tunl*. They would otherwise use the second tunnel as a direct path. */
 async function prepare(cluster: BundleCluster): Promise<void> {
   const hosts = cluster.bed.hosts.slice(0, 3);
   for (const [index, role] of ['r0', 'r1', 'db', 'db'].entries())
@@ -90,10 +91,10 @@ async function prepare(cluster: BundleCluster): Promise<void> {
       );
     host.writeFile('/root/3.pub', keys[2]!);
     await host.mustExec(`set -e
-      ip link add wg9 type wireguard || wireguard-go wg9
-      wg set wg9 private-key /root/key listen-port 51820 ${peers.join(' ')}
-      ip address add 10.99.0.${host.index + 1}/24 dev wg9; ip link set wg9 up
-      iptables -I FORWARD -i wg9 -o wg9 -j ACCEPT`);
+      ip link add tunl9 type wireguard || wireguard-go tunl9
+      wg set tunl9 private-key /root/key listen-port 51820 ${peers.join(' ')}
+      ip address add 10.99.0.${host.index + 1}/24 dev tunl9; ip link set tunl9 up
+      iptables -I FORWARD -i tunl9 -o tunl9 -j ACCEPT`);
   }
 }
 
