@@ -1,7 +1,7 @@
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { allocatePorts } from './operations/public-ports.ts';
 import { networkSettings } from './operations/settings.ts';
-import { networkProblems, tunnelChecks } from './operations/status.ts';
+import { networkProblems, tunnelChecks, waitForTunnels } from './operations/status.ts';
 
 const unfinished = {
   subject: 'network.encrypt',
@@ -12,6 +12,7 @@ const unfinished = {
 export default defineHooks({
   settings: networkSettings,
   adjustFile: (file, _, node) => allocatePorts(file, node),
+  waitUntilReady: (context, _, timeoutMs) => waitForTunnels(context, timeoutMs),
   doctorChecks: tunnelChecks,
   checks: [
     { code: 'tunnel', severity: 'alarm', holdMs: 30_000, skipsDoctor: true, find: networkProblems },

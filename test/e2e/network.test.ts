@@ -169,6 +169,9 @@ describe('the private network', { timeout: 300_000 }, () => {
       ...soon,
       everyMs: 2_000,
     });
+    expect((await cluster.apply(0, desired(), ['--wait', '--yes'])).stderr).toMatch(
+      /warning: services may not reach each other.*7442\/udp is blocked/,
+    );
     for (let round = 0; round < 10; round++) expect(await get('web')).toBe('h2');
     await expect(fetchFrom(host(2), 'web', 'client:8000')).rejects.toThrow('wget');
     await host(2).mustExec('nft delete table inet test');

@@ -9,8 +9,12 @@ import type { HostPair, NetworkAnswer } from '../../../daemon/map/connections.ts
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { pathMtu } from '../host/probe.ts';
 import { isRemote, membersOf, mtuOf, rangeOf, type Member } from '../mesh.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { until } from '../../../daemon/operations/until.ts';
 
 const pairsMax = 500;
+const connectMs = 15_000;
 /** With more hosts, direct pairs are not listed, and `doctor` tests only this many peers. */
 const listedHostsMax = 20;
 const port = `port ${tunnelPort}/udp`;
@@ -143,6 +147,33 @@ export function networkProblems(node: NodeApi): readonly Symptom[] {
       holdMs: 60_000,
     });
   return problems;
+}
+
+/** Waits for new tunnels. A missing one is only a warning, because the applied services may not need it. */
+export async function waitForTunnels(context: OperationContext, timeoutMs: number): Promise<void> {
+  const node = nodeOf(context);
+  const pending = (): readonly string[] => {
+    const starting = sortedMembers(node).filter(
+      (one) => isOnline(one) && one.tunnel.state === 'starting',
+    );
+    return [
+      ...starting.map(({ name }) => `${name} has no tunnel yet`),
+      ...networkProblems(node).map(({ text }) => text),
+    ];
+  };
+  const endMs = context.clock.monotonicMs() + Math.min(timeoutMs, connectMs);
+  const problems = await until(context, {
+    timeoutMs: 2 * connectMs,
+    check: () => {
+      const found = pending();
+      return found.length === 0 || context.clock.monotonicMs() >= endMs ? found : null;
+    },
+    timedOut: () => ({ what: 'creating the tunnels', todo: 'run `trellis network show`' }),
+  });
+  if (problems.length > 0)
+    context.progress(
+      `warning: services may not reach each other: ${firstOf(problems)}; run \`trellis network show\``,
+    );
 }
 
 /** Sends a full-size packet to each online peer. */
