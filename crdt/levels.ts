@@ -63,6 +63,9 @@ export const soleVoterLevel = 7;
 /** The first feature level with the private network, and with names for hosts and roles. */
 export const networkLevel = 7;
 
+/** The first feature level with disk reservations and rented hosts. */
+export const capacityLevel = 7;
+
 interface FieldLevel {
   /** The kind of object that has the field, such as 'service', or 'settings' for an environment setting. */
   readonly of: string;

@@ -96,6 +96,8 @@ export interface HostView {
   readonly isDrained: boolean;
   /** The host's CPU and memory, or null until its inventory has been received. */
   readonly capacity: { readonly cpu: number; readonly memoryBytes: number } | null;
+  /** The size of the container engine's file system. Omitted if it is unknown. */
+  readonly diskBytes?: number;
   /** The host's advertised address, or null if it is not known yet. */
   readonly address: string | null;
   /** The feature level of the host's release; see `levels.ts`. Omitted if the host has not reported it. */

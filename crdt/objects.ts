@@ -39,7 +39,12 @@ export interface Service extends ContainerSettings {
   readonly reload?: string | readonly string[];
   /** A snapshot of the values and files that the service uses. Set only in plans, and only if it uses any. */
   readonly given?: ResolvedInputs;
-  readonly resources: { readonly cpu?: number; readonly memoryBytes?: number };
+  readonly resources: {
+    readonly cpu?: number;
+    readonly memoryBytes?: number;
+    readonly diskBytes?: number;
+  };
+  readonly scale?: Scale;
   readonly health?: HealthCheck;
   readonly dependsOn: readonly Dependency[];
   /**
@@ -266,6 +271,32 @@ export interface Role {
   readonly address?: string;
   /** The program that a host runs when it takes over the address. */
   readonly addressHook?: string;
+  /** The roles that a host gets together with this one. */
+  readonly includes?: readonly string[];
+  /** Who may sign packages for this role, as lines of an OpenSSH allowed signers file. */
+  readonly signers?: readonly string[];
+  readonly provider?: Provider;
+}
+
+/** The load per instance that autoscaling aims for. */
+export interface Scale {
+  /** A percentage of `resources.cpu`. */
+  readonly cpu?: number;
+  /** Requests per second. */
+  readonly requests?: number;
+  readonly cooldownMs?: number;
+}
+
+/** Where a role rents additional hosts. */
+export interface Provider {
+  readonly name: string;
+  readonly size: string;
+  readonly region?: string;
+  readonly max: number;
+  readonly secret?: string;
+  /** A JSON object. */
+  readonly options?: string;
+  readonly cooldownMs?: number;
 }
 
 /** An image that is stored in the cluster. */

@@ -45,6 +45,7 @@ const host = z.looseObject({
   withheld: text.optional(),
   cpu: z.number().nonnegative(),
   memoryBytes: z.number().nonnegative(),
+  diskBytes: count.optional(),
 });
 
 const image = z.looseObject({
@@ -93,6 +94,7 @@ const inputs = z.looseObject({
   files: z.array(files).optional(),
   lacking: texts.optional(),
   approval: count.optional(),
+  counts: z.record(z.string(), count).optional(),
   voters: texts.optional(),
   hosts: z.array(host),
   images: z.array(image).optional(),

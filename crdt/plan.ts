@@ -56,6 +56,8 @@ export interface PlanInputs extends ObjectLists {
    */
   readonly voters?: readonly HostId[];
   readonly hosts: readonly PlanHost[];
+  /** The number of instances that autoscaling chose, by service ID. The planner keeps it within the service's range. */
+  readonly counts?: Readonly<Record<string, number>>;
   /**
    * The services' images that are stored in the cluster, sorted by reference. Pushing a name again has no effect until
    * a new plan is committed.
@@ -123,6 +125,8 @@ export interface PlanHost {
   readonly withheld?: string;
   readonly cpu: number;
   readonly memoryBytes: number;
+  /** The size of the container engine's file system. Omitted if it is unknown. */
+  readonly diskBytes?: number;
   /** The feature level of the host's release. Omitted if it is the first level or was not reported. */
   readonly level?: number;
   /** The CPU architectures that the host can run. Omitted if they are unknown or the planner left them out. */

@@ -128,6 +128,10 @@ export const inviteSchema = z.looseObject({
    * first release.
    */
   codeKey: key.optional(),
+  /** Makes this record a grant: it admits no host itself, but these hosts may sign invites for rented machines. */
+  issuers: z.array(key).max(16).optional(),
+  /** For the invite of a rented machine: the complete signed grant, and the host that signed in place of the session. */
+  issued: z.object({ grant: anyBytes, by: key }).optional(),
 });
 
 /**
@@ -189,6 +193,8 @@ export const removalSchema = z.looseObject({
   id: z.string(),
   by: z.union([z.literal('self'), z.literal('authority'), hexId]),
   reason: z.string().max(200),
+  /** With `self`, a host that signs for a rented machine that does not exist. The machine's grant must list it. */
+  issuer: key.optional(),
   /** For the subject `session`, the login key whose sessions are all revoked. */
   login: key.optional(),
   /** The records that stay valid. Omitted by the first release, in which case everything that was signed stays valid. */

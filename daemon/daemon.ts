@@ -82,6 +82,7 @@ export class Daemon implements Lifecycle, MachineControl {
   #isReady = false;
   /** The functions that stop the plugins' work in quarantine, or null if this machine is not quarantined. */
   #quarantined: readonly (() => void)[] | null = null;
+  #departure: Promise<unknown> | null = null;
   #transitions: Promise<unknown> = Promise.resolve();
 
   /** Locks the state directory. Throws STATE_LOCKED, STATE_NEWER or DISK_FULL. */
@@ -252,6 +253,17 @@ export class Daemon implements Lifecycle, MachineControl {
     return this.#quarantined !== null;
   }
 
+  depart(reason?: string): void {
+    const { log } = this.#settings;
+    const progress = (text: string): void => log.info('leave.progress', { text });
+    this.#departure ??= this.leave(
+      { isForced: false, reason },
+      { signal: new AbortController().signal, progress },
+    )
+      .catch((error: unknown) => log.warn('leave.failed', { error: String(error) }))
+      .finally(() => (this.#departure = null));
+  }
+
   quarantine(): Promise<void> {
     return this.#transition(async () => {
       if (this.#life === null) return;
@@ -390,6 +402,7 @@ export class Daemon implements Lifecycle, MachineControl {
         api: this.#api,
         bus: this.#bus,
         machine: this,
+        renderInvitation: (target, form) => this.#joining.invitation(target, form),
         onJoinAttempt: (attempt) => this.#auditJoin(attempt),
       });
     try {

@@ -49,6 +49,8 @@ export interface HostContext {
   readonly hostsFile: string | null;
   /** Whether the daemon was started with `--no-tasks`. */
   readonly refusesTasks: boolean;
+  /** Returns the cloud-init user data with which a machine joins the cluster. */
+  userData(invitation: { readonly invite: string; readonly code: string }): Promise<string>;
   /** Runs the checks of `doctor` whose failures no finding reports. */
   selfTest(): Promise<DoctorAnswer>;
   readonly clock: Clock;

@@ -140,6 +140,8 @@ export interface InstancesFact {
     readonly version?: string;
     readonly reason?: string;
   };
+  /** The directory in which the engine stores images and containers. Omitted by older releases. */
+  readonly dataDir?: string;
   readonly instances: readonly InstanceFact[];
   /**
    * Volumes that were created by an image's `VOLUME` instruction and are not part of a Trellis storage, including those

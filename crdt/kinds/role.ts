@@ -1,10 +1,16 @@
 /** Declares roles, which group hosts by purpose. Every service and storage belongs to one role. */
-import type { Role } from '../objects.ts';
-import type { Kind, ObjectSpec } from './field.ts';
+import type { Role, Provider } from '../objects.ts';
+import type { Kind, ObjectSpec, Form } from './field.ts';
 import { checkedText, flag, mark, nameOf, whole } from './forms.ts';
 import { readHostAddress } from '../addresses/host-address.ts';
+import { listForm } from './lists.ts';
+import { providerForm } from './provider.ts';
+import { labelPattern } from '../file/field-reader.ts';
 
-export interface RoleSpec extends ObjectSpec, Partial<Pick<Role, 'minHosts' | 'isDedicated'>> {
+export interface RoleSpec
+  extends
+    ObjectSpec,
+    Partial<Pick<Role, 'minHosts' | 'isDedicated' | 'includes' | 'signers' | 'provider'>> {
   readonly isStrict?: boolean;
   readonly isIdentical?: boolean;
   readonly service?: string;
@@ -26,6 +32,27 @@ export function addressHookFault(text: string): string | null {
     ? null
     : 'must be the absolute path of a program, without arguments';
 }
+
+const signerPattern = /^[^\s#]\P{C}* (ssh|ecdsa|sk)-[\w@.-]+ AAAA[A-Za-z\d+/]+=*( \P{C}*)?$/u;
+
+const signerList = listForm({
+  words: 'a name, a key type and a public key',
+  countMax: 64,
+  read: (text) => {
+    const line = text.trim().replaceAll(/[ \t]+/g, ' ');
+    return line.length <= 4_096 && signerPattern.test(line) ? line : null;
+  },
+});
+
+/** A single signer contains spaces, at which other lists are split. */
+const signersForm: Form<readonly string[]> = {
+  ...signerList,
+  read: (node, ...rest) =>
+    signerList.read(
+      node.kind === 'scalar' ? { ...node, kind: 'list', items: [node] } : node,
+      ...rest,
+    ),
+};
 
 export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
   section: 'roles',
@@ -108,6 +135,55 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
       change: 'nothing',
       privilege: (item: string, { name }: RoleSpec) => [
         { what: 'runs a program as root', item, role: name },
+      ],
+    },
+    includes: {
+      title: 'included roles',
+      promotion: 'travels',
+      about: 'Makes the role a group: its hosts also have these roles. Groups cannot be nested.',
+      example: '[postgres, redis]',
+      form: listForm({
+        words: 'a role name',
+        countMax: 32,
+        read: (text) => (labelPattern.test(text) ? text : null),
+      }),
+      level: 7,
+      // An included role may be one that only admins can assign.
+      privilege: (roles: readonly string[], { name }: RoleSpec) =>
+        roles.map((item) => ({ what: 'gives its hosts more roles', item, role: name })),
+    },
+    signers: {
+      title: 'signers',
+      promotion: 'stays',
+      about:
+        'Who may sign the packages that `trellis import` adds to this role, as lines of an OpenSSH allowed signers file.',
+      example:
+        "['acme ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKxHzm1Zt0nX3pC8u5oQe7Vb2yLw9RkT4dJfA6sNgE0i']",
+      form: signersForm,
+      level: 7,
+      change: 'nothing',
+      privilege: (lines: readonly string[]) =>
+        lines.map((detail) => ({
+          what: 'accepts signed packages',
+          item: detail.split(/\s/)[0]!,
+          detail,
+        })),
+    },
+    provider: {
+      title: 'provider',
+      promotion: 'stays',
+      about:
+        "Rents additional hosts while the role's instances do not fit, or while it has fewer than `minHosts`.",
+      example: '{ name: dev, size: local, max: 4 }',
+      form: providerForm,
+      level: 7,
+      change: 'nothing',
+      privilege: ({ name, size, region, max, secret, options }: Provider) => [
+        {
+          what: 'rents machines',
+          item: `up to ${max} ${size} at ${name}`,
+          detail: JSON.stringify([region, secret, options]),
+        },
       ],
     },
   },

@@ -45,6 +45,7 @@ import { windowForm } from './window.ts';
 import { secretsField } from './secret.ts';
 import { isHostAddress } from '../addresses/host-address.ts';
 import { dependsOn, type DependencySpec } from './depends-on.ts';
+import { scaleForm } from './scale.ts';
 
 /** A service as the user defined it. Omitted fields have their defaults. A complete `Service` is also a valid spec. */
 export interface ServiceSpec
@@ -104,6 +105,23 @@ const command: Form<readonly string[]> = oneLeaf({
 
 const amount = (value: unknown): boolean => Number.isFinite(value) && (value as number) >= 0;
 
+const size = oneLeaf<number>({
+  type: 'a size such as 128Mi or 1Gi, at least 6Mi',
+  schema: { type: ['string', 'integer'] },
+  read: (node, path, errors) => {
+    const bytes = parseSize(valueOf(node));
+    if (bytes !== null && bytes >= memoryBytesMin) return bytes;
+    return reportInvalid(
+      node,
+      path,
+      errors,
+      "must be a size such as '128Mi' or '1Gi', at least 6Mi",
+    );
+  },
+  isGood: amount,
+  print: formatSize,
+});
+
 const resources: PartsOf<Service['resources']> = {
   cpu: {
     about:
@@ -134,22 +152,15 @@ const resources: PartsOf<Service['resources']> = {
     about:
       'The memory that the container may use. The same amount is reserved for it. A process that exceeds the limit is killed.',
     example: '128Mi',
-    form: oneLeaf<number>({
-      type: 'a size such as 128Mi or 1Gi, at least 6Mi',
-      schema: { type: ['string', 'integer'] },
-      read: (node, path, errors) => {
-        const bytes = parseSize(valueOf(node));
-        if (bytes !== null && bytes >= memoryBytesMin) return bytes;
-        return reportInvalid(
-          node,
-          path,
-          errors,
-          "must be a size such as '128Mi' or '1Gi', at least 6Mi",
-        );
-      },
-      isGood: amount,
-      print: formatSize,
-    }),
+    form: size,
+    privilege: 'none',
+  },
+  diskBytes: {
+    inFile: 'disk',
+    about: "The disk space to reserve on the container engine's file system. It is not enforced.",
+    example: '2Gi',
+    form: size,
+    level: 7,
     privilege: 'none',
   },
 };
@@ -243,6 +254,17 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       default: { perRole: { min: 1, max: 1 } },
       privilege: 'parts',
     },
+    scale: {
+      title: 'autoscaling',
+      promotion: 'initial',
+      about:
+        'Adjusts the number of instances to the load, between the `min` and `max` of `count.perRole`.',
+      example: '{ cpu: 70% }',
+      form: scaleForm,
+      level: 7,
+      change: 'nothing',
+      privilege: 'parts',
+    },
     ports: {
       title: 'ports',
       promotion: 'travels',
@@ -282,7 +304,6 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       example: '{ cpu: 0.5, memory: 128Mi }',
       form: group(resources, {
         later: {
-          disk: 'resources.disk (disk reservations)',
           network: 'resources.network (network reservations)',
         },
       }),

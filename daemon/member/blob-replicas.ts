@@ -14,6 +14,7 @@ import { referencedBlobs } from '../../plugins/docker/images/manifest.ts';
 import type { NodeApi } from '../node-api.ts';
 import { previousVersionsOf } from '../plan/rollout/rollout-records.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
+import { isRented } from '../../crdt/rented-hosts.ts';
 
 export const blobReplicasMin = 2;
 const scanIntervalMs = 15_000;
@@ -55,12 +56,12 @@ export function neededBlobs(
 /** Returns the hosts that must keep a copy of an image or file, even if they do not use it, in order of preference. */
 export function replicaHostsOf(
   blob: Hash,
-  hosts: readonly Pick<HostView, 'id' | 'liveness'>[],
+  hosts: readonly (Pick<HostView, 'id' | 'liveness'> & Partial<HostView>)[],
 ): HostId[] {
   const weight = (host: HostId): string =>
     createHash('sha256').update(`${blob} ${host}`).digest('hex');
   return hosts
-    .filter((host) => host.liveness === 'alive')
+    .filter((host) => host.liveness === 'alive' && !isRented(host))
     .map(({ id }) => ({ id, weight: weight(id) }))
     .toSorted((a, b) => (a.weight < b.weight ? -1 : 1))
     .slice(0, blobReplicasMin)

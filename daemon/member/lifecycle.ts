@@ -32,6 +32,7 @@ import { blobAccess } from './blob-access.ts';
 import { originCheck } from '../trust/call-origin.ts';
 import type { DoctorAnswer } from '../health/doctor/doctor-answers.ts';
 import { publicAddressesOf } from '../../crdt/addresses/public-address.ts';
+import type { InviteDeps } from '../operations/cluster/invite.ts';
 
 /** The settings with which the daemon was started. */
 export interface DaemonSettings extends MemberSettings {
@@ -48,6 +49,7 @@ export interface MemberLifecycleOptions extends MemberState {
   /** Runs the operations that other hosts request from this one. */
   readonly bus: Bus;
   readonly machine: MachineControl;
+  readonly renderInvitation: InviteDeps['renderInvitation'];
   readonly onJoinAttempt: (attempt: JoinAttempt) => void;
 }
 
@@ -111,6 +113,16 @@ export class MemberLifecycle {
       runDir: paths.run,
       hostsFile,
       refusesTasks: settings.refusesTasks,
+      userData: (invitation) => {
+        const {
+          caPem,
+          node: { clusterName },
+        } = member;
+        return options.renderInvitation(
+          { ...invitation, caPem, clusterName, peers: this.cluster.apiPeers() },
+          'cloud-init',
+        );
+      },
       selfTest: () => {
         const call = { group: 'cluster', command: 'doctor', params: { unattended: true } };
         return options.bus.run(call, { via: 'socket', session: null }) as Promise<DoctorAnswer>;
@@ -150,7 +162,7 @@ export class MemberLifecycle {
    * Trellis. Call `purge` afterward. Returns the number of members notified. Throws CONFLICT if no member is reachable,
    * unless forced.
    */
-  async leave({ isForced }: LeaveRequest, control: Control): Promise<number> {
+  async leave({ isForced, reason }: LeaveRequest, control: Control): Promise<number> {
     const { node, network } = this.member;
     const isOut = node.exclusion() !== null;
     const others = isOut ? [] : node.allMembers().filter((other) => !other.isSelf);
@@ -165,7 +177,7 @@ export class MemberLifecycle {
     const kept = await this.leases.leave(control.signal, (text) => control.progress(text));
     for (const what of kept) control.progress(`could not release: ${what}`);
     control.progress('notifying the other hosts');
-    const toldPeers = await this.member.depart();
+    const toldPeers = await this.member.depart(reason);
     control.progress('removing Trellis resources from this host');
     const left = await this.workload.purge();
     for (const what of left) control.progress(`could not remove ${what}`);

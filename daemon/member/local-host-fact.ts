@@ -30,13 +30,12 @@ export interface LocalHostFactOptions extends HostSettings {
 }
 
 /** The fields of this host's published status that other components supply. Omitted fields keep their values. */
-export type HostState = Partial<
-  Pick<HostFact, 'isLeaving' | 'isDraining' | 'engine' | 'plan' | 'isBusy'>
->;
+export type HostState = Partial<Pick<HostFact, 'isLeaving' | 'engine' | 'plan' | 'isBusy'>>;
 
 export class LocalHostFact {
   readonly #options: LocalHostFactOptions;
   readonly #onReady: (() => void)[] = [];
+  readonly #drains = new Set<string>();
   #published: HostFact | null = null;
   #lastAddress: string;
   #isReady = false;
@@ -70,6 +69,14 @@ export class LocalHostFact {
     return this.#lastAddress;
   }
 
+  /** Starts or ends a drain that the host decides on itself. It stays drained while any cause remains. */
+  setDraining(cause: string, isDraining: boolean): void {
+    if (this.#drains.has(cause) === isDraining) return;
+    if (isDraining) this.#drains.add(cause);
+    else this.#drains.delete(cause);
+    this.publish();
+  }
+
   publish(state: HostState = {}): void {
     this.#state = { ...this.#state, ...state };
     const { node, version, bootId, peerPort, apiPort } = this.#options;
@@ -84,7 +91,7 @@ export class LocalHostFact {
       apiPort: apiPort(),
       isReady: this.#isReady,
       isLeaving: this.#state.isLeaving ?? false,
-      isDraining: this.#state.isDraining ?? false,
+      isDraining: this.#drains.size > 0,
       plansData: true,
       bootId,
       engine: this.#state.engine ?? 'absent',

@@ -270,7 +270,7 @@ export class LocalMember {
   }
 
   /** Announces that this host is leaving the cluster. Returns the number of connected members that were notified. */
-  async depart(): Promise<number> {
+  async depart(reason = 'left'): Promise<number> {
     const { clock, store } = this.#options;
     const { nodeId, keyPair } = store.identity;
     this.ownFact.publish({ isLeaving: true });
@@ -278,7 +278,7 @@ export class LocalMember {
     const record = createRevocation(
       this.roster,
       { subject: 'member', id: nodeId },
-      { by: 'self', reason: 'left', sign: (bytes) => keyPair.sign(bytes) },
+      { by: 'self', reason, sign: (bytes) => keyPair.sign(bytes) },
     );
     this.node.membership.leave(clock.monotonicMs());
     const notified = this.network.connected().length;

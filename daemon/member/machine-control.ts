@@ -1,4 +1,4 @@
-/** The interface through which plugins quarantine this machine or replace its identity. `daemon.ts` implements it. */
+/** The interface through which plugins quarantine this machine or end its membership. `daemon.ts` implements it. */
 export interface MachineControl {
   /** Whether this machine has a member's state but does not act as that member. */
   isQuarantined(): boolean;
@@ -8,4 +8,6 @@ export interface MachineControl {
   resume(): Promise<void>;
   /** Stops this host's containers and deletes its keys and cluster state, without telling the cluster. */
   replaceIdentity(): Promise<void>;
+  /** Starts to leave the cluster as `trellis leave` does. The reason is stored in the signed departure. */
+  depart(reason?: string): void;
 }

@@ -14,6 +14,7 @@ import type { LeafPut, Edit } from '../../crdt/document/leaves.ts';
 import type { NamedCheck } from '../health/doctor/check-result.ts';
 import type { Control, InitRequest } from './cluster/lifecycle.ts';
 import type { HostNote } from './hosts/host-answers.ts';
+import type { Recommendation } from '../plan/explain/advice.ts';
 
 export interface OperationHooks {
   /** The plugin's keys for `trellis env set` and `trellis env show`. */
@@ -47,6 +48,10 @@ export interface OperationHooks {
   hostDetails?(node: NodeApi, host: HostView, nowMs: number): Readonly<Record<string, string>>;
   /** Returns more fields for `alert ack` to write, given the IDs of the acknowledged alerts. */
   acknowledge?(context: OperationContext, ids: readonly string[]): readonly LeafPut[];
+  /** Returns more lines for `role show`, by their labels. */
+  roleDetails?(node: NodeApi, role: string): Readonly<Record<string, string>>;
+  /** Returns recommendations for `plan advise`. */
+  advice?(node: NodeApi): readonly Recommendation[];
   /** Lists long-running work that needs no action, for `status`, `findings` and commands that wait. */
   backgroundWork?(node: NodeApi): readonly BackgroundWork[];
   /** Lists the storage that the cluster map shows. */
@@ -64,6 +69,8 @@ export interface OperationHooks {
   ): Promise<{
     readonly puts: readonly LeafPut[];
     readonly secrets?: readonly { readonly name: string; readonly isChanged: boolean }[];
+    /** Costs that the user should confirm. */
+    readonly costs?: readonly string[];
     write(): Promise<unknown>;
   } | null>;
   /** Extends or replaces a command's edit of the environment before it is written, or throws to reject it. */

@@ -17,6 +17,7 @@ export function canonicalInputs(inputs: PlanInputs): PlanInputs {
     env: inputs.env,
     ...(listsOf((kind) => canonicalObjects(kind, inputs)) as ObjectLists),
     ...(inputs.voters === undefined ? {} : { voters: [...new Set(inputs.voters)].toSorted() }),
+    ...(inputs.counts && { counts: inputs.counts }),
     hosts: uniqueBy(inputs.hosts, (host) => host.id).map((host) => {
       const roles = uniqueBy(host.roles, (role) => role);
       return roles === host.roles ? host : { ...host, roles };

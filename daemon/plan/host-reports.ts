@@ -1,7 +1,7 @@
 /** Converts the latest reports about this environment's hosts and instances into the forms that planning needs. */
 import { compareText } from '../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
-import { firstLevel } from '../../crdt/levels.ts';
+import { firstLevel, capacityLevel } from '../../crdt/levels.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { Placement, PlanHost } from '../../crdt/plan.ts';
@@ -230,6 +230,7 @@ export function toPlanHost(
     isDrained: host.isDrained,
     cpu: host.capacity?.cpu ?? 0,
     memoryBytes: host.capacity?.memoryBytes ?? 0,
+    ...(needs >= capacityLevel && host.diskBytes !== undefined && { diskBytes: host.diskBytes }),
     ...(level === firstLevel ? {} : { level }),
     ...(isAsked && host.processors !== undefined ? { processors: host.processors } : {}),
   };

@@ -251,10 +251,15 @@ export class Planning {
       (view.needs ?? firstLevel) < soleVoterLevel ? [] : (this.#options.leases.voters?.() ?? []);
     const voters =
       view.voters ?? (soleVoterOf({ hosts, voters: present }) === null ? null : present);
+    const { counts = {}, services = [] } = this.#options.committed()?.inputs ?? {};
+    const scaled = services.flatMap(({ id, scale }) =>
+      scale && counts[id] ? [[id, counts[id]] as const] : [],
+    );
     return {
       v: 1,
       env: this.#options.env(),
       hosts,
+      ...(scaled.length > 0 && { counts: Object.fromEntries(scaled) }),
       previous: this.#options.committed()?.plan.placements ?? [],
       ...(voters === null ? {} : { voters }),
     };

@@ -4,6 +4,9 @@ import type { EnvView } from '../../crdt/model.ts';
 import { EnvViewCache } from '../../crdt/view.ts';
 import type { DocName } from '../node-api.ts';
 import { readSettings } from '../../crdt/settings.ts';
+import { pointerOf } from '../../crdt/document/pointer.ts';
+import type { ObjectId } from '../../crdt/ids.ts';
+import { isTexts } from '../../crdt/kinds/forms.ts';
 
 export class EnvViews {
   readonly #documentOf: (doc: DocName) => TrellisDocument;
@@ -38,6 +41,15 @@ export class EnvViews {
       readSettings(this.#documentOf(`env/${env}`).leaves('settings')).hosts;
     this.#hostSettings.set(env, hosts);
     return hosts;
+  }
+
+  /** Returns the roles that a group includes, also without building a view. */
+  includedIn(env: string, role: string): readonly string[] {
+    if (this.#views.has(env)) return this.view(env).roles.get(role)?.includes ?? [];
+    const document = this.#documentOf(`env/${env}`);
+    const id = document.leaf('names', pointerOf('role', role));
+    const roles = typeof id === 'string' && document.leaf(id as ObjectId, '/includes');
+    return isTexts(roles) ? roles : [];
   }
 
   view(env: string): EnvView {

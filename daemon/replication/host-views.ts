@@ -4,18 +4,26 @@
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
-import { readInventoryFact, type ReportedInventory } from '../../crdt/facts/inventory-fact.ts';
+import {
+  readInventoryFact,
+  type ReportedInventory,
+  freeAt,
+} from '../../crdt/facts/inventory-fact.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { HostSettings, HostView, Liveness } from '../../crdt/model.ts';
 import { architecturesOf } from '../../crdt/containers/platforms.ts';
 import type { MemberEntry } from './access/admissions.ts';
 import { isHeld } from '../../crdt/held-hosts.ts';
+import { isRented } from '../../crdt/rented-hosts.ts';
+import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
 
 export interface HostViewSources {
   readonly members: Iterable<MemberEntry>;
   settings(member: MemberEntry): HostSettings | null;
   fact(topic: string, owner: NodeId): unknown;
   liveness(node: NodeId): Liveness;
+  /** Returns the roles that a group includes. */
+  includedIn?(role: string): readonly string[];
 }
 
 /**
@@ -53,19 +61,26 @@ function buildOne(member: MemberEntry, sources: HostViewSources): HostView {
   const inventory = readInventoryFact(sources.fact('inventory', member.node));
   const { architecture, emulated } = inventory;
   const liveness = sources.liveness(member.node);
-  const meta = { ...member.record.meta, ...settings?.meta };
+  const origin = isRented(member.record) ? member.record.meta : {};
+  const meta = { ...member.record.meta, ...settings?.meta, ...origin };
+  const assigned = effectiveRoles(member.record.roles, settings?.roles ?? {});
+  const included = assigned.flatMap((role) => sources.includedIn?.(role) ?? []);
+  const { dataDir } = (sources.fact('docker', member.node) as InstancesFact | null) ?? {};
+  const disk =
+    typeof dataDir === 'string' && diskOf(sources.fact('inventory', member.node), dataDir);
   return {
     id: member.host,
     node: member.node,
     name: settings?.name ?? member.record.name,
     env: member.record.env,
-    roles: isHeld(meta) ? [] : effectiveRoles(member.record.roles, settings?.roles ?? {}),
+    roles: isHeld(meta) ? [] : effectiveRoles([...assigned, ...included], settings?.roles ?? {}),
     meta: isHeld(meta) ? { ...meta, voter: 'never' } : meta,
     joinedAtWallMs: member.record.admittedAt,
     ...(member.record.ownMeta === undefined ? {} : { ownMeta: member.record.ownMeta }),
     liveness: host?.isLeaving === true && liveness !== 'alive' ? 'left' : liveness,
     isDrained: isDrainedNow(settings, host) || host?.isDraining === true,
     capacity: capacityOf(inventory),
+    ...disk,
     address: addressOf(host?.advertise),
     ...(host === null ? {} : { level: host.level }),
     // If it is unknown which CPU architectures the host can emulate, omit the list, so that the planner does not rule
@@ -74,6 +89,12 @@ function buildOne(member: MemberEntry, sources: HostViewSources): HostView {
       ? {}
       : { processors: architecturesOf(architecture, emulated) }),
   };
+}
+
+/** Rounds down to whole GiB, because some file systems report a size that varies with their use. */
+function diskOf(inventory: unknown, dataDir: string): Pick<HostView, 'diskBytes'> {
+  const total = freeAt(inventory, dataDir)?.totalBytes;
+  return total === undefined ? {} : { diskBytes: total - (total % 2 ** 30) };
 }
 
 /** Whether the host is drained. A drain that lasts until the next boot ends once the host reports a new boot ID. */

@@ -105,6 +105,10 @@ export class KnownHosts {
         (supposed?.view.hosts ?? this.#envViews.hostSettings(env)).get(host) ?? null,
       fact: (topic, owner) => replica.facts.get(topic, owner, atMs)?.value ?? null,
       liveness: (node) => liveness.statusOf(node),
+      includedIn: (role) =>
+        supposed === undefined
+          ? this.#envViews.includedIn(env, role)
+          : (supposed.view.roles.get(role)?.includes ?? []),
     });
   }
 

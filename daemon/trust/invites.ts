@@ -13,6 +13,7 @@ import { systemCrypto } from '../crypto.ts';
 import { systemRandom } from '../random.ts';
 import { codeBytes, deriveCodeKeys, readCode, writeCode, type CodeError } from './codes.ts';
 import type { RosterAccess } from './roster-access.ts';
+import { grantOf, issuedId } from '../replication/access/rental-grants.ts';
 
 /** The output formats of an invitation: a shell command that uses curl or openssl, or cloud-init user data. */
 export const invitationForms = ['curl', 'openssl', 'cloud-init'] as const;
@@ -46,9 +47,11 @@ export function createInvite(options: {
    * only if every host in the environment supports it.
    */
   readonly isProven?: boolean;
+  readonly rental?: Pick<InviteRecord, 'issuers' | 'issued'>;
 }): CreatedInvite {
   const code = systemRandom.bytes(codeBytes);
-  const id = hex(systemRandom.bytes(16));
+  const codeKey = deriveCodeKeys(code, 'host').publicKey;
+  const id = options.rental?.issued ? issuedId(codeKey, systemCrypto) : hex(systemRandom.bytes(16));
   const expiresAt = options.nowWallMs + options.ttlMs;
   const record = seal(
     {
@@ -64,7 +67,8 @@ export function createInvite(options: {
       expiresAt,
       ...(options.hostName === undefined ? {} : { hostName: options.hostName }),
       ...(options.meta === undefined ? {} : { meta: { ...options.meta } }),
-      ...(options.isProven === true ? { codeKey: deriveCodeKeys(code, 'host').publicKey } : {}),
+      ...(options.isProven === true ? { codeKey } : {}),
+      ...options.rental,
     },
     options.sign,
   );
@@ -112,7 +116,7 @@ export function checkCode(
   const found = findInvite(roster, presented);
   if (typeof found === 'string') return { refused: found };
   if (found === null) return { refused: 'unknown' };
-  if (roster.isRemoved('invite', found.id) !== null) return { refused: 'revoked' };
+  if (isRevoked(roster, found)) return { refused: 'revoked' };
   if (found.expiresAt <= options.nowWallMs) return { refused: 'expired' };
   const usesLeft =
     found.uses - countInviteUses(roster, found.id) - (options.pendingUses?.(found.id) ?? 0);
@@ -153,6 +157,16 @@ export function countInviteUses(
   return keys.size;
 }
 
+function isRevoked(roster: RosterAccess, invite: InviteRecord): boolean {
+  const { id, issued } = invite;
+  return (
+    [id, grantOf(invite)?.record.id ?? id].some(
+      (one) => roster.isRemoved('invite', one) !== null,
+    ) ||
+    (issued !== undefined && roster.isRemoved('member', hex(issued.by)) !== null)
+  );
+}
+
 export type InviteState = 'open' | 'expired' | 'used-up' | 'revoked';
 
 export function inviteState(
@@ -160,7 +174,7 @@ export function inviteState(
   record: InviteRecord,
   nowWallMs: number,
 ): InviteState {
-  if (roster.isRemoved('invite', record.id) !== null) return 'revoked';
+  if (isRevoked(roster, record)) return 'revoked';
   if (countInviteUses(roster, record.id) >= record.uses) return 'used-up';
   return record.expiresAt <= nowWallMs ? 'expired' : 'open';
 }

@@ -20,7 +20,13 @@ import type { Clock, KeyPair, Log } from '../ports.ts';
 import { acceptIntroduction, type IntroduceAnswer } from './introduce.ts';
 import { randomHostId } from './identity.ts';
 import { decideAlone, type AdmissionContext, type InviteUses } from './invite-uses.ts';
-import { checkCode, findInvite, rejectionMessages, type PresentedCode } from './invites.ts';
+import {
+  checkCode,
+  findInvite,
+  rejectionMessages,
+  type PresentedCode,
+  countInviteUses,
+} from './invites.ts';
 import { assertRelease, type RequiredRelease } from './join-level.ts';
 import { checkRequestSchema, joinRequestSchema, type CheckRequest } from './join-wire.ts';
 import type { CheckAnswer, JoinAnswer, JoinRequest, PeerHint } from './join-wire.ts';
@@ -94,6 +100,15 @@ export class Admission {
   /** Sets the mechanism that coordinates an invitation's use count with the other members. */
   agreeThrough(uses: InviteUses): void {
     this.#uses = uses;
+  }
+
+  /** Whether a quorum confirms that no host has joined with the invitation. */
+  isUnused(invite: InviteRecord): Promise<boolean> {
+    return this.#uses.decide(invite, ({ isAgreed, unknown }) =>
+      Promise.resolve(
+        isAgreed && unknown.size + countInviteUses(this.#options.roster, invite.id) === 0,
+      ),
+    );
   }
 
   /**

@@ -30,6 +30,11 @@ export function createMemberRecord(
   options: MemberRecordOptions,
 ): SignedBytes {
   const { clusterId, roster, hostKeys, nowWallMs, isAgreed } = options;
+  if (invite.issued !== undefined && !isAgreed)
+    throw refused(
+      'a rented machine can join only while the cluster has a quorum',
+      'try again later',
+    );
   assertFreeId(roster, request, invite);
   const hostKey = unhex(request.hostKey) as Uint8Array;
   const host = { clusterId, hostId: request.hostId, hostKey };
@@ -117,11 +122,13 @@ function chooseHostName(roster: RosterAccess, request: JoinRequest, invite: Invi
     );
   }
   const isTaken = (name: string): boolean =>
-    roster
-      .membersEver()
-      .some(
-        ({ record, node }) => record.name === name && roster.isRemoved('member', node) === null,
-      );
+    roster.membersEver().some(
+      ({ record, node }) =>
+        record.name === name &&
+        // Each environment numbers its rented hosts.
+        (invite.issued === undefined || record.env === invite.env) &&
+        roster.isRemoved('member', node) === null,
+    );
   if (!isTaken(wanted)) return wanted;
   if (invite.hostName !== undefined)
     throw refused(

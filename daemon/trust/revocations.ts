@@ -10,6 +10,7 @@ import { codesToRevoke } from './operator-codes.ts';
 /** The signer and reason of a revocation. The signer is a session, the host that is leaving, or the recovery key. */
 export interface RevocationSigner {
   readonly by: SessionId | 'self' | 'authority';
+  readonly issuer?: Uint8Array;
   readonly reason: string;
   readonly sign: (bytes: Uint8Array) => Uint8Array;
 }
@@ -59,11 +60,19 @@ export function loginsToRevoke(
 function signRevocation(
   roster: Pick<RosterAccess, 'authority'>,
   ended: Pick<RemovalRecord, 'subject' | 'id' | 'login' | 'knew'>,
-  { by, reason, sign }: RevocationSigner,
+  { by, issuer, reason, sign }: RevocationSigner,
 ): SignedBytes {
   const clusterId = roster.authority()?.clusterId ?? '';
   return seal(
-    { kind: 'removal', v: 1, clusterId, ...ended, by, reason: reason.slice(0, 200) },
+    {
+      kind: 'removal',
+      v: 1,
+      clusterId,
+      ...ended,
+      by,
+      ...(issuer && { issuer }),
+      reason: reason.slice(0, 200),
+    },
     sign,
   );
 }

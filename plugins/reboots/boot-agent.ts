@@ -187,6 +187,6 @@ export class BootAgent implements Boots {
     const { ownFact } = this.#context.member;
     // Until the other hosts have reported, this host cannot tell whether they are disabled too.
     const isDraining = isDisabled && this.#context.isSynced() && drainsDisabledHosts(this.#node);
-    if (isDraining !== (ownFact.published?.isDraining ?? false)) ownFact.publish({ isDraining });
+    ownFact.setDraining('reboot', isDraining);
   }
 }

@@ -353,6 +353,7 @@ function toolsOf(
       quarantine: notSimulated,
       resume: notSimulated,
       replaceIdentity: notSimulated,
+      depart: () => void notSimulated(),
     },
     rescanInventory: notSimulated,
     missingParts: () => [],

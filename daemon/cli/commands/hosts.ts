@@ -237,13 +237,18 @@ export const hostCommands = section('hosts', {
     view: edited,
   }),
   'host remove': command({
-    summary: 'Permanently remove a dead host from the cluster',
+    summary: 'Permanently remove a host from the cluster',
     about:
-      'Removing an online host requires --force, so run `trellis leave` on that host instead. The command also refuses to remove a voter that is needed for quorum. ' +
+      'Use --drain for an online host. Without it, the command refuses to remove a voter that is needed for quorum. ' +
       'In that case, choose new voters first with `trellis env force-voters`.',
     ...changes,
     positionals: [hostArg],
     flags: [
+      {
+        name: 'drain',
+        kind: 'boolean',
+        summary: 'Move instances and images to other hosts first, and let the host clean up',
+      },
       { name: 'force', kind: 'boolean', summary: 'Remove the host even if it is online' },
       {
         name: 'lose-majority',
@@ -256,6 +261,13 @@ export const hostCommands = section('hosts', {
     answer: typed<HostRemovedAnswer>(),
     view: hostRemoved,
     confirm: confirmDryRun,
+  }),
+  'host depart': command({
+    summary: 'Make this host leave the cluster, unless it has the only copy of any data',
+    ...changes,
+    withoutEnv: true,
+    flags: [dryRunFlag],
+    answer: typed<{ readonly blobs: readonly string[] }>(),
   }),
   'host wait': command({
     summary: 'Wait until a host reaches a given state',

@@ -77,6 +77,7 @@ export function roleDetails(row: RoleRow, { style }: ViewContext): string {
       ['minimum', String(row.minHosts)],
       ['dedicated', row.dedicated ? 'yes' : 'no'],
       ['services', row.services.join(', ')],
+      ...Object.entries(row.details ?? {}),
     ],
     style,
   );

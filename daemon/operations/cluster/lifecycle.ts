@@ -177,6 +177,7 @@ export interface JoinOutcome {
 export interface LeaveRequest {
   /** Leave even if no other host could be notified. */
   readonly isForced: boolean;
+  readonly reason?: string | undefined;
 }
 
 export interface LeaveOutcome {

@@ -70,6 +70,8 @@ export interface RescanAnswer {
 }
 
 export interface RoleRow {
+  /** More lines for `role show`, such as rented machines, by their labels. */
+  readonly details?: Readonly<Record<string, string>>;
   readonly name: string;
   readonly minHosts: number;
   readonly dedicated: boolean;

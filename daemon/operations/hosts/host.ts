@@ -24,6 +24,8 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hostNotes } from '../../health/checks.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import { approvedInputs } from '../planning/approval.ts';
+import { assertCanDepart, departOperation, drainAndDepart } from './departure.ts';
+import { isRented } from '../../../crdt/rented-hosts.ts';
 
 const metaValueCharsMax = 256;
 
@@ -61,6 +63,7 @@ export function hostOperations(tools: HostTools): readonly Operation[] {
     handle(hostCommands['host set'], setHost),
     handle(hostCommands['host rename'], renameHost),
     ...drainOperations,
+    departOperation(tools),
     handle(hostCommands['host remove'], (context, given) => removeHost(tools, context, given)),
   ];
 }
@@ -105,30 +108,46 @@ async function removeHost(
     });
   }
   const isAlive = host.liveness === 'alive' || host.liveness === 'suspect';
-  if (isAlive && !given.force) {
+  if (given.drain && !isAlive)
+    throw new ClusterError('CONFLICT', {
+      reason: `${host.name} is offline, so it cannot be drained`,
+      todo: 'bring it back online, or omit --drain',
+    });
+  if (given.drain) assertCanDepart(node, host);
+  else if (isAlive && !given.force) {
     throw new ClusterError('CONFLICT', {
       reason: `${host.name} is ${host.liveness}`,
-      todo: 'run `trellis leave` on it, or use --force',
+      todo: 'use --drain, or run `trellis leave` on it, or use --force',
     });
   }
   const world = leaseWorld(context, given);
-  const lost = lostMajority(world, host.id);
+  // A host that leaves hands its vote over first.
+  const lost = given.drain ? null : lostMajority(world, host.id);
   if (lost !== null && !given.loseMajority) refuseLastVoter(host, lost);
   const session = sessionOf(context, 'host remove');
   const reason = `removed by ${session.operator} while ${host.liveness}`;
-  const puts = [...node.reader(`env/${node.env}`).leaves('settings').keys()]
-    .filter((pointer) => pointer.startsWith(`${pointerOf('hosts', host.id)}/`))
-    .map((pointer): LeafPut => ({ object: 'settings', pointer, value: null }));
   const added = operationHooks.flatMap((hooks) => hooks.beforeHostRemoval?.(context, host) ?? []);
-  puts.push(...added.flatMap((one) => one.puts));
-  refuseUnseen(node, { ...given, without: host.id }, puts);
-  if (!given.dryRun) await tools.removeMember(session, { node: host.node, host: host.id }, reason);
+  const puts = (): readonly LeafPut[] => [
+    ...[...node.reader(`env/${node.env}`).leaves('settings').keys()]
+      .filter((pointer) => pointer.startsWith(`${pointerOf('hosts', host.id)}/`))
+      .map((pointer): LeafPut => ({ object: 'settings', pointer, value: null })),
+    ...added.flatMap((one) => one.puts),
+  ];
+  refuseUnseen(node, { ...given, without: host.id }, puts());
+  if (!given.dryRun)
+    await (given.drain
+      ? drainAndDepart(context, host, given.timeoutMs)
+      : tools.removeMember(session, { node: host.node, host: host.id }, reason));
   const actions = [
-    `remove host ${host.name} (${host.id}), ${host.liveness}`,
+    `${given.drain ? 'drain and ' : ''}remove host ${host.name} (${host.id}), ${host.liveness}`,
+    ...(isRented(host) ? ['delete its rented machine, including the disk'] : []),
     ...votersAfter(world, host, lost),
   ];
   const options = { ...given, seenPlan: undefined, actions, without: host.id };
-  const edited = await editAndPlan(context, options, { message: `remove host ${host.name}`, puts });
+  const edited = await editAndPlan(context, options, {
+    message: `remove host ${host.name}`,
+    puts: puts(),
+  });
   const warnings = [...(edited.warnings ?? []), ...added.flatMap((one) => one.warnings)];
   const answer = {
     ...edited,

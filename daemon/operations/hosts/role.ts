@@ -31,9 +31,16 @@ type Change = ParamsOf<(typeof hostCommands)['role add']>;
 
 export const roleOperations: readonly Operation[] = [
   handle(hostCommands['role ls'], (context, given) => roleRows(memberOf(context, given))),
-  handle(hostCommands['role show'], (context, given) =>
-    findRole(memberOf(context, given), given.role),
-  ),
+  handle(hostCommands['role show'], (context, given) => {
+    const node = memberOf(context, given);
+    const more = operationHooks.flatMap((hooks) =>
+      Object.entries(hooks.roleDetails?.(node, given.role) ?? {}),
+    );
+    return {
+      ...findRole(node, given.role),
+      ...(more.length > 0 && { details: Object.fromEntries(more) }),
+    };
+  }),
   ...verbs.map((verb) =>
     handle(hostCommands[`role ${verb}`], (context, given) => change(context, given, verb)),
   ),

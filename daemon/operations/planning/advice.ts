@@ -27,6 +27,7 @@ import { leaseSubjects } from '../../plan/leases/leases.ts';
 import { formatMoves, spreadOut } from '../../plan/placement/rebalancing.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
 import { summaryOf } from '../../plan/explain/plan-summary.ts';
+import { operationHooks } from '../../../plugins/generated/hooks.ts';
 
 /** The maximum number of hosts or constraints to evaluate for one kind of recommendation. */
 const triedMax = 4;
@@ -75,7 +76,7 @@ function plannedNow(node: NodeApi): Planned {
  */
 async function advise(context: OperationContext, node: NodeApi): Promise<AdviceAnswer> {
   const now = plannedNow(node);
-  const recommendations: Recommendation[] = [];
+  const recommendations = operationHooks.flatMap((hooks) => hooks.advice?.(node) ?? []);
   const add = async (found: Recommendation | null): Promise<void> => {
     if (found !== null) recommendations.push(found);
     await yieldToEventLoop();

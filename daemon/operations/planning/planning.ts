@@ -180,7 +180,8 @@ function outcomeOf(
 
 function isWorthPlanning(inputs: PlanInputs): boolean {
   if (inputs.approval !== undefined) return true;
-  if (inputs.roles.some(({ address }) => address !== undefined)) return true;
+  if (inputs.roles.some(({ address, provider }) => (address ?? provider) !== undefined))
+    return true;
   return objectKinds.some((kind) => kind !== 'role' && listedIn(inputs, kind).length > 0);
 }
 

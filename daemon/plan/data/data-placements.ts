@@ -78,7 +78,7 @@ export function filesInVolumes(
   if (kept.isEmpty) return [];
   const homes = new Map(places().map((placement) => [instanceOf(placement), placement.host]));
   return services.filter(mayKeepData).flatMap((service): StorageFiles[] => {
-    const slots = service.count.perRole?.min ?? 1;
+    const slots = service.count.perRole?.[service.scale ? 'max' : 'min'] ?? 1;
     const paths = new Map<HostId, string>();
     for (let slot = 0; slot < slots; slot++) {
       const instance = `${service.name}-${slot}`;

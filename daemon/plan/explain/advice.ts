@@ -46,7 +46,7 @@ export function emptiestHosts({ inputs, plan }: Planned): readonly PlanHost[] {
     .slice(0, hostsTriedMax);
 }
 
-/** Recommends draining the host if the other hosts can run all its instances and still have spare capacity. */
+/** Recommends removing the host if the other hosts can run all its instances and still have spare capacity. */
 export function adviceToRemoveHost(
   now: Planned,
   host: PlanHost,
@@ -64,8 +64,8 @@ export function adviceToRemoveHost(
     onSeveralHosts(plan) < onSeveralHosts(now.plan) ||
     plan.warnings.some((warning) => !now.plan.warnings.includes(warning));
   if (isWorse || !hasSpareCapacity({ inputs, plan }, host)) return null;
-  const text = `${host.name} is not needed: the other hosts can run all of its instances and still have 20% of their memory free`;
-  return { text, command: `trellis host drain ${host.name}` };
+  const text = `${host.name} is not needed: the other hosts can run all of its instances and still have 20% of their CPU and memory free`;
+  return { text, command: `trellis host remove ${host.name} --drain` };
 }
 
 function availableHosts({ hosts }: PlanInputs, role: string): readonly PlanHost[] {
@@ -90,12 +90,18 @@ function countPerHost({ inputs, plan }: Planned, host: HostId): number {
 }
 
 function hasSpareCapacity({ inputs, plan }: Planned, gone: PlanHost): boolean {
-  const promised = reservedMemoryByHost(inputs, plan.placements);
+  const services = new Map(inputs.services.map((one) => [one.id, one]));
   return gone.roles.every((role) => {
     const hosts = availableHosts(inputs, role);
-    const all = hosts.reduce((sum, host) => sum + usableMemory(host), 0);
-    const taken = hosts.reduce((sum, host) => sum + (promised.get(host.id) ?? 0), 0);
-    return taken <= (1 - freeShare) * all;
+    const ids = new Set(hosts.map(({ id }) => id));
+    const taken = reservedBy(
+      plan.placements.flatMap(({ host, service }) =>
+        ids.has(host) ? (services.get(service) ?? []) : [],
+      ),
+    );
+    const limit = (of: (host: PlanHost) => number): number =>
+      (1 - freeShare) * hosts.reduce((sum, host) => sum + of(host), 0);
+    return taken.memoryBytes <= limit(usableMemory) && taken.cpu <= limit(({ cpu }) => cpu);
   });
 }
 
@@ -137,7 +143,14 @@ export function adviceToGrow(now: Planned, makePlan: Planner): readonly Recommen
     if (like === undefined) return [];
     const { cpu, memoryBytes, words } = hostFor(need);
     const more = { name: 'one more host', roles: [role], isAlive: true, isDrained: false };
-    const host = { ...like, ...more, id: 'f'.repeat(32) as HostId, cpu, memoryBytes };
+    const host = {
+      ...like,
+      ...more,
+      id: 'f'.repeat(32) as HostId,
+      cpu,
+      memoryBytes,
+      diskBytes: Number.MAX_SAFE_INTEGER,
+    };
     const plan = makePlan({ ...now.inputs, hosts: [...now.inputs.hosts, host] });
     const placed = newlyPlaced(now.plan, plan);
     if (placed.length === 0) return [];

@@ -406,6 +406,7 @@ function mayAct(input: FailoverInput): boolean {
 interface Reserved {
   cpu: number;
   memoryBytes: number;
+  diskBytes: number;
   readonly byService: Map<string, number>;
   /** Ports and names that only one service per host can use; see `host-claims.ts`. */
   readonly ports: Map<string, readonly Claimed[]>;
@@ -426,6 +427,7 @@ function reservations(input: FailoverInput, claimsOf: ClaimsOf): ReadonlyMap<Hos
 function reserve(entry: Reserved, service: Service, claimsOf: ClaimsOf): void {
   entry.cpu += service.resources.cpu ?? 0;
   entry.memoryBytes += service.resources.memoryBytes ?? 0;
+  entry.diskBytes += service.resources.diskBytes ?? 0;
   entry.byService.set(service.id, (entry.byService.get(service.id) ?? 0) + 1);
   for (const claim of claimsOf(service))
     entry.ports.set(claim.key, [...(entry.ports.get(claim.key) ?? []), { ...claim, service }]);
@@ -435,6 +437,7 @@ function copyOf(entry: Reserved | undefined): Reserved {
   return {
     cpu: entry?.cpu ?? 0,
     memoryBytes: entry?.memoryBytes ?? 0,
+    diskBytes: entry?.diskBytes ?? 0,
     byService: new Map(entry?.byService),
     ports: new Map(entry?.ports),
   };
@@ -491,6 +494,9 @@ function fitsOnHost(
   const { usable } = legacyUnits.roomOf(host);
   const promised = { usable, cpu: reserved?.cpu ?? 0, memory: reserved?.memoryBytes ?? 0 };
   if (!fitsIn(legacyUnits.needOf([service]), promised, legacyUnits)) return false;
+  const { diskBytes } = service.resources;
+  if (diskBytes && diskBytes + (reserved?.diskBytes ?? 0) > (host.diskBytes ?? Infinity))
+    return false;
   if ((reserved?.byService.get(service.id) ?? 0) >= maxInstancesPerHost(service)) return false;
   return claimsOf(service).every(
     (claim) =>

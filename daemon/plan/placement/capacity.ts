@@ -11,6 +11,15 @@ export function usableMemory({ memoryBytes }: Pick<PlanHost, 'memoryBytes'>): nu
   return memoryBytes * (1 - memoryReserveShare);
 }
 
+/** Returns the number of instances of a service that has a total count. */
+export function plannedCount(
+  { id, count, scale }: Service,
+  { counts }: Pick<PlanInputs, 'counts'>,
+): number {
+  const { min = 1, max = min } = count.perRole ?? {};
+  return scale === undefined ? min : Math.max(min, Math.min(max, counts?.[id] ?? min));
+}
+
 /** Returns the total CPU and memory that the services reserve. */
 export function reservedBy(services: readonly Pick<Service, 'resources'>[]): {
   readonly cpu: number;

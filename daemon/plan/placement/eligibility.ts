@@ -7,9 +7,12 @@ import { firstLevel } from '../../../crdt/levels.ts';
 import type { Role, Service, ImageEntry } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
 import { matchesPlatform, architectureIn } from '../../../crdt/containers/platforms.ts';
+import { isRented } from '../../../crdt/rented-hosts.ts';
 
 /** A service or a storage. Each is assigned to a role. */
-export interface Placeable {
+export interface Placeable extends Pick<Service, 'follows' | 'hostPaths'> {
+  /** Always present in a storage. */
+  readonly isExclusive?: boolean;
   readonly role: string;
   /** The OS and CPU architecture that the service requires. If omitted, the image's platform is used when known. */
   readonly platform?: string;
@@ -61,7 +64,16 @@ export function isEligible(what: Placeable, host: PlanHost): boolean {
   return (
     host.roles.includes(what.role) &&
     hasRequiredLevel(what, host) &&
+    !(isRented(host) && isStateful(what)) &&
     Object.entries(what.placement.where).every(([key, value]) => host.meta[key] === value)
+  );
+}
+
+/** Whether the object is a storage, needs a lease, or can write files on its host. */
+export function isStateful({ isExclusive, follows, hostPaths = {} }: Placeable): boolean {
+  return (
+    (isExclusive ?? follows) !== undefined ||
+    Object.values(hostPaths).some((path) => !/(:|:.*,)ro(,|$)|\.sock(:|$)/.test(path))
   );
 }
 
@@ -109,6 +121,8 @@ function obstacle(what: Placeable, host: PlanHost, platform: string | undefined)
   if (!host.roles.includes(what.role)) return missingRoleReason(what.role);
   if (!hasRequiredLevel(what, host))
     return 'runs an older release that does not support all required features';
+  if (isRented(host) && isStateful(what))
+    return 'is rented, so it gets no storage, exclusive services or writable host paths';
   const obstacles = [
     ...(platform === undefined || supportsPlatform(host, platform)
       ? []

@@ -200,6 +200,7 @@ export class EvictionSearch {
       idleReason(load.host) === null &&
       hasInventory(load.host) &&
       this.#hosts.clash(service, load) === null &&
+      this.#hosts.diskShortfall(service, load) === null &&
       this.#hosts.missingFilesReason(service, load) === null;
   }
 

@@ -127,7 +127,11 @@ export class LeasePlacer {
     );
     return (
       quiet.find(({ host }) => host.id === first) ??
-      [...quiet, ...alive].find((load) => fitsIn(need, load, this.#hosts.measure)) ??
+      [...quiet, ...alive].find(
+        (load) =>
+          fitsIn(need, load, this.#hosts.measure) &&
+          subject.services.every((one) => this.#hosts.diskShortfall(one, load) === null),
+      ) ??
       alive[0] ??
       null
     );

@@ -13,6 +13,7 @@ import {
   platformsOf,
   missingRoleReason,
   type Placeable,
+  isStateful,
 } from './eligibility.ts';
 import { HostPorts } from './host-ports.ts';
 import { HostList, seekerOf, type Load, type PlacedInstance } from './host-list.ts';
@@ -26,6 +27,8 @@ import {
   type Need,
 } from './measure.ts';
 import { maxInstancesPerHost, sharesNamespace } from './capacity.ts';
+import { inMiB } from '../../../crdt/mebibytes.ts';
+import { isRented } from '../../../crdt/rented-hosts.ts';
 
 /** The maximum number of host lists that are kept sorted. The oldest is evicted and sorted again on demand. */
 const sortedMax = 64;
@@ -48,6 +51,7 @@ export class LoadedHosts {
   readonly #loads = new Map<HostId, Load>();
   readonly #byRole = new Map<string, HostList>();
   readonly #hasDedicated: boolean;
+  readonly #hasRented: boolean;
   readonly #platformOf: (service: Service) => string | undefined;
   readonly #lists = new Map<string, HostList>();
   /**
@@ -73,6 +77,7 @@ export class LoadedHosts {
   constructor(inputs: PlanInputs) {
     this.inputs = inputs;
     this.#hasDedicated = inputs.roles.some((role) => role.isDedicated);
+    this.#hasRented = inputs.hosts.some(isRented);
     this.obstacleTo = obstaclesOf(inputs.roles, inputs.images);
     this.#platformOf = platformsOf(inputs.images);
     this.files = new BoundFiles(inputs);
@@ -126,19 +131,20 @@ export class LoadedHosts {
     const all = this.#byRole.get(role) ?? noHosts;
     const where = Object.entries(service.placement.where);
     const platform = this.#platformOf(service);
-    const isPlain = needs === undefined && platform === undefined;
+    const avoidsRented = this.#hasRented && isStateful(service);
+    const isPlain = !avoidsRented && needs === undefined && platform === undefined;
     if (where.length === 0 && !this.#hasDedicated && isPlain) return all;
     const last = this.#last;
     const isLast = last?.role === role && last.needs === needs && last.platform === platform;
-    if (isLast && where.length === 0) return last.list;
+    if (isLast && where.length === 0 && !avoidsRented) return last.list;
     const wanted =
       where.length === 0 ? '' : JSON.stringify(where.toSorted(([a], [b]) => compareText(a, b)));
-    const key = `${role} ${needs} ${platform} ${wanted}`;
+    const key = `${role} ${needs} ${platform} ${avoidsRented} ${wanted}`;
     const list =
       this.#lists.get(key) ??
       new HostList(all.loads.filter(({ host }) => this.obstacleTo(service, host) === null));
     this.#lists.set(key, list);
-    if (where.length === 0) this.#last = { role, needs, platform, list };
+    if (where.length === 0 && !avoidsRented) this.#last = { role, needs, platform, list };
     return list;
   }
 
@@ -182,7 +188,22 @@ export class LoadedHosts {
 
   /** Describes the capacity that the host is missing for one more instance, or returns null if it fits. */
   lackOf(service: Service, load: Load): string | null {
-    return describeShortfall(this.needOf(service), load, this.measure);
+    return (
+      describeShortfall(this.needOf(service), load, this.measure) ??
+      this.diskShortfall(service, load)
+    );
+  }
+
+  /** Few services reserve disk space, so it is added up on demand and does not affect the order of hosts. */
+  diskShortfall({ resources: { diskBytes } }: Service, { host, placed }: Load): string | null {
+    if (diskBytes === undefined || host.diskBytes === undefined) return null;
+    const free = placed.reduce(
+      (left, { service }) => left - (service.resources.diskBytes ?? 0),
+      host.diskBytes,
+    );
+    return diskBytes <= free
+      ? null
+      : `needs ${inMiB(diskBytes)} of disk space but has ${inMiB(Math.max(0, free))} available`;
   }
 
   /** Explains to the user why an unplaceable service cannot run on this host. */
@@ -221,7 +242,7 @@ export class LoadedHosts {
     const hasFiles = service.count.perRole !== undefined && this.files.of(service) !== null;
     return (load) =>
       fitsIn(need, load, this.measure) &&
-      (!isLimited || this.clash(service, load) === null) &&
+      (!isLimited || (this.clash(service, load) ?? this.diskShortfall(service, load)) === null) &&
       (!hasFiles || this.missingFilesReason(service, load) === null);
   }
 
@@ -229,6 +250,7 @@ export class LoadedHosts {
   hasLimits(service: Service): boolean {
     return (
       service.count.perHost !== undefined ||
+      service.resources.diskBytes !== undefined ||
       service.ports.some(({ host }) => host !== undefined) ||
       sharesNamespace(service)
     );

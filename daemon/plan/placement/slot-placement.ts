@@ -11,6 +11,7 @@ import { reasonsMax, type PlanOutcome } from './plan-outcome.ts';
 import type { Load } from './host-list.ts';
 import type { Bound } from '../data/bound-files.ts';
 import type { EvictionPolicy } from './eviction-search.ts';
+import { plannedCount } from './capacity.ts';
 
 const roundsMax = 4;
 
@@ -47,7 +48,7 @@ export class SlotPlacer {
   keep(service: Service): OpenSlot[] {
     return service.count.perRole === undefined
       ? this.#keepPerHost(service)
-      : this.#keepPerRole(service, service.count.perRole.min);
+      : this.#keepPerRole(service, plannedCount(service, this.#hosts.inputs));
   }
 
   #keepPerHost(service: Service): OpenSlot[] {

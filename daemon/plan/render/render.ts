@@ -262,7 +262,7 @@ function renderInstance(
         .map(([name, value]) => [name, renderTemplate(value, resolve)]),
     ),
     ports: service.ports.toSorted((a, b) => compareText(a.name, b.name)),
-    resources: service.resources,
+    resources: limitsOf(service),
     ...healthOf(service),
     ...volatilityOf(service),
     dependsOn: [...service.dependsOn, ...sharedOrder(service)],
@@ -407,4 +407,9 @@ function inStartOrder(instances: readonly DesiredInstance[]): readonly DesiredIn
   };
   for (const service of byService.keys()) visit(service);
   return out;
+}
+
+/** A disk reservation does not affect the container, so changing it must not recreate it. */
+function limitsOf({ resources: { diskBytes: _, ...limits } }: Service): Service['resources'] {
+  return limits;
 }

@@ -48,6 +48,7 @@ import { MonitoredSlots, type ServingSlot } from './monitored-slots.ts';
 import { waitsUntilMs } from '../schedule/windows.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { instancesOn } from '../reported.ts';
+import { plannedCount } from '../placement/capacity.ts';
 
 /** The topic under which hosts publish their rollout status, including permissions to replace instances. */
 export const rolloutStepsTopic = 'turns';
@@ -397,7 +398,8 @@ export class Rollouts {
       // Give up on a long-dead host only if the service has other instances; by then failover has had time to act. A
       // service with a single instance waits for its host.
       const { perRole } = goal.wanted.service.count;
-      const hasOthers = perRole === undefined || perRole.min > 1;
+      const hasOthers =
+        perRole === undefined || plannedCount(goal.wanted.service, committed.inputs) > 1;
       slots.get(service)?.push({
         key,
         host,

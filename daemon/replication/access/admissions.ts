@@ -10,6 +10,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import { hex, type Hash, type HostId, type NodeId, type SessionId } from '../../../crdt/ids.ts';
 import type { InviteRecord, MemberRecord } from '../../../crdt/records.ts';
 import type { HashedRecord, Signer, Authorization } from './authorization.ts';
+import { permissionToInvite, sponsorsOf } from './rental-grants.ts';
 
 const namedMax = 8;
 
@@ -96,13 +97,16 @@ function admissionCheck(records: AdmissionRecords): (entry: MemberEntry) => bool
     return verdicts.get(entry.hash) === true;
   }
 
-  function isEntitled({ record: { invite, admittedBy, env }, hash }: MemberEntry): boolean {
+  function isEntitled({ record, hash }: MemberEntry): boolean {
+    const { invite, admittedBy } = record;
     if (invite === undefined || admittedBy === undefined) return true;
     const by = hex(admittedBy) as NodeId;
     const invitation = invites.get(invite);
-    if (invitation === undefined || !authorization.countsAdmission(by, invite, hash)) return false;
+    if (invitation === undefined) return false;
+    const sponsors = sponsorsOf(record, invitation.record);
+    if (!sponsors.every((one) => authorization.countsAdmission(...one, hash))) return false;
     const signer = records.signer(invitation.record.session as SessionId);
-    const need = { right: 'operator', env } as const;
+    const need = permissionToInvite(invitation.record);
     if (signer === null || authorization.countsRecord(signer, need, invitation.hash) === false)
       return false;
     return (members.get(by) ?? []).some(isValid);

@@ -74,7 +74,8 @@ export class LateSignatures {
 function signedBySession(
   record: AnyRecord,
 ): { readonly session: string; readonly what: string } | null {
-  if (record.kind === 'invite') return { session: record.session, what: 'an invitation' };
+  if (record.kind === 'invite' && record.issued === undefined)
+    return { session: record.session, what: 'an invitation' };
   if (record.kind === 'removal')
     return { session: record.by, what: `the removal of a ${record.subject}` };
   return record.kind === 'operator' && record.signedBy !== undefined

@@ -7,6 +7,8 @@ import { codeProofBytes, consentBytes, openAs, signedBytes } from '../../../crdt
 import type { AuthorityRecord, InviteRecord, MemberRecord, Opened } from '../../../crdt/records.ts';
 import type { Crypto } from '../../ports.ts';
 import type { SessionEntry } from './session-entry.ts';
+import { grantOf, isIssuer, isWithinGrant } from './rental-grants.ts';
+import { isSameValue } from '../../../crdt/same-value.ts';
 
 /** The result of verifying a record. `wait` names the record that must arrive before this one can be verified. */
 export type Verdict = 'ok' | { readonly reason: string; readonly wait?: string };
@@ -41,7 +43,7 @@ export class RecordVerifier {
       case 'session':
         return this.#verifySession(opened as Opened<'session'>);
       case 'invite':
-        return this.#verifyBySession(opened, record.session as SessionId);
+        return this.#verifyInvite(opened as Opened<'invite'>);
       case 'member':
         return this.#verifyMember(opened as Opened<'member'>);
       case 'removal':
@@ -93,6 +95,29 @@ export class RecordVerifier {
     return this.#signedBy(opened, entry.sessionKey);
   }
 
+  #verifyInvite(opened: Opened<'invite'>): Verdict {
+    const { record } = opened;
+    const session = record.session as SessionId;
+    if (record.issued === undefined) return this.#verifyBySession(opened, session);
+    const grant = grantOf(record);
+    if (grant === null || !isWithinGrant(record, grant.record, this.#crypto))
+      return { reason: 'the invitation exceeds what an admin has granted' };
+    const verdict = this.#verifyBySession(grant, session);
+    return verdict === 'ok' ? this.#signedBy(opened, record.issued.by) : verdict;
+  }
+
+  #verifyByIssuer(opened: Opened<'removal'>, issuer: Uint8Array): Verdict {
+    const { subject, id } = opened.record;
+    const refused = { reason: 'a host can only revoke rented machines that its grant covers' };
+    if (subject !== 'member' && subject !== 'invite') return refused;
+    const target = subject === 'member' ? this.#known.member(id as NodeId) : this.#known.invite(id);
+    if (target === null) return { reason: '', wait: `${subject}/${id}` };
+    const invite = target.kind === 'invite' ? target : this.#known.invite(target.invite ?? '');
+    return invite && isIssuer(grantOf(invite)?.record, issuer)
+      ? this.#signedBy(opened, issuer)
+      : refused;
+  }
+
   #verifyMember(opened: Opened<'member'>): Verdict {
     const { record } = opened;
     if (!this.#hasConsent(record))
@@ -104,6 +129,11 @@ export class RecordVerifier {
     if (invite === null) return { reason: '', wait: `invite/${record.invite}` };
     if (!this.#hasProof(record, invite))
       return { reason: 'the host did not prove that it had the invitation code' };
+    const terms = [record.name, record.meta, record.isAgreed];
+    if (invite.issued !== undefined && !isSameValue(terms, [invite.hostName, invite.meta, true]))
+      return {
+        reason: 'a rented host needs a quorum, and the name and metadata of its invitation',
+      };
     if (record.env !== invite.env)
       return { reason: 'the host joined a different environment than its invitation allows' };
     if (record.roles.some((role) => !invite.roles.includes(role)))
@@ -134,6 +164,7 @@ export class RecordVerifier {
     const { record } = opened;
     if (record.by === 'authority') return this.#signedByAuthority(opened);
     if (record.by !== 'self') return this.#verifyBySession(opened, record.by as SessionId);
+    if (record.issuer !== undefined) return this.#verifyByIssuer(opened, record.issuer);
     if (record.subject !== 'member')
       return { reason: 'a self-signed revocation can only remove a host' };
     const member = this.#known.member(record.id as NodeId);

@@ -2,7 +2,7 @@
  * Builds the list of records that stay valid when a session, login or operator is revoked (the revocation's `knew`
  * field). It contains everything that this host has received from that signer.
  */
-import { hex, type SessionId } from '../../../crdt/ids.ts';
+import { type SessionId } from '../../../crdt/ids.ts';
 import type { RemovalRecord } from '../../../crdt/records.ts';
 import type { Documents } from '../documents.ts';
 import type { Plans } from '../plans/plans.ts';
@@ -49,9 +49,7 @@ export function knownOf(
   };
   const signed = roster.signed(
     isTheirs,
-    ({ admittedBy, invite }) =>
-      invite !== undefined &&
-      (invite === ended.invite || hex(admittedBy ?? new Uint8Array()) === ended.member),
+    (host, invite) => invite === ended.invite || host === ended.member,
   );
   // If two operators removed each other, leave those removals out of the list of records that stay valid. The new
   // revocation then invalidates the removal that its subject signed, which resolves the dispute.

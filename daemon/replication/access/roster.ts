@@ -20,7 +20,6 @@ import { open, openAs } from '../../../crdt/records.ts';
 import type {
   AuthorityRecord,
   InviteRecord,
-  MemberRecord,
   OperatorRecord,
   Opened,
   RemovalRecord,
@@ -32,6 +31,7 @@ import { ParkedRecords } from '../parked-records.ts';
 import { RecordVerifier } from './record-verifier.ts';
 import { sessionEntryOf, sessionIdOf, type SessionEntry } from './session-entry.ts';
 import { Authorization, type HashedRecord, type Signer } from './authorization.ts';
+import { grantOf, permissionToInvite, sponsorsOf } from './rental-grants.ts';
 
 export type RosterOutcome =
   | { readonly kind: 'added'; readonly hashes: readonly Hash[] }
@@ -242,7 +242,7 @@ export class Roster {
   invites(): readonly InviteRecord[] {
     return [...this.#invites.values()].flatMap(({ record, hash }) => {
       const signer = this.signer(record.session as SessionId);
-      const need = { right: 'operator', env: record.env } as const;
+      const need = permissionToInvite(record);
       if (signer === null) return [];
       return this.authorization().countsRecord(signer, need, hash) === false ? [] : [record];
     });
@@ -296,14 +296,18 @@ export class Roster {
    */
   signed(
     isBySession: (session: string) => boolean,
-    isAdmission: (member: MemberRecord) => boolean,
+    isAdmission: (host: string, invite: string) => boolean,
   ): readonly Hash[] {
     const members = [...this.#members.values()].flat();
     return [
       ...this.#operators.filter(({ record }) => isBySession(record.signedBy ?? '')),
       ...[...this.#invites.values()].filter(({ record }) => isBySession(record.session)),
       ...this.#revocations.filter(({ record }) => isBySession(record.by)),
-      ...members.filter(({ record }) => isAdmission(record)),
+      ...members.filter(({ record }) =>
+        sponsorsOf(record, this.#invites.get(record.invite ?? '')?.record).some((one) =>
+          isAdmission(...one),
+        ),
+      ),
     ].map(({ hash }) => hash);
   }
 
@@ -365,8 +369,11 @@ export class Roster {
       case 'invite': {
         // Only a dishonest author creates two invitations with the same ID. The lower hash wins, so that all hosts agree.
         const known = this.#invites.get(record.id);
-        if (known === undefined || known.hash > hash)
-          this.#invites.set(record.id, { record, hash });
+        // An invitation that a host has signed is as valid as its grant, so it takes the grant's hash.
+        const grant = grantOf(record);
+        const signed = grant === null ? hash : (hex(this.#crypto.sha256(grant.payload)) as Hash);
+        if (known === undefined || known.hash > signed)
+          this.#invites.set(record.id, { record, hash: signed });
         return `invite/${record.id}`;
       }
       case 'member': {

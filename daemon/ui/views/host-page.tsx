@@ -193,6 +193,16 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
       ? 'This is the only host'
       : 'You are connected to this host; open the web UI on another host';
   const notDrained = isDrained(state) ? 'The host is already drained' : undefined;
+  const remove = (how: object): void =>
+    confirmAction({
+      title: `Permanently remove ${name}`,
+      call: 'host/remove',
+      params: { host: name, ...how },
+      word: `Remove ${name}`,
+      typed: name,
+      done: `Removed ${name}`,
+      onDone: () => go(at(['hosts'])),
+    });
   return [
     {
       word: 'Drain until next reboot',
@@ -205,18 +215,16 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
       act: () => setQuery({ do: 'reconnect' }),
     },
     {
+      word: 'Drain and remove…',
+      not:
+        missingPermission('operator') ??
+        (isSelf ? notSelf : isOffline ? 'The host is offline' : undefined),
+      act: () => remove({ drain: true }),
+    },
+    {
       word: 'Remove…',
       not: missingPermission('operator') ?? (isSelf ? notSelf : undefined),
-      act: () =>
-        confirmAction({
-          title: `Permanently remove ${name}`,
-          call: 'host/remove',
-          params: { host: name, ...(isOffline ? {} : { force: true }) },
-          word: `Remove ${name}`,
-          typed: name,
-          done: `Removed ${name}`,
-          onDone: () => go(at(['hosts'])),
-        }),
+      act: () => remove(isOffline ? {} : { force: true }),
     },
   ];
 }

@@ -268,6 +268,7 @@ export class Observer {
     const volumes = this.#parts.volumes.facts();
     this.#fact = {
       engine: this.#engineFact(),
+      ...(this.#parts.engine.dataDir && { dataDir: this.#parts.engine.dataDir }),
       instances: this.#instances(this.#view),
       ...(volumes === null ? {} : { volumes }),
     };

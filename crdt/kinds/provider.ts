@@ -1,0 +1,85 @@
+/** Defines a role's `provider` field, with which it rents hosts. */
+import { reportInvalid } from '../file/field-reader.ts';
+import type { FileNode } from '../file/file-tree.ts';
+import { secretNameError } from '../files/secrets.ts';
+import type { Provider } from '../objects.ts';
+import { checkedText, isText, nameOf, oneLeaf, whole } from './forms.ts';
+import { group } from './group.ts';
+import { cooldownPart } from './scale.ts';
+
+export const machinesMax = 100;
+
+const identifier = checkedText("a name from the provider's catalog", (text) =>
+  /^\w[\w.-]{0,62}$/.test(text) ? null : 'must be 1 to 63 letters, digits and . _ -',
+);
+
+function plainValue(node: FileNode): unknown {
+  if (node.kind === 'scalar') return node.value;
+  if (node.kind === 'list') return node.items.map(plainValue);
+  return Object.fromEntries(node.entries.map(({ key, value }) => [key, plainValue(value)]));
+}
+
+function isOptions(text: unknown): boolean {
+  try {
+    return (
+      isText(text) && text.length <= 8_192 && text.startsWith('{') && JSON.parse(text) !== null
+    );
+  } catch {
+    return false;
+  }
+}
+
+export const providerForm = group<Provider, Provider>({
+  name: {
+    about: '`hetzner`, `digitalocean`, or a program in /etc/trellis/providers.',
+    example: 'hetzner',
+    form: nameOf('provider'),
+    isRequired: true,
+    privilege: 'none',
+  },
+  size: {
+    about: 'The type of machine.',
+    example: 'cx23',
+    form: identifier,
+    isRequired: true,
+    privilege: 'none',
+  },
+  region: {
+    about: 'Where machines are created.',
+    example: 'fsn1',
+    form: identifier,
+    privilege: 'none',
+  },
+  max: {
+    about: 'The maximum number of machines. Set it to 0 to release them all.',
+    example: '4',
+    form: whole({ min: 0, max: machinesMax }),
+    isRequired: true,
+    privilege: 'none',
+  },
+  secret: {
+    about: 'The secret with the API token.',
+    example: 'hetzner-token',
+    form: checkedText('name of a secret', secretNameError),
+    privilege: 'none',
+  },
+  options: {
+    about: "Additional fields for the provider's request to create a machine.",
+    example: '{ ssh_keys: [laptop] }',
+    form: oneLeaf<string>({
+      type: 'a map',
+      schema: { type: 'object' },
+      read: (node, path, errors) => {
+        const text = JSON.stringify(plainValue(node));
+        return isOptions(text)
+          ? text
+          : reportInvalid(node, path, errors, 'must be a map of at most 8 KiB');
+      },
+      isGood: isOptions,
+      print: (text): unknown => JSON.parse(text),
+    }),
+    isFreeText: true,
+    privilege: 'none',
+  },
+  cooldownMs: cooldownPart('How long a machine must be unneeded before it is released.'),
+});

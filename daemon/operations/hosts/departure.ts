@@ -1,0 +1,143 @@
+/** Takes an online host out of the cluster without losing requests or data, for `host remove --drain`. */
+import { firstOf } from '../../../crdt/listed.ts';
+import type { Hash } from '../../../crdt/ids.ts';
+import { capacityLevel, firstLevel } from '../../../crdt/levels.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import { isRented } from '../../../crdt/rented-hosts.ts';
+import type { Blobs } from '../../../plugins/api.ts';
+import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { hostCommands } from '../../cli/commands/hosts.ts';
+import { ClusterError } from '../../errors.ts';
+import { neededBlobs, replicaHostsOf } from '../../member/blob-replicas.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { localOnlyData } from '../data/storage-copies.ts';
+import { runOn, selfHost } from '../find-host.ts';
+import { handle } from '../handle.ts';
+import { nodeOf } from '../member-access.ts';
+import type { Operation, OperationContext } from '../operation.ts';
+import type { HostTools } from '../tools.ts';
+import { until } from '../until.ts';
+import type { DrainAnswer } from './host-answers.ts';
+import { formatRemaining } from './remaining-instances.ts';
+import type { InstancesFact } from '../../../crdt/facts/instances-fact.ts';
+
+/** Lets the response reach the caller before the connection closes. */
+const responseMs = 500;
+
+function containersOn(node: NodeApi, host: HostView): Partial<InstancesFact> {
+  return node.fact('docker', host.node)?.value ?? {};
+}
+
+function writtenVolumes(node: NodeApi, host: HostView): readonly string[] {
+  const { volumes = [] } = containersOn(node, host);
+  return volumes.flatMap(({ instance, path, hasData }) =>
+    hasData === false ? [] : `${instance} has written data to its volume ${path}`,
+  );
+}
+
+/** Describes the data that would be lost together with the host's disk. */
+export function dataOnlyOn(node: NodeApi, host: HostView): readonly string[] {
+  return [...writtenVolumes(node, host), ...localOnlyData(node, host)];
+}
+
+/** Whether the host runs nothing, and has examined its volumes since their containers were removed. */
+export function isVacant(node: NodeApi, host: HostView): boolean {
+  const { engine, instances, volumes } = containersOn(node, host);
+  return (
+    engine?.state === 'ok' &&
+    instances?.length === 0 &&
+    volumes?.every(({ isUsed }) => !isUsed) === true
+  );
+}
+
+/** Lists the cluster's images and files that this host has. */
+export function storedBlobs(node: NodeApi, blobs: Pick<Blobs, 'has'>): readonly Hash[] {
+  const inputs = node.committedPlan()?.inputs;
+  const pushed = [...node.envView().images.values()].map(({ manifest }) => manifest);
+  return [...new Set([...pushed, ...(inputs ? neededBlobs(inputs) : [])])].filter((one) =>
+    blobs.has(one),
+  );
+}
+
+function refuseDataLoss({ name }: HostView, data: readonly string[]): void {
+  if (data.length > 0)
+    throw new ClusterError('CONFLICT', {
+      reason: `${name} has data that no other host has: ${firstOf(data)}`,
+      todo: `move or delete the data first, or abandon it with \`trellis host remove ${name} --force\``,
+    });
+}
+
+export function departOperation(tools: HostTools): Operation {
+  return handle(hostCommands['host depart'], async (context, { dryRun }) => {
+    const node = nodeOf(context);
+    const self = selfHost(node);
+    for (const hooks of operationHooks) hooks.beforeLeave?.(node);
+    const blobs = storedBlobs(node, context.blobs);
+    if (dryRun) return { blobs };
+    const timedOut = () => ({
+      what: `emptying ${self.name}`,
+      todo: `run \`trellis host show ${self.name}\``,
+    });
+    // Only the disk of a rented host is deleted.
+    if (isRented(self))
+      await until(context, {
+        timeoutMs: 90_000,
+        check: () => isVacant(node, self) || null,
+        timedOut,
+      });
+    refuseDataLoss(self, dataOnlyOn(node, self));
+    context.clock.setTimer(responseMs, () => tools.machine.depart());
+    return { blobs };
+  });
+}
+
+/** Throws CONFLICT if it is already clear that the host cannot leave. */
+export function assertCanDepart(node: NodeApi, host: HostView): void {
+  if ((host.level ?? firstLevel) < capacityLevel)
+    throw new ClusterError('CONFLICT', {
+      reason: `${host.name} runs an older release`,
+      todo: `run \`trellis host drain ${host.name} --wait\`, and then \`trellis leave\` on it`,
+    });
+  refuseDataLoss(host, writtenVolumes(node, host));
+}
+
+export async function drainAndDepart(
+  context: OperationContext,
+  host: HostView,
+  timeoutMs: number,
+): Promise<void> {
+  const node = nodeOf(context);
+  const { name, id } = host;
+  const depart = (dryRun: boolean) =>
+    runOn(context, host, { group: 'host', command: 'depart', params: { dryRun } });
+  const { blobs } = (await depart(true)) as { blobs: readonly Hash[] };
+  context.progress(
+    `draining ${name}; to cancel, interrupt this command and run \`trellis host undrain ${name}\``,
+  );
+  const params = { env: node.env, host: id, wait: true, timeoutMs };
+  const { left = [] } = (await context.remote(node.self.host, {
+    group: 'host',
+    command: 'drain',
+    params,
+  })) as DrainAnswer;
+  if (left.length > 0)
+    throw new ClusterError('CONFLICT', {
+      reason: `${name} is drained but not empty: ${formatRemaining(left)}`,
+      todo: `stop or move these instances, or run \`trellis host undrain ${name}\``,
+    });
+  const others = node.hosts().filter((one) => one.id !== id);
+  if (blobs.length > 0) context.progress('copying images to other hosts');
+  for (const blob of blobs)
+    for (const other of replicaHostsOf(blob, others))
+      await context.remote(other, { group: 'image', command: 'keep', params: { blobs: [blob] } });
+  context.progress(`asking ${name} to leave`);
+  await depart(false);
+  await until(context, {
+    timeoutMs,
+    check: () => node.hosts().every((one) => one.id !== id) || null,
+    timedOut: () => ({
+      what: `waiting for ${name} to leave`,
+      todo: 'run `trellis leave` on it to see why',
+    }),
+  });
+}
