@@ -18,6 +18,7 @@ export const plugins: readonly string[] = [
   'metrics', // The history of usage and availability, and metrics for Prometheus
   'tasks', // Commands on selected hosts
   'checks', // Checks of commands, files, logs, URLs, limits and hardware
+  'capacity', // Autoscaling, rented hosts, and moving services
   'links', // Promotion and management across clusters
   'cluster-backup', // Backup and restore of the configuration, operators and secrets
   'upgrade', // Rolling upgrades of Trellis itself

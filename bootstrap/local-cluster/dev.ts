@@ -9,9 +9,10 @@ import { parseArgs } from 'node:util';
 import { asClusterError, ClusterError, errorTable } from '../../daemon/errors.ts';
 import type { LocalHost } from './local-host.ts';
 import { LocalLan } from './local-lan.ts';
-import { lastLines, type CommandResult } from './run-command.ts';
+import { lastLines, type CommandResult, firstLine, startDetached } from './run-command.ts';
 import { readRecord, removeRun, runsDir } from './run-record.ts';
 import { isRunning, processId, type ProcessId } from './process-id.ts';
+import { machineOn, providerProgram, serveProvider } from './dev-provider.ts';
 
 /** Called with a progress message before each step. */
 type Progress = (text: string) => void;
@@ -20,6 +21,8 @@ export interface DevHost {
   readonly name: string;
   readonly ip: string;
   readonly isOn: boolean;
+  /** The machine's name, if the provider `dev` created the host. */
+  readonly rented?: string | undefined;
   /**
    * The daemon's socket path as seen from this machine, for `TRELLIS_SOCKET=… trellis status`. Null while the host is
    * off.
@@ -68,6 +71,12 @@ async function devUp(hosts: number, progress: Progress): Promise<DevStatus> {
   renameSync(`${makerFile}.new`, makerFile);
   try {
     await (clusterExists() ? startAgain(progress) : make(hosts, progress));
+    await firstLine(
+      startDetached([process.execPath, import.meta.filename, 'provider'], {
+        diesWithParent: false,
+        stderr: 'ignore',
+      }),
+    );
   } finally {
     rmSync(makerFile, { force: true });
   }
@@ -87,6 +96,7 @@ async function make(hosts: number, progress: Progress): Promise<void> {
     engines: true,
     diesWithParent: false,
     hasTrellis: true,
+    hasSharedDisk: true,
   });
   try {
     await foundCluster(lan, progress);
@@ -138,6 +148,48 @@ async function bootHost(host: LocalHost): Promise<void> {
   }
 }
 
+/** Returns the cluster, and a running permanent host other than `except` on which the operator is logged in. */
+async function openCluster(
+  except?: string,
+): Promise<{ lan: LocalLan; member: LocalHost; passphrase: string }> {
+  const lan = LocalLan.open(lanName);
+  const member = lan?.hosts.find(
+    (host) => host.isOn && host.name !== except && machineOn(host) === null,
+  );
+  if (lan === null || member === undefined)
+    throw new ClusterError('CONFLICT', {
+      reason: 'this needs another running host in the local cluster',
+      todo: 'run `trellis dev up`, or remove everything with `trellis dev down`',
+    });
+  const passphrase = readFileSync(join(lan.dir, 'passphrase'), 'utf8').trim();
+  await login(member, passphrase);
+  return { lan, member, passphrase };
+}
+
+async function devAdd(progress: Progress): Promise<void> {
+  const { lan, member, passphrase } = await openCluster();
+  progress('starting a host');
+  const host = await lan.grow({ engine: true });
+  await startDaemon(host);
+  progress(`joining ${host.name}`);
+  await joinHost(host, await member.mustExec('trellis invite --json'), passphrase);
+}
+
+async function devRemove(name: string, keepsDisk: boolean, progress: Progress): Promise<void> {
+  const { lan, member } = await openCluster(name);
+  const host = lan.hosts.find((one) => one.name === name);
+  if (host === undefined)
+    throw new ClusterError('NOT_FOUND', { kind: 'host', name, list: 'trellis dev status' });
+  if (keepsDisk) return await host.powerCut();
+  progress(`removing ${name}`);
+  if ((await member.trellis(['host', 'show', name])).code === 0)
+    await member.mustExec(
+      ['trellis', 'host', 'remove', name, '--yes', host.isOn ? '--drain' : '--force'],
+      { timeoutMs: 300_000 },
+    );
+  await lan.remove(host);
+}
+
 /** Kills the local hosts and deletes all their data. Returns false if there was no local cluster. */
 async function devDown(): Promise<boolean> {
   const record = readRecord(join(runsDir(), lanName));
@@ -150,7 +202,8 @@ function devStatus(): DevStatus {
   if (isBeingCreated()) return { isUp: false, isStarting: true, hosts: [], passphraseFile: null };
   const lan = LocalLan.open(lanName);
   if (lan === null) return { isUp: false, hosts: [], passphraseFile: null };
-  const hosts = lan.hosts.map(({ name, ip, isOn, initPid }) => ({
+  const hosts = lan.hosts.map(({ name, ip, isOn, initPid }, index) => ({
+    rented: machineOn(lan.hosts[index]!)?.name,
     name,
     ip,
     isOn,
@@ -185,6 +238,7 @@ async function foundCluster(lan: LocalLan, progress: Progress): Promise<void> {
 }
 
 async function startDaemon(host: LocalHost): Promise<void> {
+  host.writeFile('/etc/trellis/providers/dev', providerProgram, 0o755);
   const daemon = await host.spawn(['trellis', 'daemon'], { label: 'daemon' });
   const wait =
     'for i in $(seq 1200); do [ -S /run/trellis/trellis.sock ] && exit 0; sleep 0.1; done; exit 1';
@@ -274,19 +328,31 @@ async function main(argv: readonly string[]): Promise<void> {
   } else if (positionals[0] === 'down') {
     const wasUp = await devDown();
     print({ wasUp }, wasUp ? 'removed the local cluster' : 'there is no local cluster to remove');
+  } else if (positionals[0] === 'provider') serveProvider(lanName);
+  else if (['add', 'rm', 'stop'].includes(positionals[0] ?? '')) {
+    const [verb, name = ''] = positionals;
+    await (verb === 'add' ? devAdd(progress) : devRemove(name, verb === 'stop', progress));
+    print(devStatus(), describe(devStatus()));
   } else if (positionals[0] === 'status') {
     const status = devStatus();
     print(status, describe(status));
     // Like `trellis status`, exit with code 1 if the cluster is not up.
     if (!status.isUp) process.exitCode = 1;
-  } else throw new ClusterError('USAGE', { reason: 'expected up, down or status', command: 'dev' });
+  } else
+    throw new ClusterError('USAGE', {
+      reason: 'expected up, add, stop, rm, down or status',
+      command: 'dev',
+    });
 }
 
 function describe(status: DevStatus): string {
   if (status.isStarting === true)
     return 'the local cluster is still starting: `trellis dev up` is running';
   if (!status.isUp) return 'no local cluster is running; create one with: trellis dev up -n 3';
-  const rows = status.hosts.map(({ name, ip, enter }) => `${name}  ${ip}  ${enter ?? 'off'}`);
+  const rows = status.hosts.map(
+    ({ name, ip, enter, rented }) =>
+      `${name}  ${ip}  ${enter ?? 'off'}${rented ? `  # rented as ${rented}` : ''}`,
+  );
   const socket = status.hosts.find((host) => host.socket !== null)?.socket ?? '';
   return [
     'Hosts, with their addresses and the command for a shell on each:',

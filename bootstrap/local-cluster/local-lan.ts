@@ -2,7 +2,7 @@
  * A network of simulated hosts on one virtual switch. The hosts are recorded on disk so that a later process can remove
  * them.
  */
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterError } from '../../daemon/errors.ts';
 import { LanSwitch, hostAddress } from './lan-switch.ts';
@@ -113,13 +113,24 @@ export class LocalLan {
     readonly engine: boolean;
     readonly hasTrellis?: boolean;
   }): Promise<LocalHost> {
-    const host = this.#addHost(this.hosts.length, {
+    let index = 0;
+    while (this.hosts.some((one) => one.index === index)) index++;
+    checkOptions({ name: this.name, hosts: index + 1 });
+    const host = this.#addHost(index, {
       diesWithParent: this.#owner !== null,
       hasTrellis: options.hasTrellis ?? true,
     });
     await host.boot();
     if (options.engine) await host.startEngine();
     return host;
+  }
+
+  /** Kills one host and deletes its disk. */
+  async remove(host: LocalHost): Promise<void> {
+    await host.powerCut();
+    this.hosts.splice(this.hosts.indexOf(host), 1);
+    this.#record();
+    rmSync(host.dir, { recursive: true, force: true });
   }
 
   /** Kills all hosts and removes their data. Safe to call more than once. */
@@ -187,7 +198,7 @@ export class LocalLan {
   }
 }
 
-function checkOptions({ name, hosts }: LanOptions): void {
+function checkOptions({ name, hosts }: Pick<LanOptions, 'name' | 'hosts'>): void {
   const invalid = (reason: string): ClusterError => new ClusterError('INVALID', { reason });
   if (process.getuid?.() !== 0)
     throw invalid(

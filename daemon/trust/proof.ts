@@ -101,6 +101,11 @@ export function signedAuthority(roster: RosterAccess): SignedBytes | null {
   return first;
 }
 
+/** Returns the signed record of an invitation that the roster has. */
+export function signedInvite(roster: RosterAccess, invite: string): SignedBytes {
+  return summaries(roster).find(({ kind, id }) => kind === 'invite' && id === invite)!.signed;
+}
+
 export interface Summary {
   readonly kind: RecordKind;
   /** The identifier by which other records refer to this one: a host key, operator key, session ID or invitation ID. */

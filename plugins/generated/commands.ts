@@ -17,6 +17,7 @@ import notifications from '../notifications/commands.ts';
 import metrics from '../metrics/commands.ts';
 import tasks from '../tasks/commands.ts';
 import checks from '../checks/commands.ts';
+import capacity from '../capacity/commands.ts';
 import links from '../links/commands.ts';
 import clusterBackup from '../cluster-backup/commands.ts';
 import upgrade from '../upgrade/commands.ts';
@@ -41,6 +42,7 @@ export const pluginCommands = [
   metrics,
   tasks,
   checks,
+  capacity,
   links,
   clusterBackup,
   upgrade,

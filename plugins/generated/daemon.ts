@@ -17,6 +17,7 @@ import notifications from '../notifications/daemon.ts';
 import metrics from '../metrics/daemon.ts';
 import tasks from '../tasks/daemon.ts';
 import checks from '../checks/daemon.ts';
+import capacity from '../capacity/daemon.ts';
 import links from '../links/daemon.ts';
 import clusterBackup from '../cluster-backup/daemon.ts';
 import upgrade from '../upgrade/daemon.ts';
@@ -41,6 +42,7 @@ export const daemonPlugins = [
   metrics,
   tasks,
   checks,
+  capacity,
   links,
   clusterBackup,
   upgrade,

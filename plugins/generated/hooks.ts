@@ -15,6 +15,7 @@ import accounts from '../accounts/hooks.ts';
 import backups from '../backups/hooks.ts';
 import notifications from '../notifications/hooks.ts';
 import checks from '../checks/hooks.ts';
+import capacity from '../capacity/hooks.ts';
 import clusterBackup from '../cluster-backup/hooks.ts';
 import upgrade from '../upgrade/hooks.ts';
 import promotion from '../promotion/hooks.ts';
@@ -36,6 +37,7 @@ export const operationHooks = [
   backups,
   notifications,
   checks,
+  capacity,
   clusterBackup,
   upgrade,
   promotion,

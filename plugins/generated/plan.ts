@@ -11,6 +11,7 @@ import accounts from '../accounts/plan.ts';
 import backups from '../backups/plan.ts';
 import notifications from '../notifications/plan.ts';
 import checks from '../checks/plan.ts';
+import capacity from '../capacity/plan.ts';
 
 export const planHooks = [
   sites,
@@ -25,4 +26,5 @@ export const planHooks = [
   backups,
   notifications,
   checks,
+  capacity,
 ] as const;

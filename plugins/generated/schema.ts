@@ -10,6 +10,7 @@ import accounts from '../accounts/schema.ts';
 import backups from '../backups/schema.ts';
 import notifications from '../notifications/schema.ts';
 import checks from '../checks/schema.ts';
+import capacity from '../capacity/schema.ts';
 import clusterBackup from '../cluster-backup/schema.ts';
 import upgrade from '../upgrade/schema.ts';
 import promotion from '../promotion/schema.ts';
@@ -26,6 +27,7 @@ export const pluginSchemas = [
   backups,
   notifications,
   checks,
+  capacity,
   clusterBackup,
   upgrade,
   promotion,

@@ -11,6 +11,7 @@ import backups from '../backups/ui.ts';
 import notifications from '../notifications/ui.ts';
 import tasks from '../tasks/ui.ts';
 import checks from '../checks/ui.ts';
+import capacity from '../capacity/ui.ts';
 import links from '../links/ui.ts';
 import upgrade from '../upgrade/ui.ts';
 import promotion from '../promotion/ui.ts';
@@ -28,6 +29,7 @@ export const pluginPages = [
   notifications,
   tasks,
   checks,
+  capacity,
   links,
   upgrade,
   promotion,

@@ -81,6 +81,7 @@ export function credentialUsers(
   for (const { name, passwordSecret, credentialsSecret } of view.repositories.values())
     for (const secret of [passwordSecret, credentialsSecret]) add(secret, `repository ${name}`);
   for (const channel of view.channels.values()) add(secretOf(channel), `channel ${channel.name}`);
+  for (const { name, provider } of view.roles.values()) add(provider?.secret, `role ${name}`);
   return users;
 }
 
@@ -92,6 +93,12 @@ export function refuseCredentialsInUse(
 ): void {
   const view = node.envView();
   for (const secret of names) {
+    const role = [...view.roles.values()].find(({ provider }) => provider?.secret === secret);
+    if (role !== undefined)
+      throw new ClusterError('CONFLICT', {
+        reason: `secret ${secret} is used by role ${role.name}`,
+        todo: "remove the role's `provider` first",
+      });
     const [repository] = repositoriesUsing(view.repositories.values(), secret);
     const [kind, user] = repository
       ? ['repository', repository]

@@ -30,7 +30,7 @@ afterAll(async () => {
 
 it(
   '`dev up` creates a ready cluster that outlives the command, and `dev down` leaves nothing behind',
-  { timeout: 180_000 },
+  { timeout: 300_000 },
   async () => {
     expect((await run(['dev', 'status'])).code).toBe(1);
     const start = performance.now();
@@ -62,6 +62,13 @@ it(
     ]);
     // The operator is logged in on every host, so an edit from the second host works.
     expect((await run(['role', 'create', 'web'], socket)).code).toBe(0);
+
+    const members = async () => (await run(['host', 'ls'], socket)).stdout;
+    expect(await run(['dev', 'add'])).toMatchObject({ code: 0 });
+    expect(await members()).toContain('h3');
+    expect(await run(['dev', 'rm', 'h3'])).toMatchObject({ code: 0 });
+    expect(await members()).not.toContain('h3');
+    expect(existsSync(join(place, 'dev/h3'))).toBe(false);
 
     const again = await run(['dev', 'up', '--json']);
     expect(again.code).toBe(3);

@@ -132,6 +132,7 @@ export const views: readonly View[] = [
   { name: 'links', path: 'links' },
   { name: 'network', path: 'network' },
   { name: 'address-new', path: 'network', open: press('Set address') },
+  { name: 'capacity', path: 'capacity' },
   { name: 'checks', path: 'checks' },
   { name: 'task-new', path: 'tasks', open: press('Run task') },
   { name: 'accounts-none', path: 'accounts' },

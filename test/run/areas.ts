@@ -89,6 +89,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'plugins/accounts': ['accounts'],
   'plugins/address': ['floating-address', 'servers'],
   'plugins/network': ['network', 'network-nat', 'network.guest', 'clones', 'systemd', ...journeys],
+  'plugins/capacity': ['capacity', 'moves'],
   'plugins/servers': ['servers'],
   'plugins/tasks': ['tasks', 'checks'],
   'plugins/checks': ['checks'],

@@ -34,7 +34,7 @@ const open = new Set<LocalLan>();
 export class Testbed {
   readonly #lan: LocalLan;
 
-  private constructor(lan: LocalLan) {
+  constructor(lan: LocalLan) {
     this.#lan = lan;
   }
 

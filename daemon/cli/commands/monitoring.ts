@@ -345,6 +345,23 @@ export const toolCommands = section('tools', {
     examples: ['trellis dev up -n 3'],
     handler: () => import('../handlers/dev.ts'),
   },
+  'dev add': {
+    summary: 'Add a host to the local development cluster',
+    examples: ['trellis dev add'],
+    handler: () => import('../handlers/dev.ts'),
+  },
+  'dev stop': {
+    summary: 'Cut the power of a development host, until the next `dev up`',
+    positionals: [{ name: 'HOST', param: 'host' }],
+    examples: ['trellis dev stop h3'],
+    handler: () => import('../handlers/dev.ts'),
+  },
+  'dev rm': {
+    summary: 'Drain a development host and delete it',
+    positionals: [{ name: 'HOST', param: 'host' }],
+    examples: ['trellis dev rm h3'],
+    handler: () => import('../handlers/dev.ts'),
+  },
   'dev down': {
     summary: 'Remove the local development cluster and all of its data',
     examples: ['trellis dev down'],

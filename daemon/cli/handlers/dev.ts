@@ -19,6 +19,7 @@ export async function run(run: Run): Promise<number> {
   const words = run.command.words.slice(1);
   const nodes = run.params['nodes'];
   const args = [main, ...words, ...(typeof nodes === 'number' ? ['-n', String(nodes)] : [])];
+  if (typeof run.params['host'] === 'string') args.push(run.params['host']);
   if (run.options.isJson) args.push('--json');
   if (run.options.isConfirmed) args.push('--yes');
   const child = spawn(process.execPath, args, { stdio: 'inherit' });

@@ -1,10 +1,8 @@
 /** The forms of the Network view. */
 import { useSignal } from '@preact/signals';
-import type { ComponentChildren } from 'preact';
-import { confirmAction, type Action } from '../../../daemon/ui/actions/action.ts';
 import { Field } from '../../../daemon/ui/add/field.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
+import { ActionForm } from '../../../daemon/ui/parts/action-form.tsx';
 
 interface Closable {
   readonly onClose: () => void;
@@ -21,7 +19,7 @@ export function AddressDialog({ onClose }: Closable) {
     done: `Saved the address of role ${params.role}`,
   };
   return (
-    <Form action={action} onClose={onClose}>
+    <ActionForm action={action} onClose={onClose}>
       <Field
         label="Role"
         text={role}
@@ -32,7 +30,7 @@ export function AddressDialog({ onClose }: Closable) {
         text={address}
         hint="An unused IP address in the network of the hosts"
       />
-    </Form>
+    </ActionForm>
   );
 }
 
@@ -45,7 +43,7 @@ export function SettingDialog({
   const text = useSignal(value);
   const params = { key: name, value: (text.value.trim() || 'off').split(/\s+/) };
   return (
-    <Form
+    <ActionForm
       action={{
         title: `Change ${name}`,
         call: 'env/set',
@@ -57,30 +55,6 @@ export function SettingDialog({
       onClose={onClose}
     >
       <Field label="Value" text={text} hint={`${hint}. Leave empty to clear the setting.`} />
-    </Form>
-  );
-}
-
-function Form({
-  action,
-  onClose,
-  children,
-}: Closable & { readonly action: Action; readonly children: ComponentChildren }) {
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    onClose();
-    confirmAction(action);
-  };
-  return (
-    <Dialog title={action.title} onClose={onClose}>
-      <form onSubmit={submit}>
-        {children}
-        <div class="buttons">
-          <button type="submit" class="main" disabled={Object.values(action.params).includes('')}>
-            Show plan
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    </ActionForm>
   );
 }

@@ -38,6 +38,8 @@ const internal = new Set([
   'log/read',
   'log/search',
   'network/routes',
+  'host/depart',
+  'capacity/quote',
   'account/sessions',
   'machine/report',
   'operator/redeem',

@@ -1,0 +1,125 @@
+import { command, section, typed } from '../../daemon/cli/command.ts';
+import { changes, reads, editFlags, mutation } from '../../daemon/cli/flags.ts';
+import { table } from '../../daemon/cli/layout.ts';
+import { edited } from '../../daemon/cli/views/edits.ts';
+import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { CapacityAnswer } from './answers.ts';
+import { serviceColumns, serviceCells, describeProvider, roleNotes } from './format.ts';
+
+export default section('services', {
+  'service move': command({
+    summary: 'Move one instance to another host',
+    about:
+      'The instance is removed once its replacement is ready. The command asks for confirmation unless the service has `relocatable: yes`.',
+    ...changes,
+    positionals: [{ name: 'INSTANCE', param: 'instance', complete: 'service', max: 200 }],
+    flags: [
+      {
+        name: 'to',
+        kind: 'string',
+        value: 'HOST',
+        summary: 'Host to move it to',
+        complete: 'host',
+        isRequired: true,
+      },
+      ...editFlags,
+    ],
+    examples: ['trellis service move site-0 --to h2 --yes'],
+    answer: typed<EditAnswer & { readonly needsConfirmation: boolean }>(),
+    view: ({ plan = [] }) => plan.join('\n') || 'the instance is already assigned to that host',
+    confirm: async (run) => {
+      const { dryRun } = await import('../../daemon/cli/confirm.ts');
+      const preview = await dryRun(run);
+      const isAsked = 'needsConfirmation' in preview && preview.needsConfirmation === true;
+      return { lines: isAsked ? (preview.plan ?? []) : [], plan: preview.planned?.id };
+    },
+  }),
+  'service split': command({
+    summary: 'Give a service its own role, without restarting it',
+    about:
+      'The new role starts with the same hosts. The storage of the service, and other services that use it, move too. Afterward, update your file from `trellis export`.',
+    ...changes,
+    positionals: [{ name: 'SERVICE', param: 'service', complete: 'service', max: 200 }],
+    flags: [
+      {
+        name: 'role',
+        kind: 'string',
+        value: 'ROLE',
+        summary: "Name of the new role (default: the service's name)",
+        isName: true,
+      },
+      ...editFlags,
+    ],
+    examples: ['trellis service split site --role blog'],
+    answer: typed<EditAnswer>(),
+    view: edited,
+  }),
+  'capacity show': command({
+    summary: 'Show autoscaled services and rented machines',
+    ...reads,
+    examples: ['trellis capacity show'],
+    answer: typed<CapacityAnswer>(),
+    view: ({ services, roles }, { style }) =>
+      [
+        ...(services.length === 0
+          ? []
+          : [
+              table(
+                serviceColumns.map((one) => one.toUpperCase()),
+                services.map(serviceCells),
+                style,
+              ),
+            ]),
+        ...roles.map((role) =>
+          [
+            `role ${role.role}: ${describeProvider(role)}`,
+            ...roleNotes(role).map((note) => `  ${note}`),
+            ...role.machines.map(
+              ({ name, state, reason, todo }) =>
+                `  ${name} is ${state}: ${reason}${todo && `; ${todo}`}`,
+            ),
+          ].join('\n'),
+        ),
+      ].join('\n\n') ||
+      'Nothing scales automatically. See `trellis help file services.scale` and `trellis help file roles.provider`.',
+  }),
+  'capacity authorize': command({
+    summary: 'Allow the vault hosts to add rented machines to the cluster',
+    about:
+      '`trellis apply` does this too. Repeat it after replacing those hosts, or after removing the admin who did it.',
+    ...mutation('admin'),
+    otherEnv: 'refuse',
+    positionals: [
+      {
+        name: 'ROLE',
+        param: 'roles',
+        complete: 'role',
+        isName: true,
+        isMany: true,
+        isOptional: true,
+      },
+    ],
+    flags: [
+      {
+        name: 'revoke',
+        kind: 'boolean',
+        summary: 'Withdraw the permission, so that no machine is created or deleted',
+      },
+    ],
+    examples: ['trellis capacity authorize'],
+    answer: typed<{ readonly roles: readonly string[]; readonly hosts: readonly string[] }>(),
+    view: ({ roles, hosts }) =>
+      roles.length === 0
+        ? 'No role has a provider.'
+        : `${hosts.join(', ') || 'no host'} may rent machines for ${roles.join(', ')}`,
+  }),
+  'capacity quote': command({
+    summary:
+      "Check a provider's settings on this host, and return the hourly price of all its machines",
+    ...changes,
+    access: 'admin',
+    isMutation: false,
+    withoutEnv: true,
+    answer: typed<{ readonly price: string }>(),
+  }),
+});

@@ -1,0 +1,128 @@
+/** Checks providers during `apply`, keeps rented machines from being forgotten, and reports problems. */
+import { isHome } from '../../daemon/operations/environments/access.ts';
+import { describeProvider } from './format.ts';
+import { defineHooks, type OperationHooks } from '../../daemon/operations/operation-hooks.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { isSameValue } from '../../crdt/same-value.ts';
+import { managersOf } from './operations.ts';
+import { ClusterError, asClusterError } from '../../daemon/errors.ts';
+import { machinesOf, rentingProblems, rentingRoles } from './status.ts';
+import { demands } from './scaling/demand.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { listed, count } from '../../crdt/listed.ts';
+import { isRented, providerKey } from '../../crdt/rented-hosts.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import { providerRoles } from './automation.ts';
+import type { Provider } from '../../crdt/objects.ts';
+import { runOn } from '../../daemon/operations/find-host.ts';
+
+function refuseWhileRenting(node: NodeApi, role: string, action: string): void {
+  const machines = machinesOf(node, role);
+  if (machines.length > 0)
+    throw new ClusterError('CONFLICT', {
+      reason: `cannot ${action} while role ${role} rents ${listed(machines)}`,
+      todo: "set its provider's `max` to 0, and wait until `trellis capacity show` lists no machines",
+    });
+}
+
+async function costOf(
+  context: OperationContext,
+  role: string,
+  provider: Provider,
+): Promise<string> {
+  const host = managersOf(context).find(({ liveness }) => liveness === 'alive')!;
+  const { price } = (await runOn(context, host, {
+    group: 'capacity',
+    command: 'quote',
+    params: { provider },
+  }).catch((error: unknown) => {
+    const { code, details } = asClusterError(error);
+    throw code === 'INVALID'
+      ? new ClusterError(code, {
+          reason: `roles.${role}.provider, checked on ${host.name}: ${String(details['reason'])}`,
+        })
+      : error;
+  })) as { price: string };
+  return `role ${role} may rent ${count(provider.max, 'machine')} (${provider.size} at ${provider.name}) for a total of ${price}`;
+}
+
+const prepareApply: OperationHooks['prepareApply'] = async (context, { roles }) => {
+  const node = nodeOf(context);
+  const before = (role: string): Provider | undefined => node.envView().roles.get(role)?.provider;
+  const concerned = roles.filter(({ name, provider }) => provider ?? before(name));
+  // The check of privileges refuses a change by anyone else.
+  if (concerned.length === 0 || context.isAdmin !== true) return null;
+  const costs: string[] = [];
+  for (const { name, provider } of concerned)
+    if (provider && provider.max > 0 && !isSameValue(provider, before(name)))
+      costs.push(await costOf(context, name, provider));
+  const write = async (): Promise<void> => {
+    for (const { name, provider } of concerned) {
+      if (provider === undefined) refuseWhileRenting(node, name, 'remove the provider');
+      const params = { env: node.env, roles: [name], revoke: provider === undefined };
+      if (isHome(node))
+        await context.remote(node.self.host, { group: 'capacity', command: 'authorize', params });
+      else if (provider && !before(name))
+        context.progress(
+          `warning: role ${name} rents nothing until you run \`trellis capacity authorize\` on a host of ${node.env}`,
+        );
+    }
+  };
+  return { puts: [], costs, write };
+};
+
+export default defineHooks({
+  prepareApply,
+  checks: [{ code: 'renting', severity: 'warn', holdMs: 30_000, find: rentingProblems }],
+  beforeEdit: (context, edit) => {
+    const node = nodeOf(context);
+    for (const { id, name, provider } of providerRoles(node))
+      for (const { object, pointer, value } of edit.puts)
+        if (
+          object === id &&
+          ((pointer === '/deleted' && value === true) ||
+            (pointer === '/provider/name' && value !== provider.name))
+        )
+          refuseWhileRenting(node, name, 'remove or replace the provider');
+    return edit;
+  },
+  beforeLeave: (node) => {
+    const permanent = envMembers(node).filter((host) => !isRented(host));
+    if (permanent.length === 1 && permanent[0]!.id === node.self.host)
+      for (const { name } of providerRoles(node))
+        refuseWhileRenting(node, name, 'remove the last permanent host');
+  },
+  hostNotes: (_, host) =>
+    isRented(host)
+      ? [
+          {
+            label: 'rented',
+            text: `${host.name} is rented from ${host.meta[providerKey]}`,
+            todo: 'run `trellis capacity show` to see why',
+          },
+        ]
+      : [],
+  roleDetails: (node, name) => {
+    const { includes } = node.envView().roles.get(name) ?? {};
+    const row = rentingRoles(node).find(({ role }) => role === name);
+    return {
+      ...(includes && { includes: includes.join(', ') }),
+      ...(row && { provider: describeProvider(row) }),
+      ...Object.fromEntries(
+        row?.machines.map((one) => [one.name, `${one.state}: ${one.reason}`]) ?? [],
+      ),
+    };
+  },
+  advice: (node) => [
+    ...demands(node)
+      .filter(({ instances, wanted }) => node.envView().autoApply === 'off' && instances !== wanted)
+      .map(({ service, instances, wanted, max, load }) => ({
+        text: `scale ${service} from ${instances} to ${wanted} instances: ${load}`,
+        command: `trellis service scale ${service} ${wanted > instances ? `${wanted}-${max}` : wanted}`,
+      })),
+    ...rentingRoles(node).flatMap(({ role, advice }) =>
+      advice ? { text: `role ${role}: ${advice}`, command: 'trellis capacity show' } : [],
+    ),
+  ],
+});

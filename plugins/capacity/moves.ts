@@ -1,0 +1,157 @@
+/** Implements `service move` and `service split`. */
+import commands from './commands.ts';
+import { balancerRole, resolveSites } from '../sites/schema/resolve.ts';
+import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
+import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { findHost } from '../../daemon/operations/find-host.ts';
+import { findService } from '../../daemon/operations/services/named-service.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import { LoadedHosts, passedOver } from '../../daemon/plan/placement/loaded-hosts.ts';
+import { instanceOf } from '../../daemon/plan/data/volume-data.ts';
+import { keyOf } from '../../daemon/plan/placement/order.ts';
+import { isExclusive } from '../../daemon/operations/services/service-rows.ts';
+import { waitForServices } from '../../daemon/operations/services/waiting.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { Placement, PlanInputs } from '../../crdt/plan.ts';
+import type { HostView } from '../../crdt/model.ts';
+import type { Service } from '../../crdt/objects.ts';
+import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import { newRolePuts, hostRolePut } from '../../daemon/operations/hosts/first-role.ts';
+import { objectIds } from '../../daemon/operations/object-ids.ts';
+import type { LeafPut } from '../../crdt/document/leaves.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import { listed } from '../../crdt/listed.ts';
+
+type Given<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
+
+export const moveOperations: readonly Operation[] = [
+  handle(commands['service move'], move),
+  handle(commands['service split'], split),
+];
+
+function refuse(reason: string, todo: string): never {
+  throw new ClusterError('CONFLICT', { reason, todo });
+}
+
+function findInstance(node: NodeApi, name: string): Placement {
+  const all = node.committedPlan()?.plan.placements ?? [];
+  const exact = all.find((one) => instanceOf(one) === name);
+  const own = exact ? [exact] : all.filter(({ serviceName }) => serviceName === name);
+  if (own.length > 1)
+    throw new ClusterError('AMBIGUOUS', { name, kind: 'instance', choices: own.map(instanceOf) });
+  if (own[0] === undefined)
+    throw new ClusterError('NOT_FOUND', { kind: 'instance', name, list: 'trellis ps' });
+  return own[0];
+}
+
+function assertMovable(node: NodeApi, service: Service, placement: Placement, to: HostView): void {
+  const { name, count, relocatable, role } = service;
+  if (isExclusive(node, service))
+    refuse(`${name} is exclusive`, 'move it with `trellis lease switch`');
+  if (count.perRole === undefined)
+    refuse(
+      `${name} runs on every host with the role ${role}`,
+      'use `trellis role add` or `trellis role rm`',
+    );
+  if (relocatable === 'no') refuse(`${name} has \`relocatable: no\``, 'change that first');
+  const inputs = node.planInputs();
+  const hosts = new LoadedHosts(inputs);
+  if (hosts.files.of(service) !== null)
+    refuse(`${name} has data on its host`, 'to make it movable, use replicated storage');
+  const load = hosts.get(to.id) ?? refuse(`${to.name} has left`, 'choose another host');
+  const services = new Map(inputs.services.map((one) => [one.id, one]));
+  for (const one of inputs.previous) {
+    const [other, on] = [services.get(one.service), hosts.get(one.host)];
+    if (other && on && keyOf(one) !== keyOf(placement)) hosts.put(other, one.slot, on);
+  }
+  const reason = hosts.whyNot(service, load);
+  if (reason !== passedOver)
+    refuse(
+      `${instanceOf(placement)} cannot move there: ${to.name} ${reason}`,
+      'choose another host',
+    );
+}
+
+async function move(
+  context: OperationContext,
+  given: Given<'service move'>,
+): Promise<EditAnswer & { readonly needsConfirmation: boolean }> {
+  const node = nodeOf(context, given);
+  const [placement, to] = [findInstance(node, given.instance), findHost(node, given.to)];
+  const service = findService(node, placement.serviceName);
+  assertMovable(node, service, placement, to);
+  const into = (inputs: PlanInputs): PlanInputs => ({
+    ...inputs,
+    previous: inputs.previous.map((one) =>
+      keyOf(one) === keyOf(placement) ? { ...one, host: to.id } : one,
+    ),
+  });
+  const moves = { reason: 'an operator requested the move', into };
+  const answer = await editAndPlan(
+    context,
+    { ...given, moves, actions: [] },
+    { message: `move ${instanceOf(placement)} to ${to.name}`, puts: [] },
+  );
+  if (given.wait && !given.dryRun)
+    await waitForServices(context, {
+      services: [service.name],
+      timeoutMs: given.timeoutMs,
+      watchMs: 0,
+    });
+  return { ...answer, needsConfirmation: service.relocatable !== 'yes' };
+}
+
+function split(context: OperationContext, given: Given<'service split'>): Promise<EditAnswer> {
+  const node = nodeOf(context, given);
+  const view = node.envView();
+  const service = findService(node, given.service);
+  const { role = service.name } = given;
+  const old = view.roles.get(service.role);
+  if (
+    view.roles.has(role) ||
+    role === balancerRole ||
+    node.hosts().some(({ roles }) => roles.includes(role))
+  )
+    refuse(`role ${role} already exists`, 'choose a new name with --role');
+  if (old?.isDedicated)
+    refuse(
+      `role ${old.name} is dedicated, so its hosts cannot have a second role`,
+      'remove `dedicated` first',
+    );
+  if (old?.provider)
+    refuse(
+      `role ${old.name} rents hosts, which would not get the new role`,
+      'define the new role and its provider in a file',
+    );
+  const storage = view.storage.get(service.follows ?? '');
+  const services = [...view.services.values()].filter(
+    (one) => one === service || (storage && one.follows === storage.name),
+  );
+  const names = services.map(({ name }) => name);
+  const hosts = envMembers(node).filter(({ roles }) => roles.includes(service.role));
+  // Without `lb`, a site would follow its service to the new role.
+  const sites = resolveSites(node.planInputs()).filter(
+    (one) => one.role === service.role && names.includes(one.site.service),
+  );
+  const puts: LeafPut[] = [
+    ...newRolePuts(objectIds(context, node)('role', role), { name: role }),
+    ...hosts.map((host) => hostRolePut(host, role, true)),
+    ...[...services, ...(storage ? [storage] : [])].map(({ id }) => ({
+      object: id,
+      pointer: '/role',
+      value: role,
+    })),
+    ...sites.map(({ site }) => ({ object: site.id, pointer: '/lb', value: service.role })),
+  ];
+  const actions = [
+    `create role ${role} on ${listed(hosts.map(({ name }) => name)) || 'no host'}`,
+    `move ${listed([...names, ...(storage ? [`storage ${storage.name}`] : [])])} from role ${service.role} to ${role}`,
+  ];
+  return editAndPlan(
+    context,
+    { ...given, actions },
+    { message: `split ${service.name} into role ${role}`, puts },
+  );
+}

@@ -1,0 +1,51 @@
+/** Calls a cloud's JSON API. */
+import type { z } from 'zod';
+import { callMsMax, parseResponse, RejectedRequest } from './provider.ts';
+import { reasonOf } from '../../../daemon/errors.ts';
+
+const pagesMax = 100;
+
+export class CloudApi {
+  readonly #base: string;
+  readonly #token: string;
+
+  constructor(base: string, token: string) {
+    this.#base = base;
+    this.#token = token;
+  }
+
+  async get<T>(path: string, schema: z.ZodType<T>): Promise<T> {
+    return parseResponse(schema, await this.send('GET', path));
+  }
+
+  /** Reads all pages of a list. `path` must have a query. */
+  async list<T>(path: string, schema: z.ZodType<{ items: T[]; hasMore: boolean }>): Promise<T[]> {
+    const all: T[] = [];
+    for (let page = 1; page <= pagesMax; page++) {
+      const { items, hasMore } = await this.get(`${path}&page=${page}`, schema);
+      all.push(...items);
+      if (!hasMore) return all;
+    }
+    throw new Error(`its list has more than ${pagesMax} pages`);
+  }
+
+  async send(method: string, path: string, body?: object): Promise<string> {
+    if (!/^[!-~]+$/.test(this.#token))
+      throw new RejectedRequest('its secret must contain only the API token');
+    const response = await fetch(this.#base + path, {
+      method,
+      headers: { authorization: `Bearer ${this.#token}`, 'content-type': 'application/json' },
+      ...(body && { body: JSON.stringify(body) }),
+      redirect: 'error',
+      signal: AbortSignal.timeout(callMsMax),
+    }).catch((error: Error) => {
+      throw new Error(`${this.#base} is unreachable: ${reasonOf(error.cause ?? error)}`);
+    });
+    const [text, { ok, status }] = [await response.text(), response];
+    if (ok || (method === 'DELETE' && status === 404)) return text;
+    const [, message = response.statusText] = /"message":\s*"((?:[^"\\]|\\.)*)"/.exec(text) ?? [];
+    throw new (status < 500 && status !== 408 ? RejectedRequest : Error)(
+      `${message} (HTTP ${status})`,
+    );
+  }
+}

@@ -1,0 +1,65 @@
+/** Runs on a rented host, which decides for itself whether it can leave when it is asked to. */
+import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import { dataOnlyOn, isVacant, storedBlobs } from '../../../daemon/operations/hosts/departure.ts';
+import { issuersOf } from './manager.ts';
+import { factOf } from '../fact.ts';
+import { firstOf } from '../../../crdt/listed.ts';
+import { instancesOf } from '../../../daemon/operations/hosts/host-rows.ts';
+import { unusedReason } from './rentals.ts';
+import { referencedBlobs } from '../../docker/images/manifest.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { isRented } from '../../../crdt/rented-hosts.ts';
+import type { Hash } from '../../../crdt/ids.ts';
+
+export class Release {
+  readonly #context: HostContext;
+  #hasServed = false;
+
+  constructor(context: HostContext) {
+    this.#context = context;
+  }
+
+  /** Returns why the host cannot leave, or ''. */
+  async step(self: HostView): Promise<string> {
+    const {
+      machine,
+      blobs,
+      member: { node, ownFact },
+    } = this.#context;
+    this.#hasServed ||= instancesOf(node, self).instances.some(({ state }) => state === 'running');
+    const isAsked = self.roles.some((role) =>
+      issuersOf(this.#context, role).some((issuer) =>
+        factOf(node, issuer).roles[role]?.machines.some(
+          ({ host, state }) => host === self.id && state === 'releasing',
+        ),
+      ),
+    );
+    const data = dataOnlyOn(node, self);
+    const isLeaving = isAsked && data.length === 0;
+    ownFact.setDraining('release', isLeaving);
+    const isReady = (): boolean =>
+      isVacant(node, self) &&
+      dataOnlyOn(node, self).length === 0 &&
+      node.effectivePlacements().every(({ host }) => host !== self.id);
+    if (isLeaving && isReady() && (await this.#areCopied(storedBlobs(node, blobs))) && isReady())
+      machine.depart(this.#hasServed ? 'released' : unusedReason);
+    return firstOf(data);
+  }
+
+  /** Whether permanent hosts have all parts of these images and files. They fetch those of the plan automatically. */
+  async #areCopied(manifests: readonly Hash[]): Promise<boolean> {
+    const {
+      blobs,
+      member: { node, network },
+    } = this.#context;
+    const missing = new Set([...referencedBlobs(blobs, manifests)].filter((one) => blobs.has(one)));
+    for (const host of envMembers(node)) {
+      if (isRented(host) || host.liveness !== 'alive') continue;
+      for (const hash of missing)
+        if ((await network.blobs.have(host.node, [hash], AbortSignal.timeout(10_000))).has(hash))
+          missing.delete(hash);
+    }
+    return missing.size === 0;
+  }
+}

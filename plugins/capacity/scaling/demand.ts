@@ -1,0 +1,114 @@
+/** Works out from the published samples how many instances each service needs now. */
+import type { NodeApi, CommittedPlan } from '../../../daemon/node-api.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import type { ScaledService } from '../answers.ts';
+import { scaledServices, pauseReason } from '../automation.ts';
+import { plannedCount } from '../../../daemon/plan/placement/capacity.ts';
+import { factOf } from '../fact.ts';
+import { resolveSites } from '../../sites/schema/resolve.ts';
+import { isRented } from '../../../crdt/rented-hosts.ts';
+import { instanceOf } from '../../../daemon/plan/data/volume-data.ts';
+import { sum } from '../../../daemon/load/usage.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { count } from '../../../crdt/listed.ts';
+
+/** Smaller deviations from the target change nothing. */
+const tolerance = 0.1;
+
+export interface Demand extends ScaledService {
+  readonly spec: Service;
+  readonly isPaused: boolean;
+}
+
+interface Signal {
+  /** Undefined for an instance or load balancer that has not reported. */
+  readonly samples: readonly (number | undefined)[];
+  readonly target: number;
+  readonly text: string;
+}
+
+export function demands(node: NodeApi): readonly Demand[] {
+  const committed = node.committedPlan();
+  if (committed === null) return [];
+  const { inputs, plan } = committed;
+  const cores = new Map(
+    envMembers(node).flatMap((host) => Object.entries(factOf(node, host).cores)),
+  );
+  return scaledServices(inputs).map((spec) => {
+    const instances = plannedCount(spec, inputs);
+    const range = spec.count.perRole!;
+    const signals = signalsOf(node, committed, spec, cores);
+    const isUpdating = inputs.changes?.some(
+      ({ service, isDone, isFirst }) => service === spec.id && !isDone && !isFirst,
+    );
+    const pause = isUpdating ? 'a rollout is in progress' : pauseReason(node.envView());
+    const unplaced = plan.unplaceable.filter(({ service }) => service === spec.name).length;
+    const details = [
+      pause && `paused: ${pause}`,
+      unplaced > 0 && `no host has capacity for ${count(unplaced, 'instance')}`,
+      !isComplete(signals) && 'not scaling down while samples are missing',
+    ];
+    return {
+      spec,
+      isPaused: pause !== '',
+      service: spec.name,
+      instances,
+      ...range,
+      wanted: Math.max(range.min, Math.min(range.max, wantedCount(instances, signals))),
+      load: signals.map(({ text }) => text).join(', '),
+      details: details.filter(Boolean).join('; '),
+    };
+  });
+}
+
+function isComplete(signals: readonly Signal[]): boolean {
+  return (
+    signals.length > 0 &&
+    signals.every(({ samples }) => samples.length > 0 && !samples.includes(undefined))
+  );
+}
+
+function totalOf(samples: Signal['samples']): number {
+  return sum(samples.map((one) => one ?? 0));
+}
+
+function wantedCount(instances: number, signals: readonly Signal[]): number {
+  const need = Math.max(0, ...signals.map(({ samples, target }) => totalOf(samples) / target));
+  if (need > instances * (1 + tolerance)) return Math.ceil(need);
+  return need < instances * (1 - tolerance) && isComplete(signals) ? Math.ceil(need) : instances;
+}
+
+function signalsOf(
+  node: NodeApi,
+  { inputs, plan }: CommittedPlan,
+  { id, scale: { cpu, requests } = {}, resources }: Service,
+  cores: ReadonlyMap<string, number>,
+): readonly Signal[] {
+  const placed = plan.placements.filter(({ service }) => service === id);
+  const signals: Signal[] = [];
+  if (cpu !== undefined && resources.cpu !== undefined) {
+    const samples = placed.map((one) => cores.get(instanceOf(one)));
+    const known = samples.filter((one) => one !== undefined).length;
+    const usage =
+      known === 0 ? 'unknown' : `${Math.round((100 * totalOf(samples)) / known / resources.cpu)}%`;
+    signals.push({
+      samples,
+      target: (resources.cpu * cpu) / 100,
+      text: `CPU ${usage} (target ${cpu}%)`,
+    });
+  }
+  if (requests !== undefined) {
+    const samples = resolveSites(inputs)
+      .filter(({ service }) => service?.id === id)
+      .flatMap(({ site, role }) =>
+        envMembers(node)
+          .filter((host) => host.roles.includes(role) && !isRented(host))
+          .map((host) => factOf(node, host).requests[site.name]),
+      );
+    const rate = samples.every((one) => one === undefined)
+      ? 'unknown'
+      : Math.round(totalOf(samples) / Math.max(1, placed.length));
+    signals.push({ samples, target: requests, text: `${rate} requests/s (target ${requests})` });
+  }
+  return signals;
+}

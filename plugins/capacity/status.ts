@@ -1,0 +1,58 @@
+/** Reports the rented machines of each role, from what the managing hosts publish. */
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { RentingRole, RentingStatus } from './answers.ts';
+import { providerRoles } from './automation.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import { factOf } from './fact.ts';
+import { isRented } from '../../crdt/rented-hosts.ts';
+import type { Symptom } from '../../daemon/health/problem.ts';
+
+const unmanaged: RentingStatus = {
+  price: '',
+  machines: [],
+  isStopped: false,
+  advice: '',
+  problem: {
+    text: 'no host is calling the provider, which takes an authorized host with the secret and a quorum',
+    todo: 'if this lasts, check `trellis secret vault`, and run `trellis capacity authorize` as an admin',
+  },
+};
+
+export function rentingRoles(node: NodeApi): readonly RentingRole[] {
+  return providerRoles(node).map(({ name: role, provider: { name: provider, size, max } }) => {
+    const manager = envMembers(node).find(
+      (host) => !isRented(host) && factOf(node, host).roles[role]?.machines,
+    );
+    const status = (manager && factOf(node, manager).roles[role]) ?? unmanaged;
+    return { role, provider, size, max, manager: manager?.name ?? null, ...status };
+  });
+}
+
+export function rentingProblems(node: NodeApi): readonly Symptom[] {
+  return rentingRoles(node).flatMap(({ role, problem, isStopped, machines, price }) => [
+    ...(problem === null
+      ? []
+      : [
+          {
+            subject: role,
+            text: `role ${role}: ${problem.text}`,
+            todo: problem.todo,
+            ...(isStopped && { code: 'renting-stopped', holdMs: 0 }),
+          },
+        ]),
+    ...machines
+      .filter(({ todo }) => todo !== '')
+      .map(({ name, reason, todo }) => ({
+        subject: `machine ${name}`,
+        text: `${name} is still rented${price && ` for ${price}`}: ${reason}`,
+        todo,
+      })),
+  ]);
+}
+
+/** Lists the machines that a role may still be paying for. */
+export function machinesOf(node: NodeApi, role: string): readonly string[] {
+  const hosts = envMembers(node).filter((host) => isRented(host) && host.roles.includes(role));
+  const { machines = [] } = rentingRoles(node).find((one) => one.role === role) ?? {};
+  return [...new Set([...hosts, ...machines].map(({ name }) => name))];
+}

@@ -1,0 +1,142 @@
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { PlanHost } from '../../../crdt/plan.ts';
+import { providerKey } from '../../../crdt/rented-hosts.ts';
+import { makePlan } from '../../../daemon/operations/planning/planning.ts';
+import { needsOf } from '../../../plugins/capacity/renting/needs.ts';
+import { PageWorld } from '../../page/world.ts';
+
+let world: PageWorld;
+const apply = (text: string, actor = {}) =>
+  world.call(
+    'desired/apply',
+    { text: `apiVersion: trellis/v1\n${text}`, prune: true, overwrite: true },
+    actor,
+  );
+const service = (fields: string) =>
+  `roles: { web: {} }\nservices: { shop: { role: web, image: 'shop:1', ${fields} } }`;
+const range = 'count: { perRole: { min: 1, max: 4 } }';
+const rented = { meta: { [providerKey]: 'dev' } };
+function planned(...changes: Partial<PlanHost>[]) {
+  const now = world.host(0).node.planInputs();
+  const inputs = {
+    ...now,
+    previous: [],
+    hosts: changes.map((one, index) => ({ ...now.hosts[index]!, ...one })),
+  };
+  const plan = makePlan(inputs);
+  return { inputs: { ...inputs, previous: plan.placements }, plan };
+}
+
+beforeAll(async () => {
+  world = await PageWorld.make('shop', { hostCount: 2, roles: ['web'], startWallMs: Date.now() });
+});
+
+afterAll(() => world.stop());
+
+test.each([
+  [service('scale: { cpu: 70% }'), 'needs a range'],
+  [service(`${range}, scale: { cpu: 70% }`), 'resources.cpu'],
+  [service(`${range}, scale: { cpu: 0.7 }`), '5% to 85%'],
+  [service(`${range}, scale: { requests: 5 }`), 'site'],
+  [service('run: once, scale: { requests: 5 }'), 'for a job'],
+  [service('exclusive: true, scale: { requests: 5 }'), 'exclusive service'],
+  [service('count: { perRole: { min: 0, max: 3 } }, scale: { requests: 5 }'), 'at least 1'],
+  ['roles: { web: { provider: { name: dev, size: a } } }', 'max'],
+  ['roles: { web: { provider: { name: dev, size: a, max: 101 } } }', '100'],
+  ['roles: { web: { provider: { name: ../sh, size: a, max: 1 } } }', 'provider.name'],
+  ['roles: { web: { provider: { name: hetzner, size: a, max: 1 } } }', 'needs `region`'],
+  ['roles: { web: { provider: { name: dev, size: a, max: 1, secret: x } } }', 'secret put'],
+  ['roles: { a: { includes: [b] }, b: { includes: [c] }, c: {} }', 'nested'],
+])('refuses %s', async (text, reason) => {
+  await expect(
+    apply(text).catch((error) => `${error.code} ${JSON.stringify(error.details)}`),
+  ).resolves.toMatch(new RegExp(`FILE_INVALID.*${reason}`));
+});
+
+test('only an admin can add a provider', async () => {
+  world.addOperator('ben', [{ right: 'operator' }]);
+  await expect(
+    apply('roles: { web: { provider: { name: dev, size: a, max: 1 } } }', { operator: 'ben' }),
+  ).rejects.toThrow('rents machines');
+});
+
+test('warns about a range that nothing uses', async () => {
+  expect(JSON.stringify(await apply(service(range)))).toContain('has no `scale`');
+});
+
+test.each(['spread', 'pack'])('%s counts disk reservations', async (policy) => {
+  await apply(
+    service(
+      `count: 4, relocatable: yes, resources: { disk: 4Gi }, placement: { policy: ${policy} }`,
+    ),
+  );
+  const { plan } = planned({ diskBytes: 9 * 2 ** 30 }, { diskBytes: 4 * 2 ** 30 });
+  expect(plan.placements).toHaveLength(3);
+  expect(plan.unplaceable[0]!.perHost[0]!.reason).toContain('of disk space');
+});
+
+test('rents only as many machines as help, and keeps a fifth of the CPUs free', async () => {
+  await apply(service('count: 3, resources: { cpu: 1 }'));
+  const role = {
+    ...world.host(0).node.envView().roles.get('web')!,
+    provider: { name: 'dev', size: 'a', max: 9 },
+  };
+  const size = {
+    cpu: 2,
+    memoryBytes: 1e9,
+    diskBytes: 1e9,
+    platform: 'linux/amd64',
+    pricePerHour: 1,
+    currency: 'EUR',
+  };
+  const short = planned({ cpu: 1 });
+  expect(needsOf(short, role, size, 0).shortage?.reason).toBe('for shop-1 and shop-2');
+  expect(needsOf(short, role, size, 1).shortage).toBeNull();
+  expect(needsOf(short, role, { ...size, cpu: 0.5 }, 0).shortage).toBeNull();
+  expect(needsOf(planned({ cpu: 9 }), { ...role, minHosts: 2 }, size, 0).shortage?.waitMs).toBe(
+    300_000,
+  );
+  await apply(service('resources: { cpu: 1 }'));
+  const { inputs, plan } = planned({ cpu: 0.5 }, { cpu: 1, ...rented });
+  const useWith = (cpu: number) => [
+    ...needsOf(
+      { plan, inputs: { ...inputs, hosts: inputs.hosts.with(0, { ...inputs.hosts[0]!, cpu }) } },
+      role,
+      size,
+      0,
+    ).uses.values(),
+  ];
+  expect([useWith(1), useWith(2)]).toEqual([['it runs shop-0'], ['']]);
+});
+
+test.each([
+  ['exclusive: true', 'lease switch'],
+  ['relocatable: no', 'relocatable: no'],
+  ['count: { perHost: 1 }', 'shop-'],
+  ['count: 2', 'shop-0'],
+])('does not move a service with %s', async (fields, reason) => {
+  await apply(service(fields));
+  await expect(world.call('service/move', { instance: 'shop', to: 'h2' })).rejects.toThrow(reason);
+});
+
+test('a group gives its hosts the included roles on every node, except those that were removed', async () => {
+  await apply('roles: { web: { includes: [db, cache] }, db: {}, cache: {} }');
+  await world.call('role/rm', { roles: ['cache'], hosts: ['h2'], wait: true });
+  expect(
+    world
+      .host(1)
+      .node.hosts()
+      .map(({ roles }) => roles.join()),
+  ).toEqual(['cache,db,web', 'db,web']);
+});
+
+test.each([
+  service('exclusive: true'),
+  service('hostPaths: { /data: /mnt/data }'),
+  `${service('follows: data')}\nstorage: { data: { role: web, path: /srv/trellis/data, driver: sync, exclusive: true } }`,
+])('keeps off rented hosts: %s', async (text) => {
+  await apply(text);
+  const { plan } = planned(rented, rented);
+  expect(plan.placements).toEqual([]);
+  expect(plan.unplaceable[0]!.perHost[0]!.reason).toContain('is rented');
+});
