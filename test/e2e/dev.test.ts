@@ -75,7 +75,7 @@ it(
     expect(again.stderr).toContain('CONFLICT');
 
     // Running `dev up` again starts a host that has lost power.
-    process.kill(Number(/-t (\d+)/.exec(hosts[1]?.enter ?? '')?.[1]), 'SIGKILL');
+    expect(await run(['dev', 'stop', 'h2'])).toMatchObject({ code: 0 });
     const isOff = async (): Promise<boolean> =>
       (JSON.parse((await run(['dev', 'status', '--json'])).stdout) as DevStatus).hosts.some(
         ({ isOn }) => !isOn,

@@ -9,7 +9,7 @@ let world: PageWorld;
 const apply = (text: string, actor = {}) =>
   world.call(
     'desired/apply',
-    { text: `apiVersion: trellis/v1\n${text}`, prune: true, overwrite: true },
+    { text: `apiVersion: trellis/v1\n${text}`, prune: true, source: 'shop', overwrite: true },
     actor,
   );
 const service = (fields: string) =>
