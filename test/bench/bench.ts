@@ -38,6 +38,7 @@ import { taskBenches } from './tasks.ts';
 import { environmentFamily } from './environments.ts';
 import { promotionBenches } from './promotion.ts';
 import { networkBenches } from './network.ts';
+import { capacityBenches } from './capacity.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -60,6 +61,7 @@ const families: readonly BenchGroup[] = [
   backupBenches,
   addressBenches,
   networkBenches,
+  capacityBenches,
   taskBenches,
   upgradeBenches,
   promotionBenches,

@@ -143,6 +143,25 @@ export const budgets: readonly Budget[] = [
     budget: '90 % of WireGuard alone',
   },
   { id: 'relay-failover', what: 'Outage when a relay fails', unit: 's', budget: '15 s' },
+  {
+    id: 'scale-up',
+    what: 'From a load for two instances until the second one runs',
+    unit: 's',
+    budget: '90 s',
+  },
+  {
+    id: 'rent-create',
+    what: 'From an unplaced instance until a machine is created',
+    unit: 's',
+    budget: '45 s',
+  },
+  { id: 'rent-serve', what: 'From joining until a 100 MB image runs', unit: 's', budget: '20 s' },
+  {
+    id: 'scale-down',
+    what: 'Requests lost while an instance and its host are removed',
+    unit: 'requests',
+    budget: 'none',
+  },
   { id: 'task-10', what: 'Running a command on 10 hosts', unit: 's', budget: '1 s' },
   {
     id: 'address-failover',

@@ -34,7 +34,7 @@ test('suggests draining a host only if the others have enough capacity and the r
   const now = planned(services, hosts);
   const [emptiest] = emptiestHosts(now) as [PlanHost];
   expect(adviceToRemoveHost(now, emptiest, makePlan)).toMatchObject({
-    command: `trellis host drain ${emptiest.name}`,
+    command: `trellis host remove ${emptiest.name} --drain`,
   });
   const wanted = planned(services, hosts, { roles: [roleOf('web', { minHosts: 3 })] });
   expect(adviceToRemoveHost(wanted, emptiest, makePlan)).toBeNull();
