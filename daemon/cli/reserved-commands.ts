@@ -2,12 +2,7 @@
 import { ClusterError } from '../errors.ts';
 
 /** Command names that are reserved but not implemented yet. */
-export const reservedCommands: readonly string[] = [
-  'recommend',
-  'service move',
-  'service split',
-  'mirror',
-];
+export const reservedCommands: readonly string[] = ['recommend', 'mirror'];
 
 /** Names that people know from other tools, with what to use instead. */
 const replacements = new Map([

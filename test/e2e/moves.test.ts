@@ -38,6 +38,7 @@ beforeAll(async () => {
   cluster = await TestCluster.create({ hosts: 3, roles: [['web', 'lb'], ['web'], ['web']] });
   await webImage(cluster.bed.host(0), 'demo/shop:1', 'shop');
   await cluster.waitVoters(3);
+  for (const index of [1, 2]) await cluster.login(index);
   await cluster.mustApply(0, desired('1Gi'));
 }, 400_000);
 

@@ -17,7 +17,7 @@ import { envDoc } from '../../../daemon/operations/member-access.ts';
 import { isRented, providerKey } from '../../../crdt/rented-hosts.ts';
 import { makePlan } from '../../../daemon/operations/planning/planning.ts';
 import { needsOf, type Needs } from './needs.ts';
-import { epochsPerTick } from '../../../daemon/exclusive/periodic-tasks.ts';
+import { epochsPerTick, jobLeaseOf } from '../../../daemon/exclusive/periodic-tasks.ts';
 import { createInvite } from '../../../daemon/trust/invites.ts';
 import { createRevocation } from '../../../daemon/trust/revocations.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
@@ -139,7 +139,7 @@ export class Manager {
       claim: (name, hour) => {
         const epochMin = hour * epochsPerTick;
         return leases.holds.withLease(
-          `rent/${env}/${name}`,
+          jobLeaseOf(env, `rent-${name}`),
           { title: `renting ${name}`, epochMin },
           ({ epoch }) => Promise.resolve(epoch === epochMin),
         );
