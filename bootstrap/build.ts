@@ -45,6 +45,7 @@ type Program = keyof typeof programs;
 export const runtimeFiles = [
   ...['join.sh.template', ...installParts].map((file) => `bootstrap/${file}`),
   'daemon/api/openapi.json',
+  'plugins/packages/data-services.yaml',
 ];
 
 /** Files copied to share/: documentation, and the scripts that `install.sh` needs to install from a bundle. */

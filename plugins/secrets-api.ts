@@ -14,6 +14,7 @@ export interface SecretContent {
       readonly env: string;
       readonly name: string;
       readonly meta: Readonly<Record<string, string>>;
+      readonly lists?: readonly (readonly [name: string, members: readonly object[]])[];
     };
   };
 }

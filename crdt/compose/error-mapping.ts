@@ -1,5 +1,5 @@
 /** Maps validation errors in a generated desired-state file back to the fields and lines of the original Compose file. */
-import type { FileError, MapEntry } from '../file/file-tree.ts';
+import type { FileError, FileNode, MapEntry } from '../file/file-tree.ts';
 import { entryOf } from './nodes.ts';
 import { extensionKey } from './parse-file.ts';
 import type { Project } from './reading.ts';
@@ -81,8 +81,12 @@ export function mapErrorsToCompose(
   errors: readonly FileError[],
   project: Project,
   services: readonly MapEntry[],
+  sites: FileNode | undefined,
 ): readonly FileError[] {
   return errors.map((error) => {
+    const all = sites?.kind === 'map' ? sites.entries : [];
+    const site = all.find(({ key }) => `${error.path}.`.startsWith(`sites.${key}.`));
+    if (site !== undefined) return { ...error, ...site.at };
     const [, name = '', field = ''] =
       /^services\.([^.[]+)\.?(resources\.[a-z]+|[^.[]*)/.exec(error.path) ?? [];
     const entry = services.find(({ key }) => project.services.get(key) === name);

@@ -1,6 +1,6 @@
 /**
  * Converts a Compose file to a `trellis/v1` desired-state file, reporting errors and warnings with line numbers. The
- * conversion does no I/O, so it can also run in a browser. The daemon never reads Compose files itself.
+ * conversion does no I/O, so it can also run in a browser. The daemon reads only those that are imported as packages.
  *
  * All services of a project are tied to one storage (its data directory), so the project runs on one host and moves as
  * a unit with its data. See `fields.ts` for how each field is handled.
@@ -82,6 +82,7 @@ export interface ComposeProject {
   readonly name: string;
   /** Whether the project name was set explicitly instead of derived from the directory. */
   readonly isNamed: boolean;
+  readonly preferredRole: string | undefined;
   /** The generated desired-state file, as JSON. */
   readonly text: string;
   /** The secrets that `text` declares, and the names from `--secret` and `--plain` that the project has. */
@@ -167,28 +168,28 @@ export function readCompose(input: ComposeInput): ComposeResult {
   const found = { name, loading, services, active, idle, imageChecks, vault, markedConfigs };
   const project = projectOf(top, found);
   const named = readServices(project, active, marked);
-  const settings = storageSettings(top.get(extensionKey), errors);
+  const sites = nodeAt(tree, extensionKey, 'sites');
+  const settings = {
+    ...storageSettings(top.get(extensionKey), errors),
+    sites: sitesOf(sites, services),
+  };
   const secrets = vault?.values ?? new Map();
   const text = JSON.stringify(desiredFile(input, { name, named, secrets, ...settings }), null, 1);
   const parsed = parseDesiredFile(
     vault === null ? text : withExternalSecrets(text),
     input.fileName,
   );
-  const later = 'errors' in parsed ? mapErrorsToCompose(parsed.errors, project, active) : [];
+  const later = 'errors' in parsed ? mapErrorsToCompose(parsed.errors, project, active, sites) : [];
   if (errors.count > 0) return refused(withLater(errors, later));
   if (later.length > 0) return refused(later);
-  const volumes = [...project.volumes].map(([volume, { engineName }]) => ({
-    name: volume,
-    engineName,
-    part: volumePart(volume),
-  }));
   return {
     ok: {
       name,
       text,
       secrets: { values: secrets, matched: vault?.matched ?? new Set() },
       warnings: masked(loading.warnings, vault),
-      volumes,
+      volumes: volumesOf(project),
+      preferredRole: scalarText(nodeAt(tree, extensionKey, 'role')),
       siteHints: masked(project.siteHints, vault),
       isNamed: explicitName(input, top.get('name')) !== undefined,
       unset: [...loading.unset],
@@ -199,9 +200,25 @@ export function readCompose(input: ComposeInput): ComposeResult {
       missing: [...project.missing],
       images: { builds: inBuildOrder(project), looks: project.looks },
       idleProfiles: [...new Set([...project.idle.values()].flat())],
-      inFile: (found) => masked(mapErrorsToCompose(found, project, active), vault),
+      inFile: (found) => masked(mapErrorsToCompose(found, project, active, sites), vault),
     },
   };
+}
+
+/** Copies `x-trellis.sites`, and gives the project's services their cluster-wide names. */
+function sitesOf(node: FileNode | undefined, names: Project['services'], key = ''): unknown {
+  if (node?.kind === 'list') return node.items.map((item) => sitesOf(item, names));
+  if (node?.kind !== 'map')
+    return node && ((key === 'service' && names.get(node.text)) || node.value);
+  return Object.fromEntries(node.entries.map((e) => [e.key, sitesOf(e.value, names, e.key)]));
+}
+
+function volumesOf({ volumes }: Project): readonly ComposeVolume[] {
+  return [...volumes].map(([name, { engineName }]) => ({
+    name,
+    engineName,
+    part: volumePart(name),
+  }));
 }
 
 function loadingOf(
@@ -258,6 +275,7 @@ function desiredFile(
     readonly name: string;
     readonly named: readonly Named[];
     readonly secrets: SecretValues;
+    readonly sites: unknown;
     /** False if the project's data should not be replicated. */
     readonly copied: boolean;
     readonly replication: Readonly<Record<string, unknown>>;
@@ -276,6 +294,7 @@ function desiredFile(
     apiVersion: 'trellis/v1',
     services: Object.fromEntries(named.map(([service, fields]) => [service, { role, ...fields }])),
     storage: { [name]: storage },
+    sites: project.sites,
     ...(secrets.length > 0 && { secrets: Object.fromEntries(secrets) }),
   };
 }
@@ -315,7 +334,7 @@ function storageSettings(
 ): { readonly copied: boolean; readonly replication: Record<string, unknown> } {
   if (entry === undefined) return { copied: true, replication: {} };
   const fields = fieldsOf(entry.value, extensionKey, errors, {
-    known: ['copies', 'paths', 'secrets', ...replicationKeys],
+    known: ['copies', 'paths', 'secrets', 'role', 'sites', ...replicationKeys],
   });
   const copies = textIn(entry.value, 'copies');
   if (copies !== undefined && copies !== '0')

@@ -119,6 +119,8 @@ function valueReference(inner: string): TemplateRef | string {
 function parseReference(inner: string): TemplateRef | string {
   const [group, name, field, port, ...rest] = inner.split('.');
   if (inner === 'braces') return { kind: 'braces' };
+  if (group === 'roles' || (group === 'services' && field === 'instances'))
+    return `{{${inner}}} is a list, and lists are only available in file templates`;
   if (group === 'secret') return secretReference(inner);
   if (group === 'config') return valueReference(inner);
   if (group === 'host') return hostReference(inner);

@@ -50,6 +50,7 @@ export function resolveName(parts: readonly string[], known: Known): ResolvedNam
   if (root === 'config') return resolveValues(rest, known.values);
   if (root === 'secret') return resolveSecret(rest.join('.'), known.secrets);
   if (root === 'services') return resolveServices(rest, known.services);
+  if (root === 'roles' && rest[1] === 'hosts') return { values: [], services: [] };
   if (root === 'host' && [undefined, 'name', 'meta'].includes(rest[0]))
     return { values: [], services: [] };
   if (root === 'host') return { fault: 'the fields of the host are name and meta.KEY' };
@@ -98,7 +99,7 @@ function resolveServices(
   if (name === undefined) return { values: [], services: [...all.keys()] };
   const ports = all.get(name);
   if (ports === undefined) return { fault: `there is no service named ${name.slice(0, 63)}` };
-  if (![undefined, 'host', 'address', 'ports'].includes(field))
+  if (![undefined, 'host', 'address', 'ports', 'instances'].includes(field))
     return { fault: 'the fields of a service are host, ports.PORT and address' };
   if (field !== 'ports' || port === undefined || ports.includes(port))
     return { values: [], services: [name] };

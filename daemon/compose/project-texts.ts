@@ -42,7 +42,7 @@ export function projectTexts(
   file: ComposeFile,
   caller: Variables,
 ): ProjectTexts {
-  const own = file.envFiles ?? envIn(files, '');
+  const own = file.envFiles ?? fileIn(files, '', '.env');
   const read = readAllVariables(own, caller);
   const names = file.isChosen ? filesNamed(read.ok, file.directory) : [];
   if (names.length === 0) {
@@ -53,7 +53,9 @@ export function projectTexts(
       });
     const { text, fileName, more = [] } = file;
     const override = file.isChosen ? overrideOf(files) : [];
-    return textsOf([{ text, fileName }, ...more, ...override], '', { own, read });
+    const isNamed = more.some((one) => one.fileName === hintsName);
+    const hints = isNamed || (file.isPipe && !file.isChosen) ? [] : fileIn(files, '', hintsName);
+    return textsOf([{ text, fileName }, ...override, ...hints, ...more], '', { own, read });
   }
   const texts = names.map((name) => {
     const text = files.text(name);
@@ -64,9 +66,10 @@ export function projectTexts(
   });
   const base = directoryOf(names[0] ?? '');
   // The first file's directory is the project directory, so its `.env` applies too.
-  const more = base === '' || file.envFiles !== undefined ? [] : envIn(files, base);
+  const more = base === '' || file.envFiles !== undefined ? [] : fileIn(files, base, '.env');
   const all = [...more, ...own];
-  return textsOf(texts, base, { own: all, read: readAllVariables(all, caller) });
+  const hinted = [...texts, ...fileIn(files, base, hintsName)];
+  return textsOf(hinted, base, { own: all, read: readAllVariables(all, caller) });
 }
 
 function textsOf(
@@ -78,8 +81,8 @@ function textsOf(
   return { first, more, base, variables, envFiles: own, warnings, errors };
 }
 
-function envIn(files: ProjectFiles, base: string): readonly ComposeText[] {
-  const path = joined(base, '.env');
+function fileIn(files: ProjectFiles, base: string, name: string): readonly ComposeText[] {
+  const path = joined(base, name);
   const text = files.text(path);
   return text === null ? [] : [{ text, fileName: shownPath(path) }];
 }
@@ -95,6 +98,7 @@ function filesNamed(variables: Variables, directory: string): readonly string[] 
     );
 }
 
+const hintsName = 'trellis.hints.yaml';
 const overrides = ['yaml', 'yml'].flatMap((end) => [
   `compose.override.${end}`,
   `docker-compose.override.${end}`,

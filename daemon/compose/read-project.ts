@@ -94,7 +94,7 @@ export async function readProject(
   const info = await fetchProjectInfo(client, named);
   await adoptSalt(client, name, info);
   reader.secrets = secretOptions(client.params, name, info, keepFrom);
-  const role = chooseRole(info, textParam(client, 'role'));
+  const role = chooseRole(info, textParam(client, 'role'), named.preferredRole);
   const stay = info.project === null ? noFailoverReason(info, role) : null;
   const previous = info.project?.profiles ?? [];
   const reading = {
@@ -130,7 +130,7 @@ export async function readProject(
     directories: bound?.toMake ?? [],
     notes: [
       ...[project.warning ?? []].flat(),
-      ...(given.isChosen ? texts.more.map(({ fileName }) => `also using ${fileName}`) : []),
+      ...texts.more.flatMap((f) => (given.more?.includes(f) ? [] : `also using ${f.fileName}`)),
       ...(requested === undefined && previous.length > 0 ? [profileNote(previous)] : []),
       ...(await reader.notesOn(made)),
       ...known.notes,
@@ -484,17 +484,28 @@ function checkStorageOwner({ project }: ProjectGround, name: string): void {
 function chooseRole(
   { project, roles }: ProjectGround,
   requested: string | undefined,
+  preferred: string | undefined,
 ): string | null {
   if (requested !== undefined) return requested;
   if (project !== null) return project.role;
+  const names = roles.map(({ name }) => name);
+  if (preferred !== undefined && names.includes(preferred)) return preferred;
+  if (preferred !== undefined && names.length > 0) throw unknownRole(preferred, names);
   // Prefer roles that have hosts, because a role without hosts cannot run anything.
   const carried = roles.filter(({ hosts }) => hosts.length > 0);
   const [only, ...others] = carried.length === 1 ? carried : roles;
   if (others.length === 0) return only?.name ?? null;
   throw new ClusterError('CONFLICT', {
-    reason: `there are several roles: ${roles.map(({ name }) => name).join(', ')}`,
+    reason: `there are several roles: ${names.join(', ')}`,
     todo: 'choose one with --role',
+    roles: names,
   });
+}
+
+export function unknownRole(preferred: string, roles: readonly string[]): ClusterError {
+  const reason = `role ${preferred} does not exist`;
+  const todo = `choose another with --role, or run \`trellis role add ${preferred} --host HOST\``;
+  return new ClusterError('CONFLICT', { reason, todo, roles });
 }
 
 /** Fetches the project as it was last applied. */

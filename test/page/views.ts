@@ -135,6 +135,7 @@ export const views: readonly View[] = [
   { name: 'capacity', path: 'capacity' },
   { name: 'checks', path: 'checks' },
   { name: 'task-new', path: 'tasks', open: press('Run task') },
+  { name: 'packages', path: 'packages' },
   { name: 'accounts-none', path: 'accounts' },
   { name: 'account-new', path: 'accounts', open: press('Add account') },
   { name: 'storage', path: 'storage' },

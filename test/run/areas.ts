@@ -87,6 +87,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'daemon/lease': [...journeys, ...leases],
   'plugins/sites/host': ['certificates', 'guides', 'site-options', 'sites', 'systemd'],
   'plugins/accounts': ['accounts'],
+  'plugins/packages': ['packages'],
   'plugins/address': ['floating-address', 'servers'],
   'plugins/network': ['network', 'network-nat', 'network.guest', 'clones', 'systemd', ...journeys],
   'plugins/capacity': ['capacity', 'moves'],

@@ -115,6 +115,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'reboot-alerts': 150,
   'secrets-systemd': 160,
   accounts: 120,
+  packages: 180,
   'floating-address': 170,
   capacity: 480,
   moves: 180,

@@ -154,6 +154,7 @@ const initOnFlag = {
   complete: 'host',
   isName: true,
 } as const satisfies Flag;
+export const fileFlags = [fileDryRunFlag, pruneFlag, overwriteFlag, setFlag, initOnFlag] as const;
 
 export const desiredCommands = section('desired state', {
   apply: command({

@@ -16,8 +16,10 @@ import { fileWarnings } from '../../plan/files/planned-files.ts';
 import { envDoc } from '../member-access.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import type { Secret } from '../../../crdt/files/secrets.ts';
+import { listsIn } from '../../plan/files/member-lists.ts';
 
 const faultsNamedMax = 5;
+const listsLevel = 7;
 
 export const valueParam = z.string().check((context) => {
   const fault = valueError(context.value);
@@ -34,6 +36,8 @@ export function newFileErrors(node: NodeApi, after: EnvView): string {
     [now, after].every((view) => view.values.size + view.configFiles.size + view.secrets.size === 0)
   )
     return '';
+  if ((after.needs ?? 0) < listsLevel && listsIn([...after.configFiles.values()]).length > 0)
+    return `lists of instances and hosts require feature level ${listsLevel}: upgrade all hosts and run \`trellis env set level ${listsLevel}\``;
   const faults = fileWarnings(node.planInputs({ view: after, without: null }));
   const known = new Set(faults.length === 0 ? [] : fileWarnings(node.planInputs()));
   const fresh = faults.filter((fault) => !known.has(fault));

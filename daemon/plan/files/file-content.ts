@@ -15,6 +15,7 @@ export interface TemplateHost {
   readonly env: string;
   readonly name: string;
   readonly meta: Readonly<Record<string, string>>;
+  readonly lists?: readonly (readonly [name: string, members: readonly object[]])[];
 }
 
 /**
@@ -54,7 +55,7 @@ export function renderFileCached(
 ): RenderedFile {
   const own = known.get(given) ?? new Map<string, RenderedFile>();
   known.set(given, own);
-  const key = JSON.stringify([file.name, host.env, host.name, host.meta]);
+  const key = JSON.stringify([file.name, host.env, host.name, host.meta, host.lists]);
   const made = own.get(key) ?? renderFile(file, given, host);
   if (own.size >= keptMax) own.clear();
   own.set(key, made);
@@ -117,7 +118,7 @@ function bare(pairs: Iterable<readonly [string, unknown]> = []): Tree {
 
 function scopeOf(
   { values, services, secrets = [] }: Omit<ResolvedInputs, 'files'>,
-  { env, name, meta }: TemplateHost,
+  { env, name, meta, lists = [] }: TemplateHost,
   valueOf: (secret: SecretRef) => string,
 ): object {
   const known = services.map(({ name: service, ports }) => {
@@ -131,7 +132,7 @@ function scopeOf(
     config: treeOf([...values, ...pairsOf(secrets.filter(({ isConfig }) => isConfig))]),
     // A name with dots works both as `secret.a.b` and as `secret['a.b']`.
     secret: bare([...pairsOf(secrets), ...Object.entries(treeOf(pairsOf(secrets)))]),
-    services: bare(known),
+    ...treeOf(lists, bare([['services', bare(known)]])),
     host: { name, meta: bare(sorted) },
   };
 }
@@ -140,8 +141,7 @@ function scopeOf(
  * Nests dotted value names, so that 'shop.currency' becomes `currency` inside `shop`. If concurrent changes also
  * created a plain value named `shop`, that value is ignored.
  */
-function treeOf(values: ResolvedInputs['values']): Tree {
-  const root = bare();
+function treeOf(values: Iterable<readonly [string, unknown]>, root = bare()): Tree {
   for (const [name, text] of values) {
     const groups = name.split('.');
     const last = groups.pop() ?? '';

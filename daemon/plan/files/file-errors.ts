@@ -9,6 +9,7 @@ import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { renderFileCached, ownerError } from './file-content.ts';
 import { givenToHosts } from './render-files.ts';
 import { workMax } from './template-cost.ts';
+import { listsFor } from './member-lists.ts';
 
 /** Limits total rendering work, because even a viewer can request a plan and the daemon is blocked while computing it. */
 const allWorkMax = 2 * workMax;
@@ -29,7 +30,7 @@ interface Use {
  * instances without a new plan.
  */
 export function fileErrors(inputs: PlanInputs): readonly string[] {
-  const { env, services, configFiles = [], lacking = [] } = inputs;
+  const { services, configFiles = [], lacking = [] } = inputs;
   const hostsOf = (role: string): readonly PlanHost[] =>
     inputs.hosts.filter(({ roles }) => roles.includes(role));
   const errors = [...lacking, ...sizeErrors(inputs)];
@@ -46,7 +47,7 @@ export function fileErrors(inputs: PlanInputs): readonly string[] {
     if ('lack' in given) errors.push(`${path} stays as it is: ${given.lack}`);
     else uses.push({ given, hosts: hostsOf(role) });
   }
-  return [...new Set([...errors, ...errorsOnHosts(uses, env)])];
+  return [...new Set([...errors, ...errorsOnHosts(uses, inputs)])];
 }
 
 /**
@@ -54,7 +55,7 @@ export function fileErrors(inputs: PlanInputs): readonly string[] {
  * must stay within the rendering cost limit, because a single host may have to render all the files. Further hosts are
  * checked until the limit is reached, and the remaining hosts find any errors when they render the files themselves.
  */
-function errorsOnHosts(uses: readonly Use[], env: string): readonly string[] {
+function errorsOnHosts(uses: readonly Use[], inputs: PlanInputs): readonly string[] {
   const errors: string[] = [];
   let pending = uses.flatMap((use) => use.given.files.map((file) => ({ ...use, file })));
   let allWork = 0;
@@ -63,7 +64,8 @@ function errorsOnHosts(uses: readonly Use[], env: string): readonly string[] {
     for (const use of pending) {
       const host = use.hosts[round];
       if (host === undefined) continue;
-      const { content, work } = renderFileCached(use.file, use.given, { ...host, env });
+      const scope = { ...host, ...listsFor(use.file, { inputs }), env: inputs.env };
+      const { content, work } = renderFileCached(use.file, use.given, scope);
       allWork += work;
       if ('fault' in content) errors.push(content.fault);
       else passed.push(use);

@@ -21,10 +21,11 @@ import { ValueResolver, type Resolution } from './resolve-values.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { mountPathOf } from '../../../crdt/files/secrets.ts';
 import type { SecretContent } from '../../../plugins/secrets-api.ts';
+import { listsFor, type ListSources } from './member-lists.ts';
 
 const hashChars = 16;
 
-type Rendering = Pick<RenderInput, 'env' | 'self' | 'sha256'>;
+type Rendering = Pick<RenderInput, 'env' | 'self' | 'sha256'> & ListSources;
 
 function hashOf(value: unknown, input: Rendering): string {
   return hex(input.sha256(encode(value))).slice(0, hashChars);
@@ -43,12 +44,12 @@ function desiredFile(
 ): DesiredFile | string {
   const { name, mode, owner, drift } = file;
   const { env, self } = input;
-  const content = contentOf(file, given, { env, name: self.name, meta: self.meta });
+  const host = { env, name: self.name, meta: self.meta, ...listsFor(file, input) };
+  const content = contentOf(file, given, host);
   if ('fault' in content) return content.fault;
   const text = bodyFor(file, self.meta)?.template ?? '';
   const secrets = secretsInTemplate(text, given);
   if (secrets.length > 0) {
-    const host = { env, name: self.name, meta: self.meta };
     const template = { text, given: { values: given.values, services: given.services }, host };
     return secretFile({ name, mode, owner }, { secrets, template }, input);
   }
@@ -126,7 +127,7 @@ function withoutVolatile(given: Resolution): Resolution {
   return { lack: `secret ${secret.name} is volatile and cannot be written to a host's disk` };
 }
 
-export function hostFiles(input: Rendering & Pick<RenderInput, 'inputs'>): ViewFiles {
+export function hostFiles(input: Rendering): ViewFiles {
   const { inputs, self } = input;
   if (inputs.configFiles === undefined) return {};
   const roles = inputs.hosts.find(({ id }) => id === self.id)?.roles ?? [];

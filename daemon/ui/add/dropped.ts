@@ -1,5 +1,5 @@
 /** Reads the files and directories that the user drops or selects, and determines which file to apply. */
-import type { ExtraFile } from './extra-files.ts';
+import type { ExtraFile } from '../../compose/extra-files.ts';
 
 const filesMax = 2_000;
 const bytesMax = 32 << 20;

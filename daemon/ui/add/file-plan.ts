@@ -11,6 +11,8 @@ import { applyReviewedPlan, isStale } from '../actions/execute.ts';
 export interface PreparedFile {
   /** The parameters for `desired/apply`. */
   readonly params: Readonly<Record<string, unknown>>;
+  /** The operation to call instead of `desired/apply`. */
+  readonly operation?: string;
   /** Warnings about the file itself. */
   readonly notes: readonly string[];
   /** Uploads the additional files to the cluster. Omitted if there are none. */
@@ -75,11 +77,12 @@ export class FilePlan {
     const shown = this.looked.peek();
     if (shown === null) return null;
     const { brought } = shown;
+    const { operation = 'desired/apply' } = brought;
     return await this.#attempt('Applying…', async () => {
       const onProgress = (text: string): void => void (this.progress.value = text);
       await brought.send?.(onProgress);
       const act = (more: object): Promise<ApplyAnswer> =>
-        call<ApplyAnswer>('desired/apply', { ...brought.params, ...more }, { onProgress });
+        call<ApplyAnswer>(operation, { ...brought.params, ...more }, { onProgress });
       try {
         return await inFile(brought, applyReviewedPlan(shown.answer.plan, act));
       } catch (error) {
@@ -111,7 +114,7 @@ export class FilePlan {
 
 function dryRun(brought: PreparedFile): Promise<ApplyAnswer> {
   const params = { ...brought.params, dryRun: true };
-  return inFile(brought, call<ApplyAnswer>('desired/apply', params));
+  return inFile(brought, call<ApplyAnswer>(brought.operation ?? 'desired/apply', params));
 }
 
 async function inFile<T>(brought: PreparedFile, answer: Promise<T>): Promise<T> {

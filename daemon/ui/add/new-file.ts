@@ -4,7 +4,7 @@ import { decodeFile } from '../../../crdt/file/file-text.ts';
 import { reasonOf } from '../../errors.ts';
 import { discard, draft } from '../data/drafts.ts';
 import { store } from '../data/store.ts';
-import type { ExtraFile } from './extra-files.ts';
+import type { ExtraFile } from '../../compose/extra-files.ts';
 import type { UploadedFile, Choices } from './prepare-file.ts';
 import { isComposeText } from '../../compose/compose-text.ts';
 import { convertDockerRun, isDockerRun } from './docker-run.ts';

@@ -5,7 +5,7 @@
 import { isComposeText } from '../../compose/compose-text.ts';
 import { readProject, type ComposeClient } from '../../compose/read-project.ts';
 import { call } from '../data/api.ts';
-import { ExtraFiles, type ExtraFile } from './extra-files.ts';
+import { ExtraFiles, type ExtraFile } from '../../compose/extra-files.ts';
 import { nameOf, type PreparedFile } from './file-plan.ts';
 import { base64 } from '../data/base64.ts';
 import type { ProjectImages } from '../../compose/file-input.ts';

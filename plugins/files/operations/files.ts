@@ -23,6 +23,7 @@ import { configOperations } from './config.ts';
 import { editValueOrFile } from './file-edits.ts';
 import type { FileDetails, FileRow, FileText } from './files-answers.ts';
 import { removeObject } from '../../../daemon/operations/desired/remove-objects.ts';
+import { listsFor } from '../../../daemon/plan/files/member-lists.ts';
 
 const putParams = { text: z.string().optional() };
 type NewBody = ParamsOf<(typeof commands)['file put'], typeof putParams>;
@@ -92,11 +93,13 @@ function detailsOf(
   const details = { ...rowsOf(node, [file])[0]!, texts };
   if (host === undefined) return details;
   const { name: hostName, meta } = findHost(node, host);
-  const given = new ValueResolver(node.planInputs()).forFile(name);
+  const [inputs, planned] = [node.planInputs(), node.committedPlan()?.plan.placements];
+  const given = new ValueResolver(inputs).forFile(name);
+  const lists = listsFor(file, { inputs, planned, members: node.hosts() });
   const content =
     'lack' in given
       ? { fault: given.lack }
-      : contentOf(file, given, { env: node.env, name: hostName, meta });
+      : contentOf(file, given, { env: node.env, name: hostName, meta, ...lists });
   if ('fault' in content)
     throw new ClusterError('CONFLICT', {
       reason: content.fault,

@@ -8,8 +8,6 @@ import type { ServerLine } from '../../../daemon/operations/wire.ts';
 import type { PageWorld } from '../../page/world.ts';
 import { fakeTerminal } from './terminal.ts';
 
-const stepMs = 250;
-
 export interface Outcome {
   readonly exit: number;
   /** Standard output and standard error, interleaved in the order in which they were written. */
@@ -21,6 +19,8 @@ export interface CliOptions {
   readonly answers?: readonly string[];
   /** Virtual time after which the client disconnects, as if the user pressed Ctrl-C. */
   readonly forMs?: number;
+  /** How fast virtual time passes. Use a small step for a command that waits for real programs. */
+  readonly stepMs?: number;
 }
 
 export function wordsOf(line: string): string[] {
@@ -30,7 +30,7 @@ export function wordsOf(line: string): string[] {
 export async function runLine(
   world: PageWorld,
   line: string,
-  { answers = ['y'], forMs = 300_000 }: CliOptions = {},
+  { answers = ['y'], forMs = 300_000, stepMs = 250 }: CliOptions = {},
 ): Promise<Outcome> {
   const argv = wordsOf(line);
   let output = '';

@@ -11,7 +11,7 @@ import type { ProjectSalt } from '../../../daemon/compose/salt.ts';
 import { tarOf } from '../../../daemon/compose/tar.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { fileOperations } from '../../../daemon/operations/desired/file.ts';
-import { ExtraFiles } from '../../../daemon/ui/add/extra-files.ts';
+import { ExtraFiles } from '../../../daemon/compose/extra-files.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 
 const password = new TextEncoder().encode('hunter2');

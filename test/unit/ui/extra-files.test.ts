@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { ExtraFiles } from '../../../daemon/ui/add/extra-files.ts';
+import { ExtraFiles } from '../../../daemon/compose/extra-files.ts';
 import { splitMainFile } from '../../../daemon/ui/add/dropped.ts';
 import { extraEntryBytes, tarOf } from '../../../daemon/compose/tar.ts';
 

@@ -4,14 +4,10 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex } from '@noble/hashes/utils.js';
-import type {
-  PackError,
-  ProjectFiles,
-  FilePermissions,
-} from '../../../crdt/compose/project-files.ts';
-import { decodeLeniently } from '../../../crdt/file/file-text.ts';
-import { Salting, type ProjectSalt } from '../../compose/salt.ts';
-import { tarOf, type TarEntry } from '../../compose/tar.ts';
+import type { PackError, ProjectFiles, FilePermissions } from '../../crdt/compose/project-files.ts';
+import { decodeLeniently } from '../../crdt/file/file-text.ts';
+import { Salting, type ProjectSalt } from './salt.ts';
+import { tarOf, type TarEntry } from './tar.ts';
 
 export interface ExtraFile {
   /** The path relative to the Compose file, such as 'conf/app.ini'. */

@@ -1,0 +1,77 @@
+/** Implements `trellis import`. The daemon gets the package's exact bytes, and checks the signature itself. */
+import { createReadStream, existsSync } from 'node:fs';
+import path from 'node:path';
+import type { Params } from '../../daemon/cli/client.ts';
+import { askForConfirmation } from '../../daemon/cli/confirm.ts';
+import { applyFile, printNotes } from '../../daemon/cli/file-call.ts';
+import { callOperation, show } from '../../daemon/cli/show.ts';
+import type { Run } from '../../daemon/cli/spec.ts';
+import { makeStyle } from '../../daemon/cli/terminal.ts';
+import { unreadable } from '../../daemon/cli/unreadable.ts';
+import { planLines } from '../../daemon/cli/views/parts.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
+import { shippedNames } from './names.ts';
+
+export async function run(run: Run): Promise<number> {
+  const { name: place = '', hints, envFile } = run.params as Readonly<Record<string, string>>;
+  const [base = '', query = ''] = place.includes('://') ? place.split(/(\?.*)/) : [place];
+  const content = shippedNames.includes(place) ? undefined : await read(place);
+  const signature = content && (await read(`${base}.sig${query}`, true));
+  if (content && !hints && existsSync(path.join(place, '../trellis.hints.yaml')))
+    printNotes(run, ['ignoring trellis.hints.yaml, which is not signed: use it with --hints FILE']);
+  const files = {
+    content,
+    signature,
+    hints: hints && (await read(hints)),
+    envFile: envFile && (await read(envFile)),
+  };
+  const [params, dry] = await preview(run, { ...run.params, ...files, name: path.basename(base) });
+  if (params['dryRun'] === true) show(run, dry);
+  else {
+    const deleted = dry.pruned.map((object) => `delete ${object}`);
+    await askForConfirmation(run, [...planLines(dry.plan!, makeStyle(false)), ...deleted]);
+    await applyFile(run, {}, params, run.options.isConfirmed ? undefined : dry.plan?.id);
+  }
+  return 0;
+}
+
+/** Makes a dry run, and asks for a role if the daemon cannot choose one. */
+async function preview(run: Run, params: Params): Promise<[Params, ApplyAnswer]> {
+  try {
+    return [params, (await callOperation(run, { ...params, dryRun: true })) as ApplyAnswer];
+  } catch (error) {
+    const { roles, reason }: Params = error instanceof ClusterError ? error.details : {};
+    if (!Array.isArray(roles) || !run.terminal.isInTty || run.options.isConfirmed) throw error;
+    printNotes(run, [String(reason)]);
+    const role = (await run.terminal.ask(`Role to use (${roles.join(', ')}): `)).trim();
+    if (role === '') throw error;
+    return await preview(run, { ...params, role });
+  }
+}
+
+/** Returns the contents of a file or URL in base64, or undefined if it is optional and missing. */
+async function read(place: string, isOptional = false): Promise<string | undefined> {
+  let bytes = Buffer.alloc(0);
+  try {
+    for await (const chunk of place.includes('://') ? await get(place) : createReadStream(place)) {
+      bytes = Buffer.concat([bytes, chunk]);
+      if (bytes.length > 1 << 20) throw new Error('it exceeds the limit of 1 MiB');
+    }
+    return bytes.toString('base64');
+  } catch (error) {
+    if (isOptional && /ENOENT|status 40[34]/.test(String(error))) return undefined;
+    throw unreadable(place, (error as Error).cause ?? error);
+  }
+}
+
+async function get(url: string, hops = 5): Promise<AsyncIterable<Uint8Array>> {
+  if (!/^https:/i.test(url)) throw new Error('packages and their redirects must use HTTPS');
+  const signal = AbortSignal.timeout(60_000);
+  const { status, headers, body } = await fetch(url, { redirect: 'manual', signal });
+  if (status === 200 && body !== null) return body;
+  await body?.cancel();
+  const next = headers.get('location');
+  if (next === null || hops === 0) throw new Error(`the server responded with status ${status}`);
+  return await get(new URL(next, url).href, hops - 1);
+}

@@ -1,0 +1,72 @@
+/** Checks a package, and applies it like any other file. */
+import { z } from 'zod';
+import { unknownRole } from '../../daemon/compose/read-project.ts';
+import { parse } from '../../daemon/operations/desired/compare-file.ts';
+import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
+import { valueParam } from '../../daemon/operations/desired/file-edits.ts';
+import { applyParsed } from '../../daemon/operations/desired/run-apply.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { newRolePuts } from '../../daemon/operations/hosts/first-role.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { objectIds } from '../../daemon/operations/object-ids.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { definePlugin } from '../../daemon/plugin.ts';
+import commands from './commands.ts';
+import { confine } from './confine.ts';
+import { inputOf, type Converted, type Given } from './input.ts';
+import { checkSignature, signerFor } from './signature.ts';
+
+const upload = z
+  .base64()
+  .max(Math.ceil(2 ** 20 / 3) * 4, 'exceeds 1 MiB')
+  .optional();
+const uploads = { content: upload, signature: upload, hints: upload, envFile: upload };
+const operation = handle(commands.import, {
+  params: { ...uploads, set: z.record(z.string().max(128), valueParam).default({}) },
+  privilege: ({ unsigned }) => (unsigned ? 'import a package without an approved signer' : null),
+  run,
+});
+
+export default definePlugin({ operations: () => [operation] });
+
+async function run(context: OperationContext, given: Given): Promise<ApplyAnswer> {
+  const node = nodeOf(context, given);
+  await checkSignature(given);
+  const { params: read, notes, send, inFile = (error) => error } = await inputOf(context, given);
+  const options = { noPlan: false, noPush: false, pull: false, now: false, fileName: given.name };
+  const made = read as Converted;
+  const params = { ...given, ...options, ...made };
+  const { whole, file, used } = await parse(context, node, params)
+    .then((parsed) => ({ whole: parsed, ...confine(node, parsed, given, made) }))
+    .catch((error: unknown) => Promise.reject(inFile(error)));
+  const isShipped = given.content === undefined;
+  const isTrusted = isShipped || given.unsigned;
+  const { roles } = node.envView();
+  const known = [...new Set([...roles.keys(), ...node.hosts().flatMap((host) => host.roles)])];
+  const own = isTrusted && whole.roles.some(({ name }) => used.has(name)) ? whole.roles : [];
+  for (const role of used) {
+    if (![...known, params.firstRole, ...own.map(({ name }) => name)].includes(role))
+      throw unknownRole(role, known);
+    if (isTrusted) continue;
+    const signer = await signerFor(given, role, roles.get(role)?.signers ?? []);
+    if (given.dryRun) context.progress(`signed by ${signer}, approved by role ${role}`);
+  }
+  // New roles belong to no file, so updates keep their signers. Of existing roles, only the shipped group is completed.
+  const extraPuts = own.flatMap((role) => {
+    const id = roles.get(role.name)?.id;
+    const puts = newRolePuts(id ?? objectIds(context, node)('role', role.name), role);
+    const isPlain = isShipped && roles.get(role.name)?.includes === undefined;
+    return puts.filter(({ pointer }) => !id || (isPlain && pointer.startsWith('/includes')));
+  });
+  if (!given.dryRun) await send();
+  const answer = await applyParsed(context, { ...params, extraPuts }, { file, was: undefined });
+  const tags = file.services.filter(({ image }) => !isShipped && !image.includes('@sha256:'));
+  const loose = tags.map(
+    ({ image }) => `image ${image} has no digest, so a signature does not cover its contents`,
+  );
+  const absent = answer.absent.map(
+    (one) => `${one} is no longer in the package: remove it with --prune`,
+  );
+  const warnings = [...new Set([...notes, ...loose, ...absent, ...answer.plan!.warnings])];
+  return { ...answer, plan: { ...answer.plan!, warnings } };
+}
