@@ -21,6 +21,7 @@ import { compareText } from '../../crdt/codec.ts';
 import { emptyDynamics } from './leases/candidate-dynamics.ts';
 import { eligibleCandidates } from './leases/candidates.ts';
 import { committedInputs, leaseSubjects } from './leases/leases.ts';
+import { hasSameLists } from './files/member-lists.ts';
 
 /** How long the cluster must be unchanged before a plan is committed automatically. */
 const quietMs = 2_000;
@@ -238,6 +239,7 @@ class AutomaticRebalancing {
  * the placement of an exclusive service does not show which hosts could take it over.
  */
 function isSameOutcome(a: Planned, b: Planned): boolean {
+  if (!hasSameLists(a, b)) return false;
   return isSamePlacements(a.plan.placements, b.plan.placements) && mayHoldKey(a) === mayHoldKey(b);
 }
 

@@ -36,6 +36,7 @@ import { soleVoterOf } from './leases/sole-voter.ts';
 import { planHooks } from '../../plugins/generated/plan.ts';
 import { declaredListeners } from './listeners.ts';
 import { desiredTunnel, hostPaths } from './host-paths.ts';
+import { withHostAddresses } from './files/member-lists.ts';
 
 export class Planning {
   readonly #options: PlanningOptions;
@@ -230,7 +231,8 @@ export class Planning {
     return new Planning({ ...this.#options, ...supposed }, this.#rolling).inputs(decided);
   }
 
-  #withFiles(inputs: PlanInputs): PlanInputs {
+  #withFiles(given: PlanInputs): PlanInputs {
+    const inputs = withHostAddresses(given, this.#options.hosts(), this.#options.committed());
     const bound = (inputs.storage ?? []).filter(isHostLocal);
     const members = this.#options.hosts();
     const files = [
@@ -343,6 +345,8 @@ export class Planning {
       level: this.#options.level,
       envLevel: this.#options.envView().needs,
       inputs: committed.inputs,
+      planned: committed.plan.placements,
+      members: this.#options.hosts(),
       addresses: this.#options.envView().addresses,
       hasOtherPorts: (this.#options.envView().encryption ?? 'off') !== 'off',
       live,

@@ -7,6 +7,7 @@ import type { Epoch, LeaseName } from '../../lease/model.ts';
 import type { Goal } from '../rollout/rollout-goals.ts';
 import type { DesiredJobRun, DrainingInstance } from '../../../plugins/api.ts';
 import type { Holder } from '../leases/leases.ts';
+import type { ListSources } from '../files/member-lists.ts';
 
 /** How this host reaches the services of a host. */
 export interface HostPath {
@@ -64,7 +65,7 @@ export interface InstanceRollout {
   isNewFirst(service: Service): boolean;
 }
 
-export interface RenderInput {
+export interface RenderInput extends ListSources {
   readonly clusterId: ClusterId;
   readonly env: string;
   readonly self: {
