@@ -1,5 +1,5 @@
 /**
- * Implements `trellis apply`. Asks for confirmation before pruning objects or changing a project that was applied from
+ * Implements `trellis apply`. Asks for confirmation before pruning objects, renting machines or changing a project that was applied from
  * another location.
  */
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
@@ -45,7 +45,9 @@ async function applyInput(run: Run, input: DesiredInput): Promise<void> {
   const isOthers = project?.isOthers === true;
   const params = { ...plain, ...(await withImages(run, input, plain)) };
   let seen: string | undefined;
-  if ((plain['prune'] === true || isOthers) && !run.options.isConfirmed) {
+  const isRisky = plain['prune'] === true || isOthers;
+  const mayRent = project === undefined && String(plain['text']).includes('provider');
+  if ((isRisky || mayRent) && !run.options.isConfirmed) {
     const dry = (await callWithFile(run, input, {
       ...params,
       dryRun: true,
@@ -53,8 +55,9 @@ async function applyInput(run: Run, input: DesiredInput): Promise<void> {
     await askForConfirmation(run, [
       ...(isOthers ? changedObjects(dry) : []),
       ...(dry.pruned ?? []).map((name) => `delete ${name}`),
+      ...(dry.costs ?? []),
     ]);
-    seen = dry.plan?.id;
+    if (isRisky || dry.costs !== undefined) seen = dry.plan?.id;
   }
   await send();
   await applyFile(run, input, params, seen);

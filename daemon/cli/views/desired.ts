@@ -31,6 +31,7 @@ export function applyReport(data: ApplyAnswer, { style, params }: ViewContext): 
       `created role ${data.madeRole.name} and assigned it to ${data.madeRole.hosts.join(', ')}`,
     );
   for (const name of data.pruned) lines.push(style.bad(`- ${name}`));
+  for (const cost of data.costs ?? []) lines.push(style.warn(cost));
   for (const name of data.secrets ?? [])
     lines.push(data.dryRun ? `secret ${name} would get a new value` : `stored secret ${name}`);
   for (const image of data.pushed)

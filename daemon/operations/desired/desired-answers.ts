@@ -32,9 +32,12 @@ export interface ApplyAnswer extends ApplyNotes {
   readonly foreign: readonly ForeignFields[];
   /** The secrets that got a new value, or with `dryRun` would get one. Omitted if there are none. */
   readonly secrets?: readonly string[];
+  /** What the machines that the file allows to be rented may cost. Omitted if that is unchanged. */
+  readonly costs?: readonly string[];
 }
 
 export interface DiffAnswer {
+  readonly costs?: readonly string[];
   /** The secrets that would get a new value. Omitted if there are none. */
   readonly secrets?: readonly string[];
   readonly changes: readonly FieldChange[];

@@ -175,7 +175,7 @@ export async function prepare(
   given: FileParams & ApplyValues,
 ): Promise<{
   readonly params: FileParams;
-  readonly report: Pick<ApplyAnswer, 'secrets'>;
+  readonly report: Pick<ApplyAnswer, 'secrets' | 'costs'>;
   readonly write: () => Promise<unknown>;
 }> {
   const all = await Promise.all(
@@ -184,9 +184,13 @@ export async function prepare(
   const parts = all.filter((part) => part !== null);
   const extraPuts = [...(given.extraPuts ?? []), ...parts.flatMap(({ puts }) => puts)];
   const changed = parts.flatMap(({ secrets = [] }) => secrets.filter(({ isChanged }) => isChanged));
+  const costs = parts.flatMap((part) => part.costs ?? []);
   return {
     params: { ...given, extraPuts },
-    report: changed.length === 0 ? {} : { secrets: changed.map(({ name }) => name).toSorted() },
+    report: {
+      ...(changed.length > 0 && { secrets: changed.map(({ name }) => name).toSorted() }),
+      ...(costs.length > 0 && { costs }),
+    },
     write: () => Promise.all(parts.map((part) => part.write())),
   };
 }

@@ -207,6 +207,7 @@ function notesOf(answer: ApplyAnswer): readonly string[] {
     ...(madeRole === undefined
       ? []
       : [`Role ${madeRole.name} will be created and assigned to ${madeRole.hosts.join(', ')}`]),
+    ...(answer.costs ?? []),
     ...(answer.secrets ?? []).map((name) => `Secret ${name} will get a new value`),
     ...unused.map(({ path, service, instead }) =>
       service === undefined
