@@ -18,6 +18,7 @@ import metrics from '../metrics/commands.ts';
 import tasks from '../tasks/commands.ts';
 import checks from '../checks/commands.ts';
 import capacity from '../capacity/commands.ts';
+import packages from '../packages/commands.ts';
 import links from '../links/commands.ts';
 import clusterBackup from '../cluster-backup/commands.ts';
 import upgrade from '../upgrade/commands.ts';
@@ -43,6 +44,7 @@ export const pluginCommands = [
   tasks,
   checks,
   capacity,
+  packages,
   links,
   clusterBackup,
   upgrade,

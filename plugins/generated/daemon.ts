@@ -18,6 +18,7 @@ import metrics from '../metrics/daemon.ts';
 import tasks from '../tasks/daemon.ts';
 import checks from '../checks/daemon.ts';
 import capacity from '../capacity/daemon.ts';
+import packages from '../packages/daemon.ts';
 import links from '../links/daemon.ts';
 import clusterBackup from '../cluster-backup/daemon.ts';
 import upgrade from '../upgrade/daemon.ts';
@@ -43,6 +44,7 @@ export const daemonPlugins = [
   tasks,
   checks,
   capacity,
+  packages,
   links,
   clusterBackup,
   upgrade,

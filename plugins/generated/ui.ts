@@ -12,6 +12,7 @@ import notifications from '../notifications/ui.ts';
 import tasks from '../tasks/ui.ts';
 import checks from '../checks/ui.ts';
 import capacity from '../capacity/ui.ts';
+import packages from '../packages/ui.ts';
 import links from '../links/ui.ts';
 import upgrade from '../upgrade/ui.ts';
 import promotion from '../promotion/ui.ts';
@@ -30,6 +31,7 @@ export const pluginPages = [
   tasks,
   checks,
   capacity,
+  packages,
   links,
   upgrade,
   promotion,

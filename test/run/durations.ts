@@ -23,6 +23,7 @@ export const fullOnly: readonly string[] = [
   'test/conformance/lease/traffic.test.ts',
   'test/conformance/notifications/mail.test.ts',
   'test/sim/notifications.test.ts',
+  'test/unit/packages/import.test.ts',
   'test/conformance/storage/backups.test.ts',
   'test/conformance/storage/disks.test.ts',
   'test/page/stored-log.test.ts',

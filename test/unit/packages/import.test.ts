@@ -183,7 +183,7 @@ test('apply finds the hints file and flags override it, but import uses it only 
   await run(`import ${file} --hints ${beside} --env-file ${publisher.write('vars', 'TAG=2')}`);
   expect(view().services.get('wiki-app')).toMatchObject({ role: 'web', image: 'demo/app:2' });
   expect(view().sites.get('wiki.example.com')?.service).toBe('wiki-app');
-  expect(await run('export --compose wiki')).toContain('demo/app:2');
+  expect(await run('export --source wiki --format compose')).toContain('demo/app:2');
 });
 
 test('a package is downloaded only over HTTPS, also after a redirect', async () => {
@@ -210,7 +210,7 @@ test('a package is downloaded only over HTTPS, also after a redirect', async () 
 });
 
 test('shipped packages keep a stored password, and the group adds the missing ones', async () => {
-  await world.call('secret/put', { name: 'redis-password', value: btoa('mine') });
+  await world.call('secret/put', { name: 'redis-password', secretValue: 'mine' });
   const stored = view().secrets.get('redis-password');
   await world.call('package/import', { name: 'redis', role: 'db' }, { operator: 'otto' });
   expect([roleOf('redis'), roleOf('postgres')]).toEqual(['db', undefined]);
