@@ -102,6 +102,8 @@ type LineTarget = JoinTarget & {
   readonly pins?: Pins;
   /** The invitation ID, which lets the member that serves the script report that a host has requested it. */
   readonly invite?: string;
+  /** When the code expires. Without it, user data makes only one attempt. */
+  readonly expiresAtWallMs?: number;
 };
 
 /**
@@ -178,8 +180,8 @@ function runScriptSnippet({ clusterName, peers, pins, options = [] }: LineTarget
 }
 
 /**
- * Renders cloud-init user data that runs the join command. Cloud-init stores user data on the host's disk, so use a
- * short-lived, single-use invitation.
+ * Renders cloud-init user data that repeats the join command until the code expires. Cloud-init stores user data on the
+ * host's disk, so use a short-lived, single-use invitation.
  */
 export function renderCloudInit(target: LineTarget): string {
   const line = renderJoinCommand(target);
@@ -190,7 +192,13 @@ export function renderCloudInit(target: LineTarget): string {
     "    permissions: '0700'",
     '    content: |',
     '      #!/bin/sh',
+    '      until',
     `      ${line}`,
+    '      do',
+    '        [ ! -e /var/lib/trellis/cluster.json ] || exit 1',
+    `        [ "$(date +%s)" -lt ${Math.floor((target.expiresAtWallMs ?? 0) / 1_000)} ] || exit 1`,
+    '        sleep 10',
+    '      done',
     'runcmd:',
     '  - [sh, /run/trellis-join.sh]',
     '  - [rm, -f, /run/trellis-join.sh]',

@@ -58,6 +58,7 @@ import {
 import { stopContainers } from './exclusive/stop-containers.ts';
 import { daemonPlugins } from '../plugins/generated/daemon.ts';
 import { hintsOf } from './member/peer-addresses.ts';
+import { mountKey } from './api/mount.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may
@@ -490,6 +491,7 @@ export class Daemon implements Lifecycle, MachineControl {
       pinnedScript,
       bundleFile: (path) => this.#joining.file(path),
       pageFile: (name) => this.#page.file(name),
+      mount: (segment) => this.#life?.workload.find(mountKey(segment)) ?? null,
       metrics: () => collectMetrics(this.#life, this.#api.counters()),
       isReady: () => this.#isReady,
     });

@@ -2,6 +2,7 @@
 export const plugins: readonly string[] = [
   'names', // Service names and port forwarding
   'sites', // Sites, load balancers and certificates
+  'registry', // The image registry and the rendezvous under the cluster's own domain
   'storage', // Storage replication and snapshots
   'files', // Configuration values and files
   'firewall', // Port filtering

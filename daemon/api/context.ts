@@ -9,6 +9,7 @@ import type { Clock, Log } from '../ports.ts';
 import type { Admission } from '../trust/join-server.ts';
 import type { Metric } from './metrics.ts';
 import type { TokenTable } from './tokens.ts';
+import type { Mount } from './mount.ts';
 
 export interface ApiContext {
   readonly bus: Bus;
@@ -40,6 +41,8 @@ export interface ApiContext {
   bundleFile(path: string): Promise<string | null>;
   /** Returns a file of the web UI by its base name, or null if there is none. */
   pageFile(name: string): Promise<Uint8Array | null>;
+  /** Returns the plugin that serves the paths that start with this segment, if any. */
+  mount?(segment: string): Mount | null;
   metrics(): readonly Metric[];
   /** Whether the daemon has finished starting. */
   isReady(): boolean;

@@ -15,12 +15,14 @@ import type { Certificate } from '../trust/certificates.ts';
 import { isCode } from '../trust/secret-file.ts';
 import type { ApiContext } from './context.ts';
 import { EventFollowers } from './events.ts';
-import { addRoutes, type RouteOptions } from './routes.ts';
+import { addRoutes, securityHeaders, type RouteOptions } from './routes.ts';
 import { listenOnSocket } from './unix-socket.ts';
 import { serveUpgrades } from './upgrade.ts';
 import { once } from 'node:events';
 import type { SecureContextOptions } from 'node:tls';
+import { clientAddress } from './client-address.ts';
 
+const uploadMsMax = 3_600_000;
 const defaultLimits = {
   socketConnectionsMax: 512,
   httpsConnectionsMax: 512,
@@ -101,11 +103,12 @@ export function createApi(context: ApiContext, changes: Partial<ApiLimits> = {})
       socket = made;
     },
     openHttps: async ({ address, port, certificate }) => {
+      const timeouts = { handshakeTimeout: limits.handshakeMsMax, requestTimeout: uploadMsMax };
       const onRefused = (): void => void counts.requestsRefused++;
       const made = await makeListener({ context, via: 'https', followers, onRefused }, (handler) =>
         createHttpsServer(
-          { ...serverLimits, ...tlsOptions(certificate), handshakeTimeout: limits.handshakeMsMax },
-          handler,
+          { ...serverLimits, ...tlsOptions(certificate), ...timeouts },
+          withMounts(handler, context, limits.requestMsMax),
         ),
       );
       boundConnections(made.server, limits, counts);
@@ -127,6 +130,23 @@ export function createApi(context: ApiContext, changes: Partial<ApiLimits> = {})
       ...counts,
       eventFollowers: followers.count,
     }),
+  };
+}
+
+/** Passes requests to plugins. Node.js has one request timeout per server, so the shorter one is enforced here. */
+function withMounts(next: RequestListener, context: ApiContext, limitMs: number): RequestListener {
+  return (request, response) => {
+    const timer = setTimeout(() => request.complete || request.socket.destroy(), limitMs).unref();
+    const allowUpload = (): void => clearTimeout(timer);
+    request.once('close', allowUpload);
+    const mount = context.mount?.(request.url?.split(/[/?]/, 2)[1] ?? '');
+    if (!mount) return next(request, response);
+    response.setHeaders(new Map(Object.entries(securityHeaders)));
+    const address = clientAddress(context, request);
+    mount({ request, response, address, bus: context.bus, allowUpload }).catch((error: unknown) => {
+      context.log.error('api.fault', { error });
+      response.destroy();
+    });
   };
 }
 

@@ -25,6 +25,7 @@ import { metricsContentType, renderMetrics } from './metrics.ts';
 import { addWebUi, pagePath } from './web-ui.ts';
 import { trackMethods, type WrongMethod } from './served-methods.ts';
 import { routeCall } from './linked-calls.ts';
+import { clientAddress } from './client-address.ts';
 
 /**
  * Maximum request body size for authenticated callers. `trellis apply` uploads large files separately, in requests that
@@ -126,7 +127,7 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
     bodyLimit: joinBodyBytesMax,
     // Apply the rate limit before reading the body, because checking a passphrase costs 250 ms and 64 MiB.
     onRequest: async (request: FastifyRequest) => {
-      if (options.via === 'https') limits.enter(addressOf(request));
+      if (options.via === 'https') limits.enter(clientAddress(options.context, request));
     },
   };
   for (const name of tokenless) {
@@ -152,7 +153,7 @@ export function callerOf({ context, via }: RouteOptions, request: IncomingMessag
   }
   const { method = 'GET', headers } = request;
   const path = pathOf(request.url);
-  const address = addressOf(request);
+  const address = clientAddress(context, request);
   const token = /^Bearer ([\w-]{20,200})$/i.exec(headers.authorization ?? '')?.[1];
   const display = token === undefined ? null : context.tokens.displays.find(token);
   if (
@@ -260,7 +261,8 @@ function addPublicRoutes(app: FastifyInstance, { context }: RouteOptions): void 
   });
   app.get<{ Querystring: { invite?: unknown } }>('/join/script', async (request, reply) => {
     const { invite } = request.query;
-    if (typeof invite === 'string') context.admission()?.asked(invite, addressOf(request));
+    if (typeof invite === 'string')
+      context.admission()?.asked(invite, clientAddress(context, request));
     return reply.type('text/x-shellscript; charset=utf-8').send(context.pinnedScript());
   });
   app.get('/join', async (_request, reply) => {
@@ -273,7 +275,7 @@ function addPublicRoutes(app: FastifyInstance, { context }: RouteOptions): void 
     ['/api/v1/join/check', 'check', joinBodyBytesMax],
   ] as const)
     app.post(path, { bodyLimit }, async (request) =>
-      inCluster(context.admission())[method](request.body, addressOf(request)),
+      inCluster(context.admission())[method](request.body, clientAddress(context, request)),
     );
 }
 
@@ -281,10 +283,6 @@ function addPublicRoutes(app: FastifyInstance, { context }: RouteOptions): void 
 function inCluster<T>(value: T | null): T {
   if (value === null) throw new ClusterError('NOT_INITIALISED');
   return value;
-}
-
-function addressOf({ socket }: Pick<IncomingMessage, 'socket'>): string {
-  return socket.remoteAddress ?? 'socket';
 }
 
 function addBundle(app: FastifyInstance, { context }: RouteOptions): void {
@@ -300,7 +298,7 @@ function addBundle(app: FastifyInstance, { context }: RouteOptions): void {
         name: path.slice(0, 100),
         list: 'GET /join',
       });
-    const from = addressGroup(addressOf(request));
+    const from = addressGroup(clientAddress(context, request));
     const own = [...sending.values()].filter((address) => address === from).length;
     if (sending.size >= bundlesMax || own >= bundlesPerAddressMax)
       throw new ClusterError('BUSY', { max: bundlesPerAddressMax, what: 'downloads' });

@@ -25,6 +25,7 @@ export default definePlugin({
     return {
       plugin: balancerPlugin({
         runDir: join(host.runDir, 'lb'),
+        caPem: host.member.caPem,
         certificate: (id) => store.held.get(id)?.pem ?? null,
         stamp: () => store.stamp,
         thumbprint: () => store.account?.thumbprint ?? null,

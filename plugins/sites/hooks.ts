@@ -5,7 +5,7 @@ import { withoutTakenPorts } from './operations/port-takeover.ts';
 import { waitForBalancers } from './operations/balancer.ts';
 import { siteProblems } from './operations/site-problems.ts';
 import { envSettings } from './operations/site-setting.ts';
-import { validateSites } from './operations/site-validation.ts';
+import { refuseUnintendedApiSite, validateSites } from './operations/site-validation.ts';
 import { waitForSites } from './operations/wait-for-sites.ts';
 import { balancerRole } from './schema/resolve.ts';
 
@@ -16,6 +16,7 @@ export default defineHooks({
     { code: 'host-fault', severity: 'alarm', isLocal: true, skipsDoctor: true, find: siteProblems },
   ],
   adjustFile: withoutTakenPorts,
+  beforeEdit: refuseUnintendedApiSite,
   validate: validateSites,
   waitUntilReady: (context, { sites = [] }, timeoutMs) => {
     const names = sites.map(({ name }) => name);

@@ -1,7 +1,7 @@
 /** Turns the sites in a plan into each host's load balancer configuration, and explains their changes. */
 import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
 import { plannedSites } from './plan/planned-sites.ts';
-import { poolKey, renderBalancer } from './plan/render-balancer.ts';
+import { portKey, renderBalancer } from './plan/render-balancer.ts';
 import { siteWarnings, siteSideEffects } from './plan/site-warnings.ts';
 import { listenPorts, resolveSites } from './schema/resolve.ts';
 
@@ -14,7 +14,7 @@ export default definePlanHooks({
       ports: listenPorts(one),
       // HTTP sites share ports 80 and 443, so the load balancer filters their clients instead of the firewall.
       allow: one.place.kind === 'tcp' ? one.site.allow : undefined,
-      backend: poolKey(one) ?? undefined,
+      backend: portKey(one) ?? undefined,
     })),
   render: renderBalancer,
   explain: plannedSites,

@@ -12,6 +12,7 @@ import { parseArgs } from 'node:util';
 import { runCommand } from '../../bootstrap/local-cluster/run-command.ts';
 import { budgets } from './budgets.ts';
 import { BenchContext, loadAverage, type BenchGroup } from './context.ts';
+import { registryBenches } from './registry.ts';
 import { backupBenches } from './backups.ts';
 import { logBenches } from './logs.ts';
 import { composeFamily } from './compose.ts';
@@ -59,6 +60,7 @@ const families: readonly BenchGroup[] = [
   storageLargeFamily,
   logBenches,
   backupBenches,
+  registryBenches,
   addressBenches,
   networkBenches,
   capacityBenches,

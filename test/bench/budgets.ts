@@ -224,6 +224,18 @@ export const budgets: readonly Budget[] = [
     budget: '1.2 times plain restic',
   },
   {
+    id: 'push-1gib',
+    what: '`docker push` of a 1 GiB layer to one host, through its load balancer',
+    unit: 's',
+    budget: '1.5 times docker-registry',
+  },
+  {
+    id: 'push-memory',
+    what: "growth of the daemon's peak memory during that push",
+    unit: 'MB',
+    budget: '50 MB',
+  },
+  {
     id: 'site-add',
     what: '`trellis site add` with a domain and an image, until the first HTTPS response',
     unit: 's',

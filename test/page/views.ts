@@ -136,6 +136,7 @@ export const views: readonly View[] = [
   { name: 'checks', path: 'checks' },
   { name: 'task-new', path: 'tasks', open: press('Run task') },
   { name: 'packages', path: 'packages' },
+  { name: 'images', path: 'images' },
   { name: 'accounts-none', path: 'accounts' },
   { name: 'account-new', path: 'accounts', open: press('Add account') },
   { name: 'storage', path: 'storage' },

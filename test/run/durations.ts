@@ -145,6 +145,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   guards: 200,
   'rollout-failures': 180,
   images: 180,
+  registry: 180,
   certificates: 180,
   credentials: 170,
   'bare-debian.guest': 170,

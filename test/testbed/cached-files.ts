@@ -21,3 +21,12 @@ export async function prometheusPrograms(): Promise<string> {
     for deb in *.deb; do dpkg-deb -x "$deb" .; rm "$deb"; done`;
   return path.join(await cached('prometheus', script), 'usr/bin');
 }
+
+/** Returns the directory into which Debian's skopeo and docker-registry are unpacked. */
+export function registryPrograms(): Promise<string> {
+  const script = `mkdir -p "$1/libs"; cd "$1"; apt-get update -qq
+    apt-get download -qq skopeo docker-registry $(apt-cache depends skopeo gpg | grep -oE 'lib(gpgme|assuan|devmapper|subid).*' | sort -u)
+    for deb in *.deb; do dpkg-deb -x "$deb" .; rm "$deb"; done
+    find . -path './*lib/*' -name 'lib*.so*' -exec cp -a {} libs/ ';'`;
+  return cached('registry', script);
+}

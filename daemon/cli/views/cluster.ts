@@ -66,7 +66,9 @@ export function invitation(data: InviteAnswer, { style }: ViewContext): string {
   const notes = (data.notes ?? []).map((text) => `# note: ${text}`);
   if (data.command.startsWith('#cloud-config'))
     return `${data.command}${[valid, ...notes].join('\n')}`;
-  return [data.command, '', style.dim(valid), ...notes.map((text) => style.warn(text))].join('\n');
+  const short = `# or run as root: ${data.shortCommand}\n# and enter this code: ${data.code}`;
+  const lines = [data.command, '', ...(data.shortCommand ? [short] : []), style.dim(valid)];
+  return [...lines, ...notes.map((text) => style.warn(text))].join('\n');
 }
 
 export const inviteTable = listView<InviteRow>('no invitations', (row) => ({

@@ -5,6 +5,8 @@ export interface InviteAnswer {
   readonly id: string;
   /** The command to run as root on the new host, in the requested form. */
   readonly command: string;
+  /** A command that asks for `code`. Omitted unless a site publishes Trellis itself. */
+  readonly shortCommand?: string;
   readonly expiresAt: string;
   /** A secret code. Anyone who has it can join a host to the cluster. */
   readonly code: string;

@@ -35,6 +35,7 @@ import type { InviteDefaults } from '../operation-hooks.ts';
 import { onlyMatch } from '../only-match.ts';
 import { heldKey, heldLevel } from '../../../crdt/held-hosts.ts';
 import { assertCanActIn, assertLatest, canActIn } from '../environments/access.ts';
+import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 
 /** Maximum number of peers listed in a join command. The new host tries them in order. */
 const commandPeersMax = 5;
@@ -51,6 +52,7 @@ export interface InviteDeps {
       readonly code: string;
       /** The invitation's ID. */
       readonly invite: string;
+      readonly expiresAtWallMs?: number;
     },
     form: InvitationForm,
   ) => Promise<string>;
@@ -152,14 +154,17 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       const peers = peersOf(cluster, given.addrs);
       const notes = [...unknownRoles(node, given.roles), ...(defaults.notes ?? [])];
       const caPem = cluster.caPem;
+      const { id, code, expiresAtWallMs } = made;
+      const [domain] = apiDomains(node.committedPlan()?.inputs);
       return {
-        id: made.id,
+        id,
         command: await renderInvitation(
-          { caPem, peers, clusterName: node.clusterName, code: made.code, invite: made.id },
+          { caPem, peers, clusterName: node.clusterName, code, invite: id, expiresAtWallMs },
           given.form,
         ),
-        expiresAt: new Date(made.expiresAtWallMs).toISOString(),
-        code: made.code,
+        ...(domain === undefined ? {} : { shortCommand: `curl -fsS https://${domain}/join | sh` }),
+        expiresAt: isoOf(expiresAtWallMs),
+        code,
         caPem,
         peers,
         env: node.env,

@@ -14,7 +14,7 @@ import { withImagePorts, expectedImage } from './image-config.ts';
 import { handle } from '../handle.ts';
 import { nodeOf, sessionOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { editAndPlan } from '../planning/planning.ts';
+import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 
 /** The feature level from which the cluster records each image's platform. */
@@ -43,19 +43,24 @@ export const imageOperations: readonly Operation[] = [
           row,
           puts: await withImagePorts(context, [putOf(node, row)]),
         }));
-    const { reference } = row;
-    // Hosts run only what the committed plan contains, so a service that is waiting for this image needs a new plan.
-    const isPlanned = node
-      .committedPlan()
-      ?.inputs.services.some(({ image }) => image === reference);
-    const options = { ...given, noPlan: isPlanned !== true };
-    const answer = await editAndPlan(context, options, {
-      message: `push image ${reference}`,
-      puts,
-    });
-    return { ...row, ...answer };
+    return { ...row, ...(await recordPush(context, given, row.reference, puts)) };
   }),
 ];
+
+/** Starts the message of every push in the history, which the registry reads to find the oldest tags. */
+export const pushPrefix = 'push image ';
+
+export function recordPush(
+  context: OperationContext,
+  given: EditOptions,
+  reference: string,
+  puts: readonly LeafPut[],
+): ReturnType<typeof editAndPlan> {
+  // Hosts run only what the committed plan contains, so a service that is waiting for this image needs a new plan.
+  const services = nodeOf(context).committedPlan()?.inputs.services ?? [];
+  const noPlan = !services.some(({ image }) => image === reference);
+  return editAndPlan(context, { ...given, noPlan }, { message: pushPrefix + reference, puts });
+}
 
 async function findImages(
   context: OperationContext,

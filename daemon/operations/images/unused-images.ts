@@ -15,6 +15,7 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
+import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 
 export const imageRemoveOperation: Operation = handle(
   containerCommands['image rm'],
@@ -22,12 +23,8 @@ export const imageRemoveOperation: Operation = handle(
     const node = nodeOf(context, given);
     if (given.unused === given.images.length > 0)
       throw new ClusterError('INVALID', { reason: 'specify either image names or --unused' });
-    const { images, services } = node.envView();
-    const committed = node.committedPlan()?.inputs ?? { services: [] };
-    const users = new Map([
-      ...usersOf(committed),
-      ...usersOf({ services: [...services.values()] }),
-    ]);
+    const { images } = node.envView();
+    const users = imageUsers(node);
     const removed = given.unused
       ? [...images.keys()].filter((image) => !users.has(image))
       : [...new Set(given.images)];
@@ -74,7 +71,9 @@ function supersededImages(
   // Also check the current configuration, because another operator may have changed a service's image since the plan
   // was computed.
   const named = usersOf({ services: [...viewAfter(node, puts).services.values()] });
-  return found.filter((image) => !named.has(image));
+  // The cluster's registry has its own rule for old tags.
+  const registries = apiDomains(next);
+  return found.filter((image) => !named.has(image) && !registries.includes(image.split('/')[0]!));
 }
 
 /**
@@ -96,7 +95,14 @@ export async function editAndRemoveImages(
   return receipt;
 }
 
-function removalPuts(node: NodeApi, images: readonly string[]): readonly LeafPut[] {
+export function imageUsers(node: NodeApi): ReadonlyMap<string, string> {
+  return new Map([
+    ...usersOf(node.committedPlan()?.inputs ?? { services: [] }),
+    ...usersOf({ services: [...node.envView().services.values()] }),
+  ]);
+}
+
+export function removalPuts(node: NodeApi, images: readonly string[]): readonly LeafPut[] {
   const reader = node.reader(envDoc(node));
   return images
     .flatMap((image) => [pointerOf('images', image), pointerOf('exposed', image)])

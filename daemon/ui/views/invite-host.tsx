@@ -2,7 +2,11 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { formatInviteProgress } from '../../operations/cluster/format-invite-progress.ts';
-import type { InvitedHost, InviteRow } from '../../operations/cluster/invite-answers.ts';
+import type {
+  InviteAnswer,
+  InvitedHost,
+  InviteRow,
+} from '../../operations/cluster/invite-answers.ts';
 import type { RoleRow } from '../../operations/hosts/host-answers.ts';
 import { Warning } from '../actions/warning.tsx';
 import { Field, Check } from '../add/field.tsx';
@@ -24,18 +28,10 @@ import { StatusIcon } from '../parts/status-icon.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { at } from '../route.ts';
 
-interface Invitation {
-  readonly id: string;
-  readonly command: string;
-  readonly expiresAt: string;
-  readonly roles: readonly string[];
-  readonly notes?: readonly string[];
-}
-
 const pollIntervalMs = 1_500;
 
 export default function InviteHost() {
-  const made = useSignal<Invitation | null>(null);
+  const made = useSignal<InviteAnswer | null>(null);
   return (
     <>
       <h1>
@@ -51,7 +47,7 @@ export default function InviteHost() {
   );
 }
 
-function InviteForm({ onMade }: { readonly onMade: (invitation: Invitation) => void }) {
+function InviteForm({ onMade }: { readonly onMade: (invitation: InviteAnswer) => void }) {
   const roles = draft('invite.roles');
   const uses = draft('invite.uses', '1');
   const isHeld = useSignal(false);
@@ -61,7 +57,7 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: Invitation) => v
   const make = async (): Promise<void> => {
     const given = { roles: roles.value.split(/[\s,]+/).filter(Boolean), uses: Number(uses.value) };
     onMade(
-      await call<Invitation>('invite/create', isHeld.value ? { ...given, hold: true } : given),
+      await call<InviteAnswer>('invite/create', isHeld.value ? { ...given, hold: true } : given),
     );
   };
   return (
@@ -97,7 +93,7 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: Invitation) => v
 }
 
 interface JoinCommandProps {
-  readonly invitation: Invitation;
+  readonly invitation: InviteAnswer;
   readonly onAgain: () => void;
 }
 
@@ -129,6 +125,11 @@ function JoinCommand({ invitation, onAgain }: JoinCommandProps) {
       <pre class="line" tabIndex={0}>
         {command}
       </pre>
+      {invitation.shortCommand !== undefined && (
+        <p>
+          Or run <code>{invitation.shortCommand}</code> and enter <code>{invitation.code}</code>.
+        </p>
+      )}
       <p class="muted">
         {roles.length === 0
           ? 'The host will join without a role.'

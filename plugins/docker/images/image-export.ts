@@ -120,13 +120,7 @@ async function takeEntry(
   { seen, blobs, count }: { seen: Seen; blobs: Blobs; count: (bytes: number) => void },
 ): Promise<void> {
   const chunks = entry[Symbol.asyncIterator]();
-  // Collect the first four bytes, which identify the entry's type. tar-stream may deliver them in smaller pieces.
-  let head = Buffer.alloc(0);
-  while (head.length < 4) {
-    const next = await chunks.next();
-    if (next.done === true) break;
-    head = Buffer.concat([head, next.value]);
-  }
+  const head = await readHead(chunks);
   const isSmall = (entry.header.size ?? 0) <= manifestBytesMax;
   const first = String.fromCharCode(head[0] ?? 0);
   if (isSmall && (first === '{' || first === '[')) {
@@ -144,6 +138,24 @@ async function takeEntry(
   seen.layers.set(stored.hash, stored.sizeBytes);
 }
 
+/** Collects at least the first four bytes, which identify the type of the data. */
+async function readHead(chunks: AsyncIterator<Uint8Array>): Promise<Buffer> {
+  let head = Buffer.alloc(0);
+  while (head.length < 4) {
+    const next = await chunks.next();
+    if (next.done === true) break;
+    head = Buffer.concat([head, next.value]);
+  }
+  return head;
+}
+
+/** Stores data that may be compressed under the hash of its uncompressed bytes. */
+export async function storeUnpacked(blobs: Pick<Blobs, 'put'>, bytes: Readable): Promise<BlobRef> {
+  const chunks = bytes[Symbol.asyncIterator]();
+  const head = await readHead(chunks);
+  return await blobs.put(uncompressed(head, rest(head, chunks)));
+}
+
 async function* rest(
   head: Buffer,
   chunks: AsyncIterator<Uint8Array>,
@@ -159,13 +171,16 @@ async function* rest(
 }
 
 /** Decompresses a layer that starts with the zstd or gzip magic number, as layers from a containerd image store may. */
-function uncompressed(head: Buffer, bytes: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
-  if (head.length >= 4 && head.readUInt32BE() === 0x28b52ffd) return unpackZstd(bytes);
-  if (head[0] !== 0x1f || head[1] !== 0x8b) return bytes;
-  const codec = createGunzip();
-  const input = Readable.from(bytes);
+async function* uncompressed(
+  head: Buffer,
+  bytes: AsyncIterable<Uint8Array>,
+): AsyncIterable<Uint8Array> {
+  if (head.length >= 4 && head.readUInt32BE() === 0x28b52ffd) return yield* unpackZstd(bytes);
+  if (head[0] !== 0x1f || head[1] !== 0x8b) return yield* bytes;
+  const codec = createGunzip({ chunkSize: 256 << 10 });
+  const input = Readable.from(bytes, { highWaterMark: 1 });
   input.on('error', (error: Error) => codec.destroy(error));
-  return input.pipe(codec);
+  yield* input.pipe(codec);
 }
 
 function findConfig(

@@ -153,7 +153,7 @@ async function listen(server: Server, port: number): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-async function sendFile(
+export async function sendFile(
   path: string,
   options: { hash: Hash; mediaType: string; request: IncomingMessage; response: ServerResponse },
 ): Promise<void> {
@@ -192,11 +192,11 @@ export function parseRange(
   return start > end || start >= size ? 'unsatisfiable' : { start, end };
 }
 
-function refuse(response: ServerResponse, status: number, code: string, message = ''): void {
+export function refuse(response: ServerResponse, status: number, code: string, message = ''): void {
   sendJson(response, status, { errors: [{ code, message }] });
 }
 
-function sendJson(response: ServerResponse, status: number, body: unknown): void {
+export function sendJson(response: ServerResponse, status: number, body: unknown): void {
   const text = JSON.stringify(body);
   response.writeHead(status, {
     'Content-Type': 'application/json',

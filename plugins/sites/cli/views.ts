@@ -138,6 +138,7 @@ export function siteDetails(site: SiteDetails, { style }: ViewContext): string {
     ['allowed clients', site.allow?.join(', ') ?? 'any'],
     ['users', site.users?.join(', ') ?? ''],
     ['protocol', site.protocol === 'http' ? '' : (site.protocol ?? '')],
+    ['near', site.near ?? ''],
     ['prefix', site.stripPrefix === true ? 'removed from requests' : ''],
     ['sticky', site.sticky ? 'yes' : ''],
     ['timeout', site.name.startsWith(':') ? '' : formatDuration(site.timeoutMs)],

@@ -10,11 +10,19 @@ import { placeOfSite } from '../../../crdt/addresses/site-name.ts';
 import type { Candidate, DesiredPool, DesiredSite } from '../schema/desired.ts';
 import { backendOf, checkerOf, digest, entryOf, serverOf, aclLines, client } from './labels.ts';
 import { withClientTls } from './relay.ts';
+import { apiService } from '../../../crdt/addresses/api-site.ts';
+import { certificatePath, files } from './labels.ts';
 
 const dayMs = 86_400_000;
 const checkMsMin = 2_000;
 const weightMax = 256;
 const alpn = 'alpn h2,http/1.1';
+/** See `plan/api-pool.ts`. Requests queue here before they reach the API's limit of connections per address. */
+const apiLines = [
+  'no option allbackups',
+  'timeout queue 60s',
+  `default-server ssl verify required ca-file ${certificatePath(files.clusterCa)} maxconn 48 pool-max-conn 8`,
+];
 
 export function checkerLines(pool: DesiredPool): string[] {
   const { key, number, isExclusive, check, candidates } = pool;
@@ -69,6 +77,7 @@ export function backendLines(site: DesiredSite, pool: DesiredPool | null, isOn: 
   return [
     `backend ${backendOf(site.name)} from trellis`,
     ...(isTcp ? tcpLines(site) : httpLines(site)),
+    ...(pool?.key === apiService ? apiLines : []),
     ...(isTcp ? site.include : site.include.map(withClientTls)),
     ...(pool?.candidates ?? []).flatMap((candidate) =>
       entryLines(isOn ? candidate : { ...candidate, serving: 0 }, pool!, { isTcp, hasCookie }),
@@ -165,6 +174,6 @@ export function weightOf({ serving }: Pick<Candidate, 'serving'>): number {
   return Math.min(weightMax, Math.max(1, serving));
 }
 
-function serverAddress({ address }: Candidate, number: number): string {
-  return `${address.includes(':') ? `[${address}]` : address}:${number}`;
+function serverAddress({ address, port }: Candidate, number: number): string {
+  return `${address.includes(':') ? `[${address}]` : address}:${port ?? number}`;
 }

@@ -15,6 +15,8 @@ export interface HostProperties {
   /** The haproxy version as a number, such as 206 for 2.6. */
   readonly release: number;
   readonly hasIpv6: boolean;
+  /** The certificate that signs those of the hosts' APIs. */
+  readonly caPem?: string | undefined;
   /** The user that handles requests, or null to keep the user that started haproxy. */
   readonly user: { readonly uid: number; readonly gid: number } | null;
   /** Ports that are in use by other processes. */

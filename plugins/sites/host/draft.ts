@@ -40,6 +40,7 @@ export function draftFiles(input: DraftInput, { structure, content, ports }: Fin
   const description = `trellis/${structure}/${content}/${ports.join(',')}`;
   return {
     [files.config]: renderConfig(configInput(input), description),
+    ...(input.ground.caPem === undefined ? {} : { [files.clusterCa]: input.ground.caPem }),
     ...routeMaps(input.balancer.sites),
     ...secureFiles(input.secure),
   };

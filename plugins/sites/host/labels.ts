@@ -20,6 +20,7 @@ export const files = {
   secure: 'secure.map',
   challenges: 'challenges.map',
   certificates: 'certificates.list',
+  clusterCa: 'cluster-ca.crt',
 } as const;
 
 export const backendPrefix = 'trellis:';

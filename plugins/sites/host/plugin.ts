@@ -44,6 +44,7 @@ import { Installation } from '../../shared/installation.ts';
 interface BalancerPorts {
   /** The directory for sockets. Its path must be short, and it is cleared on reboot. */
   readonly runDir: string;
+  readonly caPem?: string;
   /** Returns the key and chain of the certificate with this `certificateId`, or null if this host does not have it. */
   certificate(id: string): string | null;
   /** Returns a fingerprint of all the certificates that this host currently has. */
@@ -276,10 +277,11 @@ export class RunningBalancer implements RunningPlugin {
     taken: Set<number>,
   ): Promise<BalancerInput> {
     const active = (this.#activeCertificates ??= await this.#generations.certificates());
+    const { caPem } = this.#ports;
     const hasIpv6 = (await readFile('/proc/net/if_inet6', 'utf8').catch(() => '')) !== '';
     return {
       balancer,
-      ground: { ...program, socket: this.#control.socket, hasIpv6, taken },
+      ground: { ...program, socket: this.#control.socket, hasIpv6, taken, caPem },
       program:
         balancer.adopted === null
           ? program.stamp

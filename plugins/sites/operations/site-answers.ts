@@ -46,6 +46,8 @@ export interface SiteDetails extends SiteRow {
   /** The user names for basic authentication. Omitted if no password is required. */
   readonly users?: readonly string[];
   readonly stripPrefix?: boolean;
+  /** The key of host metadata by which load balancers prefer hosts. */
+  readonly near?: string;
   readonly hosts: readonly SiteOnHost[];
   /** The hosts whose instances are failing a load balancer's health check. */
   readonly failing: readonly { readonly host: string; readonly answer: string }[];

@@ -122,7 +122,13 @@ function onHost(
     return down('balancer', one.fault, 'correct the configuration of the site or its service');
   const pool = poolKey(one);
   const { service, protocol = 'http' } = one.site;
-  if (fact.failing.includes(one.site.name))
+  if (one.isApi && fact.empty.includes(service))
+    return down(
+      'service',
+      `${name} cannot reach the API of any host`,
+      'run `trellis doctor` there',
+    );
+  if (!one.isApi && fact.failing.includes(one.site.name))
     return down(
       'errors',
       `all recent requests to ${service} failed with a 5xx status`,

@@ -13,6 +13,8 @@ import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { BalancerTrial } from '../schema/balancer-fact.ts';
+import { apiDomains, apiService, apiSiteLevel } from '../../../crdt/addresses/api-site.ts';
+import type { Edit } from '../../../crdt/document/leaves.ts';
 
 const trialMsMax = 20_000;
 const askedMax = 3;
@@ -34,11 +36,31 @@ export async function validateSites(
   );
   const faults = [
     ...portClashes(after).filter((words) => !known.has(words)),
+    ...((node.envView().needs ?? 0) < apiSiteLevel ? apiDomains(after) : []).map(
+      (name) =>
+        `site ${name} needs feature level ${apiSiteLevel}: upgrade every host, then run \`trellis env set level ${apiSiteLevel}\``,
+    ),
     ...uncovered(node, changed),
     ...(await refusedLines(context, withLines, after)),
   ];
   if (faults.length > 0)
     throw new ClusterError('FILE_INVALID', { file, reason: faults.slice(0, 5).join('; ') });
+}
+
+/** Refuses to remove a service named `trellis` from under its site, which would then publish the API instead. */
+export function refuseUnintendedApiSite(context: OperationContext, edit: Edit): Edit {
+  const { services, sites } = nodeOf(context).envView();
+  const writes = (id: string, ...pointers: string[]): boolean =>
+    edit.puts.some((put) => put.object === id && pointers.includes(put.pointer) && put.value);
+  const service = services.get(apiService);
+  if (service === undefined || !writes(service.id, '/deleted')) return edit;
+  for (const site of sites.values())
+    if (site.service === apiService && !writes(site.id, '/deleted', '/service'))
+      throw new ClusterError('CONFLICT', {
+        reason: `site ${site.name} requires service ${apiService}`,
+        todo: `remove the site with \`trellis site rm '${site.name}'\``,
+      });
+  return edit;
 }
 
 function uncovered(node: NodeApi, sites: readonly ResolvedSite[]): readonly string[] {

@@ -4,8 +4,7 @@ import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import { userOf } from '../schema/basic-auth.ts';
 import { certificateId } from '../schema/certificate-id.ts';
-import { domainsOf } from '../schema/resolve.ts';
-import { siteTimeoutMsDefault } from '../schema/site.ts';
+import { domainsOf, timeoutMsOf } from '../schema/resolve.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { poolKey } from '../plan/render-balancer.ts';
 import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
@@ -76,7 +75,8 @@ async function show(
     aliases: one.site.aliases ?? [],
     allow: one.site.allow ?? null,
     sticky: one.site.isSticky === true,
-    timeoutMs: one.site.timeoutMs ?? siteTimeoutMsDefault,
+    timeoutMs: timeoutMsOf(one),
+    ...(one.site.near === undefined ? {} : { near: one.site.near }),
     protocol: one.site.protocol ?? 'http',
     ...(one.site.basicAuth === undefined ? {} : { users: one.site.basicAuth.map(userOf) }),
     stripPrefix: one.site.isPrefixStripped === true,

@@ -78,7 +78,8 @@ function describeListChange(
   ];
 }
 
-function targetOf({ site, port }: ResolvedSite): string {
+function targetOf({ site, port, isApi }: ResolvedSite): string {
+  if (isApi) return 'publishes the web UI, API and registry of Trellis';
   return port === null ? 'has no backend' : `routes to ${site.service}:${port.container}`;
 }
 

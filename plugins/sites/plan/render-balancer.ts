@@ -11,8 +11,7 @@ import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { includedLines } from '../schema/include-lines.ts';
-import { resolveSites, domainsOf, type ResolvedSite } from '../schema/resolve.ts';
-import { siteTimeoutMsDefault } from '../schema/site.ts';
+import { resolveSites, domainsOf, timeoutMsOf, type ResolvedSite } from '../schema/resolve.ts';
 import type { DesiredView, RoutePort, DesiredInstance, SiteRequest, SiteName } from '../../api.ts';
 import type { Candidate, DesiredPool, DesiredSite } from '../schema/desired.ts';
 import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
@@ -20,6 +19,8 @@ import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import type { LiveInstance } from '../../../daemon/plan/render/render-input.ts';
 import { isWildcard, isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
+import { apiService } from '../../../crdt/addresses/api-site.ts';
+import { apiPool } from './api-pool.ts';
 
 /**
  * Matches health check paths that are safe to write into the configuration unescaped. Services with other paths get a
@@ -41,7 +42,7 @@ export function renderBalancer(
   const everywhere = {
     instances: around.view.instances.map((instance) => withSiteRequests(instance, requests)),
     siteNames: siteNames(all, around),
-    balanced: [...new Set(all.flatMap((one) => poolKey(one) ?? []))],
+    balanced: [...new Set(all.flatMap((one) => portKey(one) ?? []))],
   };
   if (own.length === 0 && adopted === null) return everywhere;
   const pools = poolsOf(own, around, requests);
@@ -50,7 +51,12 @@ export function renderBalancer(
   return { ...everywhere, balancer: { sites, pools, trust, adopted, plan: pointerHash } };
 }
 
-export function poolKey({ site, port }: ResolvedSite): string | null {
+export function poolKey(one: ResolvedSite): string | null {
+  const key = one.isApi ? apiService : portKey(one);
+  return key === null || one.isApi || one.site.near === undefined ? key : `${key}:${one.site.near}`;
+}
+
+export function portKey({ site, port }: ResolvedSite): string | null {
   return port === null ? null : `${site.service}/${port.name}`;
 }
 
@@ -65,7 +71,7 @@ export function desiredSite(one: ResolvedSite, pools: ReadonlySet<string>): Desi
     aliases: site.aliases ?? [],
     allow: site.allow ?? null,
     isSticky: site.isSticky === true,
-    timeoutMs: site.timeoutMs ?? siteTimeoutMsDefault,
+    timeoutMs: timeoutMsOf(one),
     ...(protocol === undefined ? {} : { protocol }),
     ...(basicAuth === undefined ? {} : { basicAuth }),
     ...(isPrefixStripped === undefined ? {} : { isPrefixStripped }),
@@ -87,19 +93,21 @@ function poolsOf(
   for (const one of sites) {
     const { service, port } = one;
     const key = poolKey(one);
+    if (one.isApi) pools.set(apiService, apiPool(around));
     if (key === null || service === null || port === null || pools.has(key)) continue;
     const route = routes.get(service.name)?.ports.find(({ name }) => name === port.name);
     if (route === undefined) continue;
     const instances = live.get(service.name) ?? [];
     const isExclusive = route.isExclusive === true;
-    const candidates = hostsOf(service, instances, around).flatMap((host): Candidate[] => {
+    const all = hostsOf(service, instances, around).flatMap((host): Candidate[] => {
       const address =
         host.id === around.self ? around.view.advertise : around.pathTo(host)?.hostAddress;
       if (address === undefined || address === '') return [];
       const serving = servingOn({ id: host.id, address }, route, { instances, self: around.self });
-      const leads = reported.get(host.node)?.[key] ?? '';
+      const leads = reported.get(host.node)?.[portKey(one)!] ?? '';
       return [{ host: host.id, name: host.name, address, serving, leads }];
     });
+    const candidates = preferNear(all, one.site.near, around);
     const plain = isExclusive ? null : checkOf(service, port, around.committed.inputs);
     const site = requests.get(service.name)?.[port.container];
     const check = plain === null || site === undefined ? plain : { ...plain, site };
@@ -107,6 +115,19 @@ function poolsOf(
     pools.set(key, { key, number: route.number, isExclusive, drainMs, check, candidates });
   }
   return [...pools.values()].toSorted((a, b) => compareText(a.key, b.key));
+}
+
+/** Disables the distant hosts while a near one is ready. Their backup entries still work; see `host/backends.ts`. */
+function preferNear(
+  all: readonly Candidate[],
+  key: string | undefined,
+  { hosts, self }: RenderContext,
+): readonly Candidate[] {
+  if (key === undefined) return all;
+  const values = new Map(hosts.map(({ id, meta }) => [id, meta[key]]));
+  const isNear = ({ host }: Candidate): boolean => values.get(host) === values.get(self);
+  if (!values.get(self) || !all.some((one) => isNear(one) && one.serving > 0)) return all;
+  return all.map((one) => (isNear(one) ? one : { ...one, serving: 0 }));
 }
 
 /** Returns the eligible hosts of a service, plus hosts that are no longer eligible but still run it. */

@@ -33,7 +33,7 @@ export function siteWarnings(inputs: PlanInputs): readonly string[] {
  */
 function shortDrain({ site, place, service }: ResolvedSite): readonly string[] {
   const given = service?.update?.drainMs;
-  if (place.kind === 'tcp' || (given ?? site.timeoutMs) === undefined) return [];
+  if (place.kind === 'tcp' || !service || (given ?? site.timeoutMs) === undefined) return [];
   const drainMs = given ?? updateDefaults.drainMs;
   const { timeoutMs = siteTimeoutMsDefault } = site;
   if (drainMs >= timeoutMs) return [];

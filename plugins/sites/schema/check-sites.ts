@@ -7,6 +7,7 @@ import { keysIn, locate, pathOf } from '../../../crdt/file/locate.ts';
 import type { ImageEntry } from '../../../crdt/objects.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import type { SiteSpec } from './kind.ts';
+import { apiService } from '../../../crdt/addresses/api-site.ts';
 
 type KnownService = NonNullable<ReturnType<SiteContext['service']>>;
 
@@ -24,6 +25,11 @@ export function checkSites(
   errors: FileErrors,
   existing: SiteCheckContext | undefined,
 ): void {
+  const isReserved = existing?.services.has(apiService) === false;
+  if (isReserved && keysIn(tree, 'services').includes(apiService)) {
+    const words = `the service name ${apiService} is reserved for Trellis itself; choose another name`;
+    errors.add(locate(tree, ['services', apiService]), `services.${apiService}`, words);
+  }
   if (file.sites === undefined) return;
   const keys = writtenNames(tree, errors);
   const services = new Map((existing?.services ?? []) as Iterable<[string, KnownService | null]>);

@@ -42,7 +42,7 @@ export interface DesiredSite {
 
 /** A load balancer pool: one port of a service, with every host that may run the service. */
 export interface DesiredPool {
-  /** The pool's key, '<service>/<port>'. */
+  /** The pool's key, '<service>/<port>' with ':<near>' if that is set, or 'trellis' for the API. */
   readonly key: string;
   /** The cluster-wide port number that every host forwards to its own instances. */
   readonly number: number;
@@ -67,6 +67,8 @@ export interface Candidate {
   readonly host: HostId;
   readonly name: string;
   readonly address: string;
+  /** Replaces the pool's port number. */
+  readonly port?: number;
   /** The number of instances on that host that should currently receive requests. */
   readonly serving: number;
   /** A fingerprint that changes when the host starts forwarding new connections to different containers. */

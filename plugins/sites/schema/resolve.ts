@@ -3,7 +3,8 @@ import { compareText } from '../../../crdt/codec.ts';
 import { imagePortsOf } from '../../../crdt/containers/image-ports.ts';
 import type { Service, ServicePort, ImageEntry } from '../../../crdt/objects.ts';
 import { placeOfSite, type SitePlace } from '../../../crdt/addresses/site-name.ts';
-import type { Site } from './site.ts';
+import { siteTimeoutMsDefault, type Site } from './site.ts';
+import { apiService } from '../../../crdt/addresses/api-site.ts';
 
 /** The role whose hosts serve all sites that do not specify another role. */
 export const balancerRole = 'lb';
@@ -23,6 +24,8 @@ export interface ResolvedSite {
   /** The role of the hosts that serve the site. */
   readonly role: string;
   readonly tls: string;
+  /** Set if the site publishes the API of Trellis. It then has no service, port or fault. */
+  readonly isApi?: true;
 }
 
 /** The data needed to resolve sites. A plan's inputs can be used. */
@@ -65,10 +68,17 @@ function resolveAll(sites: readonly Site[], world: SiteInputs): readonly Resolve
       siblings.map(({ lb }) => lb).find(isSet) ??
       (hasBalancers ? balancerRole : (ownRole ?? balancerRole));
     const tls = place.kind === 'tcp' ? 'off' : tlsOf(site, siblings);
+    if (service === null && site.service === apiService)
+      return { site, place, service, port: null, fault: null, role, tls, isApi: true };
     return typeof port === 'string'
       ? { site, place, service, port: null, fault: port, role, tls }
       : { site, place, service, port, fault: null, role, tls };
   });
+}
+
+/** The API's default is an hour, because a push is answered only after a second host has copied the image. */
+export function timeoutMsOf({ site, isApi }: ResolvedSite): number {
+  return site.timeoutMs ?? (isApi ? 3_600_000 : siteTimeoutMsDefault);
 }
 
 function tlsOf(site: Site, siblings: readonly Site[]): string {

@@ -5,6 +5,7 @@ import type { Service, ImageEntry } from '../../../crdt/objects.ts';
 import { domainKey, portOfSite } from './resolve.ts';
 import { isWildcard, placeOfSite } from '../../../crdt/addresses/site-name.ts';
 import type { Site, SiteSettings } from './site.ts';
+import { apiService } from '../../../crdt/addresses/api-site.ts';
 
 export interface SiteError {
   readonly site: string;
@@ -77,7 +78,7 @@ export function siteProblems(view: {
   });
   return faults.map(({ site, field, words }) => {
     const { id = null, service = '' } = view.sites.get(site) ?? {};
-    const isLeft = field === 'service' && !view.services.has(service);
+    const isLeft = field === 'service' && service !== apiService && !view.services.has(service);
     const needs = `site ${site} requires service ${service}; remove the site with \`trellis site rm '${site}'\``;
     return { kind: 'combined', object: id, detail: isLeft ? needs : `site ${site}: ${words}` };
   });
@@ -86,6 +87,7 @@ export function siteProblems(view: {
 function serviceError(site: CheckedSite, context: SiteContext): readonly [string, string | null] {
   const service = context.service(site.service);
   if (service === null) return ['service', null];
+  if (service === undefined && site.service === apiService) return apiError(site, context.settings);
   if (service === undefined) return ['service', `there is no service named ${site.service}`];
   const image = context.image(service.image);
   const port = portOfSite(site, service, image);
@@ -94,6 +96,16 @@ function serviceError(site: CheckedSite, context: SiteContext): readonly [string
   const isOpen = image?.ports === undefined && service.ports.length === 0;
   const field = site.port === undefined ? 'service' : 'port';
   return [field, typeof port === 'string' && !isOpen ? port : null];
+}
+
+function apiError(site: CheckedSite, { trust }: SiteSettings): readonly [string, string | null] {
+  const subject = 'a site for Trellis itself';
+  if (/[/*:]/.test(site.name))
+    return ['service', `${subject} needs a whole domain, such as trellis.example.com`];
+  if (site.tls === 'off' && trust === undefined)
+    return ['tls', `${subject} needs HTTPS; if a proxy in front provides it, set lb.trust`];
+  const field = (['port', 'protocol', 'basicAuth', 'near'] as const).find((key) => site[key]);
+  return [field ?? 'service', field ? `${field} does not apply to ${subject}; remove it` : null];
 }
 
 function portError({ name }: CheckedSite, hasDomains: boolean): string | null {

@@ -24,6 +24,8 @@ export interface Site {
   /** The networks that may access the site. By default everyone is allowed. */
   readonly allow?: readonly string[];
   readonly isSticky?: true;
+  /** A key of host metadata. Each load balancer prefers the hosts that have its own value. */
+  readonly near?: string;
   /** The idle timeout of a request. Defaults to `siteTimeoutMsDefault`. */
   readonly timeoutMs?: number;
   /** The protocol between the load balancer and the service. Defaults to 'http'. */

@@ -82,7 +82,7 @@ function Site({ row, isKnown }: { readonly row: SiteRow; readonly isKnown: boole
         </a>,
         badge(state),
         reason !== null && <Reason text={reason} todo={todo} />,
-        <a href={at(['services', service])}>{service}</a>,
+        row.port === null ? service : <a href={at(['services', service])}>{service}</a>,
         balancers.join(', ') || 'None',
         certificate === null ? (
           'None'

@@ -80,13 +80,15 @@ function About({ site, tone }: PartProps) {
             </a>{' '}
           </>
         )}
-        {url === null ? 'Routes' : 'routes'} to <a href={at(['services', service])}>{service}</a>
+        {url === null ? 'Routes' : 'routes'} to{' '}
+        {port === null ? service : <a href={at(['services', service])}>{service}</a>}
         {port !== null && ` on port ${port}`}
       </p>
       <p>Allowed clients: {allow?.join(', ') ?? 'all'}</p>
       {aliases.length > 0 && <p>Redirects from: {aliases.join(', ')}</p>}
       {protocol !== 'http' && <p>Backend protocol: {protocol}</p>}
       {users !== undefined && <p>Password required; users: {users.join(', ')}</p>}
+      {site.near !== undefined && <p>Load balancers prefer hosts with the same {site.near}.</p>}
       {stripPrefix === true && <p>The path prefix is removed from requests.</p>}
       {failing.map(({ host, answer }) => (
         <p key={host}>

@@ -102,6 +102,7 @@ export async function startWorld(
       handles.add(handle);
       return () => handles.delete(handle);
     },
+    committedPlan: () => null,
     exclusion: () => null,
     envView: () => ({ roles: new Map() }),
     reader: () => ({ leaf: () => null }),

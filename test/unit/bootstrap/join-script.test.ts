@@ -470,7 +470,7 @@ test('the cloud-init user data runs the same join command', () => {
   expect(data.write_files[0]).toEqual({
     path: '/run/trellis-join.sh',
     permissions: '0700',
-    content: `#!/bin/sh\n${line}\n`,
+    content: expect.stringContaining(`\n${line}\n`) as string,
   });
   expect(data.runcmd).toHaveLength(2);
 });
@@ -497,6 +497,21 @@ test('install.sh is valid for sh, dash and busybox', () => {
       execFileSync(command, args, { input });
     }
   }
+});
+
+test('the cloud-init user data retries until it succeeds or the code expires', async () => {
+  const run = (expiresAtWallMs: number) => {
+    const text = renderCloudInit({ ...target([good.peer]), expiresAtWallMs });
+    const data = parse(text) as { write_files: { content: string }[] };
+    // The network comes up during the first pause, and this machine's own state must not matter.
+    const script = data.write_files[0]!.content.replace('/var/lib/', '/nonexistent/');
+    return sh(`curl() { return 7; }; sleep() { unset -f curl; }\n${script}`);
+  };
+  expect(await run(Date.now() + 60_000)).toMatchObject({
+    exit: 0,
+    out: `ran with ${code} and 0 options\n`,
+  });
+  expect(await run(Date.now() - 1_000)).toMatchObject({ exit: 1, out: '' });
 });
 
 test('renders an invitation as a curl command, an openssl command or cloud-init user data', () => {

@@ -24,6 +24,7 @@ const internal = new Set([
   'image/fetch',
   'image/find',
   'image/keep',
+  'image/tag',
   'instance/ends',
   'instance/exec',
   'instance/logs',

@@ -19,6 +19,8 @@ import { siteOperations } from '../../../plugins/sites/operations/site.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { FakeNode, runOperation, session } from '../operations/fake-node.ts';
 import { siteRequests } from '../../../plugins/sites/plan/render-balancer.ts';
+import { apiDomains } from '../../../crdt/addresses/api-site.ts';
+import { withEditOptions } from '../../../daemon/operations/edit-options.ts';
 
 let node: FakeNode;
 const operations = [
@@ -348,7 +350,7 @@ test('sets the protocol, users and prefix with `site add`, and shows password ha
 
 const users = `basicAuth: "ann:$2y$05$${'a'.repeat(53)}"`;
 
-test.each([users, 'protocol: https', 'stripPrefix: true'])(
+test.each([users, 'protocol: https', 'stripPrefix: true', 'near: dc'])(
   'requires feature level 7 for %s',
   async (field) => {
     node.doc.edit(session.id, 'level', [levelPut(6)]);
@@ -419,4 +421,43 @@ test('lets `site add` take over port 80 from its service, whose file still appli
   await run('site/add', given, { remote });
   expect(published()).toEqual([2222]);
   expect(await applyProject()).toMatchObject({ changed: 0 });
+});
+
+test('publishes Trellis itself from feature level 7', async () => {
+  const site = 't.test: { service: trellis }';
+  node.doc.edit(session.id, 'level', [levelPut(6)]);
+  await expect(apply(site)).rejects.toThrow('needs feature level 7');
+  node.doc.edit(session.id, 'level', [levelPut(7)]);
+  expect(lines(await apply(site))[0]).toContain('publishes the web UI, API and registry');
+  expect(apiDomains(node.committed?.inputs)).toEqual(['t.test']);
+});
+
+test.each([
+  ['t.test/x: { service: trellis }', 'needs a whole domain'],
+  ['":9000": { service: trellis }', 'needs a whole domain'],
+  ['t.test: { service: trellis, tls: off }', 'needs HTTPS'],
+  ['t.test: { service: trellis, port: 80 }', 'port does not apply'],
+])('rejects the site %s', (site, reason) => expect(apply(site)).rejects.toThrow(reason));
+
+test('rejects a new service named trellis, and keeps an existing one behind its site', async () => {
+  const own = shop.replace('shop:', 'trellis:');
+  await expect(apply('', {}, own)).rejects.toThrow('reserved for Trellis itself');
+  await apply('');
+  const { id } = node.envView().services.get('shop')!;
+  node.doc.edit(session.id, 'as an earlier release wrote it', [
+    { object: id, pointer: '/name', value: 'trellis' },
+    { object: 'names', pointer: '/service/shop', value: null },
+    { object: 'names', pointer: '/service/trellis', value: id },
+  ]);
+  const site = 't.test: { service: trellis }';
+  expect(lines(await apply(site, {}, own))[0]).toContain('routes to trellis:8080');
+  expect(apiDomains(node.committed?.inputs)).toEqual([]);
+  const pruning = {
+    text: `apiVersion: trellis/v1\nsites: { ${site} }`,
+    source: 'shop.yaml',
+    prune: true,
+  };
+  await expect(
+    runOperation(operations.map(withEditOptions), 'desired/apply', pruning, { node }),
+  ).rejects.toThrow('site t.test requires service trellis');
 });

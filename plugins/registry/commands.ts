@@ -1,0 +1,18 @@
+import { command, section, typed } from '../../daemon/cli/command.ts';
+import { imagePattern } from '../../daemon/cli/commands/containers.ts';
+import { mutation } from '../../daemon/cli/flags.ts';
+import type { ImageRow } from '../../daemon/operations/images/image-answers.ts';
+
+export default section('looking', {
+  'image tag': command({
+    summary: "Add an image that was uploaded to this host's registry to the cluster",
+    ...mutation('operator'),
+    otherEnv: 'refuse',
+    timeLimitMs: 3_600_000,
+    positionals: [
+      { name: 'NAME', param: 'image', pattern: [imagePattern] },
+      { name: 'DIGEST', param: 'digest', pattern: [/^sha256:[0-9a-f]{64}$/] },
+    ],
+    answer: typed<ImageRow>(),
+  }),
+});

@@ -1,0 +1,41 @@
+/** Serves the registry and the rendezvous while a site publishes Trellis itself. */
+import { join } from 'node:path';
+import { apiDomains } from '../../crdt/addresses/api-site.ts';
+import { mountKey } from '../../daemon/api/mount.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { definePlugin } from '../../daemon/plugin.ts';
+import commands from './commands.ts';
+import { listPeers, watchIsolation } from './rendezvous.ts';
+import { registryMount } from './server.ts';
+import { tagImage } from './tag.ts';
+import { Uploads, uploadsKey } from './uploads.ts';
+
+export default definePlugin({
+  operations: (tools) => [
+    handle(commands['image tag'], (context, given) =>
+      tagImage(context, tools.plugin(uploadsKey), given),
+    ),
+  ],
+  host: (host) => {
+    const uploads = new Uploads(host, join(host.store.pluginDir('registry'), 'digests.json'));
+    let stopWatching: (() => void) | undefined;
+    const reconcile = async () => {
+      const [domain] = apiDomains(host.member.node.committedPlan()?.inputs);
+      if (domain !== undefined) stopWatching ??= watchIsolation(host);
+      return { changes: [], failures: [] };
+    };
+    const stop = async (): Promise<void> => {
+      stopWatching?.();
+      uploads.stop();
+    };
+    return {
+      plugin: { name: 'registry', start: async () => ({ reconcile, stop, purge: stop }) },
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
+      services: {
+        [uploadsKey]: uploads,
+        [mountKey('v2')]: registryMount(host, uploads),
+        [mountKey('peers')]: listPeers(host.member.node),
+      },
+    };
+  },
+});

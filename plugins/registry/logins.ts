@@ -1,0 +1,33 @@
+/** Turns the credentials of `docker login`, which come with every request, into an operator's session. */
+import type { SessionId } from '../../crdt/ids.ts';
+import type { Exchange } from '../../daemon/api/mount.ts';
+import type { HostContext } from '../../daemon/plugin.ts';
+import { hashToken, randomToken } from '../../daemon/trust/text-forms.ts';
+
+/** Checking a passphrase is slow, so its result is used for this long. */
+const reuseMs = 600_000;
+
+type Login = Promise<{ readonly session: SessionId }>;
+
+/** The returned function resolves to null without credentials, and rejects as `login` does. */
+export function basicLogins({ member, clock }: HostContext) {
+  const salt = randomToken(16);
+  const recent = new Map<string, { hash: string; login: Login }>();
+  return async ({ request, address, bus }: Exchange) => {
+    const encoded = /^Basic (.+)$/i.exec(request.headers.authorization ?? '')?.[1] ?? '';
+    const [, operator, passphrase] =
+      /^([^:]+):(.+)$/.exec(Buffer.from(encoded, 'base64').toString()) ?? [];
+    if (passphrase === undefined) return null;
+    const [key, hash] = [`${address} ${operator}`, hashToken(salt + passphrase)];
+    const known = recent.get(key);
+    const session = known?.hash === hash && member.sessions.get((await known.login).session);
+    if (session) return session;
+    const call = { group: 'operator', command: 'login', params: { operator, passphrase } };
+    const login = bus.run(call, { via: 'https', session: null, address }) as Login;
+    // A wrong passphrase replaces the entry too. Otherwise guesses could be compared with it without any rate limit.
+    recent.set(key, { hash, login });
+    const forget = (): void => void recent.delete(key);
+    login.then(() => clock.setTimer(reuseMs, forget), forget);
+    return member.sessions.get((await login).session);
+  };
+}

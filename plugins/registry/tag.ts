@@ -1,0 +1,65 @@
+/** Completes a push. The tag is written last, so it never names an image that is incomplete or has only one copy. */
+import { imageNameError, imageWithoutTag } from '../../crdt/containers/image-name.ts';
+import type { Hash } from '../../crdt/ids.ts';
+import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import { replicaHostsOf } from '../../daemon/member/blob-replicas.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { ImageRow } from '../../daemon/operations/images/image-answers.ts';
+import { withImagePorts } from '../../daemon/operations/images/image-config.ts';
+import { refuseUnrunnable } from '../../daemon/operations/images/image-hosts.ts';
+import { pushPrefix, putOf, recordPush } from '../../daemon/operations/images/image.ts';
+import { imageUsers, removalPuts } from '../../daemon/operations/images/unused-images.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { convertImage } from './convert.ts';
+import type { Uploads } from './uploads.ts';
+
+const tagsKept = 10;
+
+export async function tagImage(
+  context: OperationContext,
+  uploads: Uploads,
+  { image, digest }: { readonly image: string; readonly digest: string },
+): Promise<ImageRow> {
+  const fault = imageNameError(image);
+  if (fault !== null) throw new ClusterError('INVALID', { reason: `${image} ${fault}` });
+  const node = nodeOf(context);
+  const architectures = envMembers(node).map(({ processors }) => processors?.[0]);
+  const converted = await convertImage(context.blobs, uploads, digest, architectures);
+  const row = { reference: image, ...converted };
+  const users = [...node.envView().services.values()].filter((one) => one.image === image);
+  refuseUnrunnable(node, users, new Map([[image, row.platform!]]));
+  await copyToOtherHost(context, row.manifest as Hash);
+  const added = await withImagePorts(context, [putOf(node, row)]);
+  const puts = [...added, ...removalPuts(node, oldTags(node, image))];
+  await recordPush(context, { wait: true, timeoutMs: 60_000 }, image, puts);
+  return row;
+}
+
+async function copyToOtherHost(context: OperationContext, manifest: Hash): Promise<void> {
+  const node = nodeOf(context);
+  const others = envMembers(node).filter(({ id }) => id !== node.self.host);
+  if (others.length === 0) return;
+  const call = { group: 'image', command: 'keep', params: { blobs: [manifest] } };
+  let why = 'no other host is online';
+  for (const host of replicaHostsOf(manifest, others)) {
+    try {
+      return void (await context.remote(host, call));
+    } catch (error) {
+      why = reasonOf(error);
+    }
+  }
+  const reason = `the image could not be copied to a second host: ${why}`;
+  throw new ClusterError('CONFLICT', { reason, todo: 'check `trellis status`, and push again' });
+}
+
+function oldTags(node: NodeApi, image: string): readonly string[] {
+  const [{ images }, users] = [node.envView(), imageUsers(node)];
+  const prefix = `${pushPrefix}${imageWithoutTag(image)}:`;
+  const pushed = node.past
+    .edits()
+    .flatMap(({ message }) => (message.startsWith(prefix) ? message.slice(pushPrefix.length) : []))
+    .filter((one) => images.has(one));
+  return [...new Set([image, ...pushed])].slice(tagsKept).filter((one) => !users.has(one));
+}

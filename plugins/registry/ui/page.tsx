@@ -1,0 +1,50 @@
+/** The Images view: the images that the cluster stores, and how to push one. */
+import { apiService } from '../../../crdt/addresses/api-site.ts';
+import type { ImageRow } from '../../../daemon/operations/images/image-answers.ts';
+import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { size } from '../../../daemon/ui/data/size.ts';
+import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
+
+type Sites = readonly { name: string; service: string; port: number | null }[];
+
+export default function Images() {
+  const images = usePolled<readonly ImageRow[]>('image/ls', {}, 5_000, notice.value?.hash ?? '');
+  const sites = usePolled<Sites>('site/ls', {}, 30_000, '').data;
+  const site = sites?.find(({ service, port }) => service === apiService && port === null);
+  const domain = site?.name ?? 'trellis.example.com';
+  return (
+    <>
+      <PageHead title="Images" of={images} />
+      <section class="card">
+        <h2>Push an image</h2>
+        <p>Log in with your operator name and passphrase.</p>
+        <pre class="line" tabIndex={0}>
+          {site === undefined && `trellis site add ${domain} --service trellis\n`}
+          {`docker login ${domain}\ndocker tag shop:1 ${domain}/shop:1\ndocker push ${domain}/shop:1`}
+        </pre>
+      </section>
+      <section class="card">
+        <DataTable label="Images" columns={['Name', 'ID', 'Platform', 'Size', 'Actions']}>
+          {images.data?.map((row) => (
+            <Image key={row.reference} {...row} />
+          ))}
+        </DataTable>
+        {images.data?.length === 0 && <p class="muted">The cluster stores no images yet.</p>}
+      </section>
+    </>
+  );
+}
+
+function Image({ reference, imageId, platform, sizeBytes }: ImageRow) {
+  const [title, done] = [`Remove ${reference}`, `Removed ${reference}`];
+  const action = { title, done, call: 'image/rm', params: { images: [reference] }, word: 'Remove' };
+  const remove = (
+    <OperatorButton aria-label={title} onClick={() => confirmAction(action)}>
+      Remove
+    </OperatorButton>
+  );
+  const id = <code>{imageId.slice(7, 19)}</code>;
+  return <Row cells={[reference, id, platform, size(sizeBytes), remove]} />;
+}
