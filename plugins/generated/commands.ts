@@ -1,6 +1,7 @@
 /** Generated from `plugins/list.ts` by `npm run generate`. */
 import names from '../names/commands.ts';
 import sites from '../sites/commands.ts';
+import registry from '../registry/commands.ts';
 import storage from '../storage/commands.ts';
 import files from '../files/commands.ts';
 import firewall from '../firewall/commands.ts';
@@ -27,6 +28,7 @@ import promotion from '../promotion/commands.ts';
 export const pluginCommands = [
   names,
   sites,
+  registry,
   storage,
   files,
   firewall,

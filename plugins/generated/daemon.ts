@@ -1,6 +1,7 @@
 /** Generated from `plugins/list.ts` by `npm run generate`. */
 import names from '../names/daemon.ts';
 import sites from '../sites/daemon.ts';
+import registry from '../registry/daemon.ts';
 import storage from '../storage/daemon.ts';
 import files from '../files/daemon.ts';
 import firewall from '../firewall/daemon.ts';
@@ -27,6 +28,7 @@ import promotion from '../promotion/daemon.ts';
 export const daemonPlugins = [
   names,
   sites,
+  registry,
   storage,
   files,
   firewall,

@@ -1,5 +1,6 @@
 /** Generated from `plugins/list.ts` by `npm run generate`. */
 import sites from '../sites/ui.ts';
+import registry from '../registry/ui.ts';
 import storage from '../storage/ui.ts';
 import files from '../files/ui.ts';
 import firewall from '../firewall/ui.ts';
@@ -19,6 +20,7 @@ import promotion from '../promotion/ui.ts';
 
 export const pluginPages = [
   sites,
+  registry,
   storage,
   files,
   firewall,
