@@ -14,6 +14,7 @@ import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { convertImage } from './convert.ts';
 import type { Uploads } from './uploads.ts';
+import { isRented } from '../../crdt/rented-hosts.ts';
 
 const tagsKept = 10;
 
@@ -39,7 +40,7 @@ export async function tagImage(
 
 async function copyToOtherHost(context: OperationContext, manifest: Hash): Promise<void> {
   const node = nodeOf(context);
-  const others = envMembers(node).filter(({ id }) => id !== node.self.host);
+  const others = envMembers(node).filter((host) => host.id !== node.self.host && !isRented(host));
   if (others.length === 0) return;
   const call = { group: 'image', command: 'keep', params: { blobs: [manifest] } };
   let why = 'no other host is online';

@@ -69,6 +69,7 @@ export function inviteOperations(deps: InviteDeps): readonly Operation[] {
       const hostsOf = invitedHosts(cluster, clock.wallMs());
       return roster
         .invites()
+        .filter(({ issuers }) => issuers === undefined)
         .toSorted((a, b) => b.expiresAt - a.expiresAt)
         .map((record) => ({
           id: record.id,

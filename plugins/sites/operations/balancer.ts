@@ -6,7 +6,7 @@ import { z } from 'zod';
 import type { BalancerTrial } from '../schema/balancer-fact.ts';
 import { siteKind } from '../schema/kind.ts';
 import { includeError, includedLines } from '../schema/include-lines.ts';
-import { listenPorts, resolveSites } from '../schema/resolve.ts';
+import { balancerRoles, listenPorts, resolveSites } from '../schema/resolve.ts';
 import { isSiteName } from '../../../crdt/addresses/site-name.ts';
 import { adoptedPointer, programPathPattern } from '../schema/site-settings.ts';
 import { siteTimeoutMsDefault } from '../schema/site.ts';
@@ -99,7 +99,7 @@ export async function inspectLocalBalancer(
 
 function sitesOn(node: NodeApi, id: string): ReturnType<typeof resolveSites> {
   const inputs = node.committedPlan()?.inputs;
-  const roles = inputs?.hosts.find((one) => one.id === id)?.roles ?? [];
+  const roles = balancerRoles(inputs?.hosts.find((one) => one.id === id));
   return inputs === undefined
     ? []
     : resolveSites(inputs).filter(({ role }) => roles.includes(role));

@@ -4,6 +4,7 @@ import { readHostFact } from '../../../crdt/facts/host-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import type { DesiredPool } from '../schema/desired.ts';
+import { isRented } from '../../../crdt/rented-hosts.ts';
 
 /** Every load balancer checks each candidate with a TLS handshake. */
 const candidatesMax = 3;
@@ -16,6 +17,7 @@ export function apiPool(around: RenderContext): DesiredPool {
   const facts = new Map(around.facts('host').map(({ owner, value }) => [owner, value]));
   const isDead = ({ liveness }: HostView): number => Number(liveness === 'dead');
   const candidates = around.hosts
+    .filter((host) => !isRented(host))
     .toSorted((a, b) => isDead(a) - isDead(b) || (a.joinedAtWallMs ?? 0) - (b.joinedAtWallMs ?? 0))
     .flatMap(({ id: host, node, name, address, liveness }) => {
       const port = readHostFact(facts.get(node))?.apiPort ?? 0;

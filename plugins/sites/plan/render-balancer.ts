@@ -11,7 +11,13 @@ import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { includedLines } from '../schema/include-lines.ts';
-import { resolveSites, domainsOf, timeoutMsOf, type ResolvedSite } from '../schema/resolve.ts';
+import {
+  balancerRoles,
+  resolveSites,
+  domainsOf,
+  timeoutMsOf,
+  type ResolvedSite,
+} from '../schema/resolve.ts';
 import type { DesiredView, RoutePort, DesiredInstance, SiteRequest, SiteName } from '../../api.ts';
 import type { Candidate, DesiredPool, DesiredSite } from '../schema/desired.ts';
 import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
@@ -36,7 +42,7 @@ export function renderBalancer(
   const adopted = paths[around.self] ?? null;
   const all = resolveSites(inputs);
   if (all.length === 0 && adopted === null) return {};
-  const roles = inputs.hosts.find(({ id }) => id === around.self)?.roles ?? [];
+  const roles = balancerRoles(inputs.hosts.find(({ id }) => id === around.self));
   const own = all.filter(({ role }) => roles.includes(role));
   const requests = siteRequests(all);
   const everywhere = {
@@ -232,7 +238,7 @@ function siteNames(sites: readonly ResolvedSite[], around: RenderContext): reado
  * with it.
  */
 function nearest(role: string, { self, committed, hosts, view }: RenderContext): string | null {
-  const carriers = committed.inputs.hosts.filter(({ roles }) => roles.includes(role));
+  const carriers = committed.inputs.hosts.filter((host) => balancerRoles(host).includes(role));
   const ids = new Set(carriers.map(({ id }) => id));
   if (ids.has(self)) return view.advertise === '' ? null : view.advertise;
   const own = Object.entries(hosts.find(({ id }) => id === self)?.meta ?? {});

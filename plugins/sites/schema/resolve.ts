@@ -5,6 +5,7 @@ import type { Service, ServicePort, ImageEntry } from '../../../crdt/objects.ts'
 import { placeOfSite, type SitePlace } from '../../../crdt/addresses/site-name.ts';
 import { siteTimeoutMsDefault, type Site } from './site.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
+import { isRented } from '../../../crdt/rented-hosts.ts';
 
 /** The role whose hosts serve all sites that do not specify another role. */
 export const balancerRole = 'lb';
@@ -33,7 +34,14 @@ export interface SiteInputs {
   readonly sites?: readonly Site[];
   readonly services: readonly Service[];
   readonly images?: readonly ImageEntry[];
-  readonly hosts: readonly { readonly roles: readonly string[] }[];
+  readonly hosts: readonly RoleHolder[];
+}
+
+type RoleHolder = { readonly roles: readonly string[] } & Parameters<typeof isRented>[0];
+
+/** Returns the roles whose sites a host serves. A rented host serves none, because DNS cannot follow it. */
+export function balancerRoles(host: RoleHolder | undefined): readonly string[] {
+  return host === undefined || isRented(host) ? [] : host.roles;
 }
 
 const known = new WeakMap<SiteInputs, readonly ResolvedSite[]>();
@@ -52,7 +60,7 @@ export function resolveSites(world: SiteInputs): readonly ResolvedSite[] {
 function resolveAll(sites: readonly Site[], world: SiteInputs): readonly ResolvedSite[] {
   const services = new Map(world.services.map((service) => [service.name, service]));
   const images = new Map(world.images?.map((image) => [image.reference, image]));
-  const hasBalancers = world.hosts.some(({ roles }) => roles.includes(balancerRole));
+  const hasBalancers = world.hosts.some((host) => balancerRoles(host).includes(balancerRole));
   const sorted = sites.toSorted((a, b) => compareText(a.name, b.name));
   const byDomain = Map.groupBy(sorted, ({ name }) => domainKey(name));
   return sorted.map((site): ResolvedSite => {
@@ -151,6 +159,6 @@ export function balancersOf<
   Host extends { readonly name: string; readonly roles: readonly string[] },
 >({ role }: Pick<ResolvedSite, 'role'>, hosts: readonly Host[]): readonly Host[] {
   return hosts
-    .filter(({ roles }) => roles.includes(role))
+    .filter((host) => balancerRoles(host).includes(role))
     .toSorted((a, b) => compareText(a.name, b.name));
 }

@@ -21,6 +21,7 @@ import { FakeNode, runOperation, session } from '../operations/fake-node.ts';
 import { siteRequests } from '../../../plugins/sites/plan/render-balancer.ts';
 import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import { withEditOptions } from '../../../daemon/operations/edit-options.ts';
+import { providerKey } from '../../../crdt/rented-hosts.ts';
 
 let node: FakeNode;
 const operations = [
@@ -460,4 +461,10 @@ test('rejects a new service named trellis, and keeps an existing one behind its 
   await expect(
     runOperation(operations.map(withEditOptions), 'desired/apply', pruning, { node }),
   ).rejects.toThrow('site t.test requires service trellis');
+});
+
+test('uses no rented host as a load balancer', async () => {
+  node.host('h2').meta = { [providerKey]: 'dev' };
+  await apply('a.test: { service: shop }');
+  expect((await row()).balancers).toEqual(['h1']);
 });
