@@ -17,11 +17,14 @@ import { envDoc } from '../../../daemon/operations/member-access.ts';
 import { isRented, providerKey } from '../../../crdt/rented-hosts.ts';
 import { makePlan } from '../../../daemon/operations/planning/planning.ts';
 import { needsOf, type Needs } from './needs.ts';
-import { epochsPerTick, jobLeaseOf } from '../../../daemon/exclusive/periodic-tasks.ts';
+import { jobLeaseOf } from '../../../daemon/exclusive/periodic-tasks.ts';
 import { createInvite } from '../../../daemon/trust/invites.ts';
 import { createRevocation } from '../../../daemon/trust/revocations.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import type { HostView } from '../../../crdt/model.ts';
+
+/** Far more than `env force-voters` adds to every epoch, which must not use up the hours to come. */
+const epochsPerHour = 2 ** 26;
 
 export function providerClient(context: HostContext, provider: Provider): ProviderClient | null {
   const token =
@@ -137,7 +140,7 @@ export class Manager {
         return managed.needs.value;
       },
       claim: (name, hour) => {
-        const epochMin = hour * epochsPerTick;
+        const epochMin = hour * epochsPerHour;
         return leases.holds.withLease(
           jobLeaseOf(env, `rent-${name}`),
           { title: `renting ${name}`, epochMin },
