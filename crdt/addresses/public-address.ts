@@ -3,7 +3,7 @@ import { isAddress } from '../facts/fact-fields.ts';
 import { readNetwork } from './networks.ts';
 
 /** The host metadata key for the public address of the router or cloud NAT in front of a host. */
-const publicAddressKey = 'public-address';
+export const publicAddressKey = 'public-address';
 
 const privateNetworks = [
   '10.0.0.0/8',
@@ -24,5 +24,13 @@ export function publicAddressesOf({
 }: {
   readonly meta: Readonly<Record<string, string>>;
 }): readonly string[] {
-  return (meta[publicAddressKey] ?? '').split(/[\s,]+/).filter(isAddress);
+  return splitAddresses(meta[publicAddressKey] ?? '').filter(isAddress);
+}
+
+export function isAddressList(text: string): boolean {
+  return splitAddresses(text).every(isAddress);
+}
+
+function splitAddresses(text: string): readonly string[] {
+  return text.match(/[^\s,]+/g) ?? [];
 }

@@ -24,6 +24,9 @@ export function hostPaths(options: Sources): (host: HostView) => HostPath | null
     options.factOf?.('host', node)?.value as HostFact | undefined;
   const [own, ownHost] = [tunnelOf(options, self), hostFact(self)];
   return (host) => {
+    // Containers and forwarding rules use only IPv4.
+    if (host.id === self.id && host.address?.includes(':') === true && own.address !== null)
+      return { hostAddress: own.address };
     if (host.id === self.id || sharesMachine(ownHost, hostFact(host))) return plain(host);
     const theirs = tunnelOf(options, host);
     const { address } = theirs;

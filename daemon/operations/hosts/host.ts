@@ -1,4 +1,5 @@
 /** The operations behind the `trellis host` commands. */
+import { isAddressList, publicAddressKey } from '../../../crdt/addresses/public-address.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
@@ -257,6 +258,11 @@ function metaPut(host: HostView, pair: string): LeafPut {
   if (value.length > metaValueCharsMax) {
     throw new ClusterError('INVALID', {
       reason: `the value of ${key} is longer than ${metaValueCharsMax} characters`,
+    });
+  }
+  if (key === publicAddressKey && !isAddressList(value)) {
+    throw new ClusterError('INVALID', {
+      reason: `${key} must be one or more IP addresses, such as 203.0.113.7; names, ports and networks are not supported`,
     });
   }
   const pointer = pointerOf('hosts', host.id, 'meta', key);

@@ -147,6 +147,7 @@ async function setEncryption(
 
 function consequences(members: readonly Member[], target: 'on' | 'off'): readonly string[] {
   const offline = members.filter(({ liveness }) => liveness === 'dead').map(({ name }) => name);
+  const ipv6 = members.filter(({ address }) => address?.includes(':')).map(({ name }) => name);
   const hasNat = members.some(
     ({ tunnel }) => Object.keys({ ...tunnel.relays, ...tunnel.seen }).length > 0,
   );
@@ -156,6 +157,11 @@ function consequences(members: readonly Member[], target: 'on' | 'off'): readonl
       : 'connections that are still open in the tunnels are interrupted',
     ...(target === 'off' && hasNat
       ? ['services on hosts behind NAT become unreachable from other hosts']
+      : []),
+    ...(target === 'off' && ipv6.length > 0
+      ? [
+          `services on ${firstOf(ipv6)} become unreachable from other hosts, because the unencrypted path needs IPv4`,
+        ]
       : []),
     ...(offline.length > 0
       ? [`services on ${firstOf(offline)} are unreachable until the daemon there is back`]

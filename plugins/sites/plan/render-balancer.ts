@@ -106,8 +106,11 @@ function poolsOf(
     const instances = live.get(service.name) ?? [];
     const isExclusive = route.isExclusive === true;
     const all = hostsOf(service, instances, around).flatMap((host): Candidate[] => {
+      const { advertise } = around.view;
       const address =
-        host.id === around.self ? around.view.advertise : around.pathTo(host)?.hostAddress;
+        host.id === around.self && !advertise.includes(':')
+          ? advertise
+          : around.pathTo(host)?.hostAddress;
       if (address === undefined || address === '') return [];
       const serving = servingOn({ id: host.id, address }, route, { instances, self: around.self });
       const leads = reported.get(host.node)?.[portKey(one)!] ?? '';
