@@ -103,12 +103,21 @@ describe('the private network', { timeout: 300_000 }, () => {
     const address = await host(0).mustExec(
       `${inService('client')} awk '$2 == "web" { printf $1 }' /etc/hosts`,
     );
+    const pinned =
+      "dependsOn: [{ service: db, onChange: restart }], env: { DB: '{{services.db.address}}' }";
+    await cluster.mustApply(0, desired(quietService('pinned', 'front', pinned)));
     const loop = (url: string) => requestLoop(host(0), { url, timeoutMs: longTimeoutMs });
     const loops = [await loop(`http://${address}/`)];
     const isOpen = await hold(80);
     await mustSet('network.encrypt', 'on');
+    expect(
+      await host(0).mustExec(
+        "docker exec $(docker ps -qf name=-pinned- | head -1) sh -c 'echo $DB'",
+      ),
+    ).toMatch(/^10\.215\./);
     expect(await isOpen()).toBe(true);
     await mustSet('network.encrypt', 'off');
+    await cluster.json(0, ['service', 'rm', 'pinned', '--yes']);
     expect(await leftovers(1)).not.toContain('proto 214');
     await cluster.mustApply(0, `${desired()}sites: { ':8080': { service: web, lb: front } }`);
     loops.push(await loop('http://127.0.0.1:8080/'));

@@ -16,6 +16,7 @@ import { isRemote, membersOf, rangeOf, type Member } from '../mesh.ts';
 import { formatPortRange, mtuMin, settingParsers, type SettingKey } from '../schema.ts';
 import { networkProblems } from './status.ts';
 import { defaultRange } from '../../../crdt/addresses/tunnel-address.ts';
+import { liveInstances } from '../../../daemon/operations/hosts/live-instances.ts';
 
 /** After a reload, haproxy's previous process still uses the previous path for clients that have been idle this long. */
 const keepAliveMs = 62_000;
@@ -130,7 +131,7 @@ async function setEncryption(
   if (options.dryRun === true) return { ...answer, warnings };
   const order = target === 'on' ? encryptionStages : encryptionStages.toReversed();
   for (const stage of order.slice(Math.max(1, order.indexOf(current)))) {
-    if (stage === target) await drain(context, node);
+    if (stage === target) await drain(context, node, options.timeoutMs);
     const isSetup = target === 'on' && stage === 'accepting';
     context.progress(isSetup ? 'creating the tunnels' : progress[stage]);
     answer = await set(stage);
@@ -211,11 +212,27 @@ async function waitForPaths(context: OperationContext, node: NodeApi): Promise<v
   });
 }
 
-async function drain(context: OperationContext, node: NodeApi): Promise<void> {
+async function drain(context: OperationContext, node: NodeApi, timeoutMs: number): Promise<void> {
   const { services, sites } = node.envView();
   if (services.size === 0) return;
   const waitMs = sites.size > 0 ? keepAliveMs : drainMs;
   context.progress(`waiting ${waitMs / 1_000} s for requests on the previous path`);
   await new Promise<void>((resolve) => context.clock.setTimer(waitMs, resolve));
   context.signal.throwIfAborted();
+  // These containers have a host's previous address in their settings until they are replaced.
+  const outdated = (): readonly string[] =>
+    liveInstances(node).flatMap(({ fact: { service, instance, isDue } }) =>
+      isDue && services.get(service)?.dependsOn.some(({ onChange }) => onChange === 'restart')
+        ? instance
+        : [],
+    );
+  if (outdated().length > 0) context.progress(`waiting for the restart of ${firstOf(outdated())}`);
+  await until(context, {
+    timeoutMs,
+    check: () => outdated().length === 0 || null,
+    timedOut: () => ({
+      what: `restarting ${firstOf(outdated())}`,
+      todo: 'both paths stay open; check `trellis ps`, and run this command again',
+    }),
+  });
 }
