@@ -64,5 +64,5 @@ export function confine(
   const used = [...before, ...Object.values(lists).flat()].map(({ role, lb, service }: Placed) =>
     service ? [lb ?? balancer, view.services.get(service)?.role ?? []] : (role ?? []),
   );
-  return { file: { ...file, ...lists }, used: new Set(used.flat(2)) };
+  return { file: { fileName: name, ...lists } as DesiredFile, used: new Set(used.flat(2)) };
 }

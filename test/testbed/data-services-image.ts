@@ -48,8 +48,12 @@ const image: DebianImage = {
     script('start-postgres', postgresImage.entrypoint),
     script('start-mariadb', mariadbImage.entrypoint),
   ].join('\n'),
+  // The entrypoint is added during the import, so that changing it does not rebuild the archive.
   entrypoint: '',
-  changes: postgresImage.changes.filter((line) => line.startsWith('ENV')),
+  changes: [
+    ...postgresImage.changes.filter((line) => line.startsWith('ENV')),
+    'ENTRYPOINT ["/start"]',
+  ],
 };
 
 const addMongo = `
@@ -72,11 +76,11 @@ export async function dataServicesArchive(): Promise<string> {
 export async function importDataServices(host: LocalHost, names: readonly string[]): Promise<void> {
   const join = `archive=$1 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-printf %s "$2" | install -D /dev/stdin "$work/usr/local/bin/docker-entrypoint.sh"
+printf %s "$2" | install -D /dev/stdin "$work/start"
 shift 2
 cp "$archive" "$work/all.tar"
 tar -Af "$work/all.tar" "$archive.mongo"
-tar -rf "$work/all.tar" -C "$work" ./usr/local/bin/docker-entrypoint.sh
+tar -rf "$work/all.tar" -C "$work" ./start
 docker "$@" - data-services <"$work/all.tar"`;
   const docker = [
     '--host',
