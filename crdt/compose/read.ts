@@ -6,7 +6,7 @@
  * a unit with its data. See `fields.ts` for how each field is handled.
  */
 import { parseDesiredFile } from '../file/desired-file.ts';
-import { labelPattern } from '../file/field-reader.ts';
+import { label, labelPattern } from '../file/field-reader.ts';
 import { fieldsOf, FileErrors } from '../file/file-tree.ts';
 import type { FileError, FileNode, MapEntry } from '../file/file-tree.ts';
 import { inBuildOrder } from './build.ts';
@@ -189,7 +189,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
       secrets: { values: secrets, matched: vault?.matched ?? new Set() },
       warnings: masked(loading.warnings, vault),
       volumes: volumesOf(project),
-      preferredRole: scalarText(nodeAt(tree, extensionKey, 'role')),
+      preferredRole: scalarText(nodeAt(tree, extensionKey, 'role'))?.trim(),
       siteHints: masked(project.siteHints, vault),
       isNamed: explicitName(input, top.get('name')) !== undefined,
       unset: [...loading.unset],
@@ -336,6 +336,8 @@ function storageSettings(
   const fields = fieldsOf(entry.value, extensionKey, errors, {
     known: ['copies', 'paths', 'secrets', 'role', 'sites', ...replicationKeys],
   });
+  const role = fields?.get('role');
+  if (role !== undefined) label(role.value, `${extensionKey}.role`, errors);
   const copies = textIn(entry.value, 'copies');
   if (copies !== undefined && copies !== '0')
     errors.add(

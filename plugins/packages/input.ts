@@ -73,7 +73,8 @@ function shippedText(name: string, { services }: EnvView): string {
   const { apiVersion, ...sections } = parse(text) as Record<string, Record<string, unknown>>;
   const isWanted = ([owner = '']: readonly string[]): boolean =>
     name === 'data-services' ? services.get(owner)?.source !== `package/${owner}` : owner === name;
-  for (const section of Object.values(sections))
+  const { roles: _roles, ...others } = sections;
+  for (const section of Object.values(name === 'data-services' ? others : sections))
     for (const key of Object.keys(section)) if (!isWanted(key.split('-'))) delete section[key];
   return JSON.stringify({ apiVersion, ...sections }, null, 1);
 }

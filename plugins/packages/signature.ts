@@ -4,12 +4,13 @@ import { tmpdir } from 'node:os';
 import { ClusterError } from '../../daemon/errors.ts';
 import { installCommand } from '../shared/packages.ts';
 import { runTool, type ToolResult } from '../shared/tools.ts';
-import { textOf, type Given } from './input.ts';
+import { refuse, textOf, type Given } from './input.ts';
 
 const todo = "an admin can add the publisher's key to the role's `signers`, or use --unsigned";
 
 /** Throws if the signature does not match the package, or is missing although it is required. */
 export async function checkSignature(given: Given): Promise<void> {
+  if (given.content === '') refuse(given.name, 'the file is empty');
   if (given.signature === undefined) {
     if (given.content === undefined || given.unsigned) return;
     throw new ClusterError('CONFLICT', { reason: `${given.name}.sig is missing`, todo });

@@ -117,6 +117,12 @@ test.each<[string, () => string, RegExp]>([
       `${publisher.write('bad.yaml', 'services: { a: { image: a, volumes: ["./a:/a"] } }', 'acme')} --role web`,
     /needs .\/a/,
   ],
+  ['no contents', () => publisher.write('bad.yaml', '', 'acme'), /the file is empty/],
+  [
+    'a mistyped role',
+    () => publisher.write('bad.yaml', `${compose}x-trellis: { role: WEB }`, 'acme'),
+    /line 2: x-trellis.role/,
+  ],
   ['more than 1 MiB', () => signed('bad', 'web', '#'.repeat(1 << 20)), /1 MiB/],
 ])('a package with %s is refused', async (_what, make, message) => {
   const before = view();
