@@ -1,11 +1,13 @@
-/** Imports a signed Compose file and the shipped packages on a real host, and uses them with real clients. */
+/** Imports a signed Compose file and runs the shipped packages on a real host, and uses them with real clients. */
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { dataServicesArchive, importDataServices } from '../testbed/data-services-image.ts';
 import { makeImage } from '../testbed/image.ts';
 
-const images = 'postgres:17 mariadb:11.4 mongo:8.0 redis:7.4 rabbitmq:4.1 memcached:1.6'.split(' ');
+const image = 'localhost/data-services';
+const shipped = new URL('../../plugins/packages/data-services.yaml', import.meta.url);
 /** Each service with a client that logs in with $P and prints 42, and a file that the service must keep in its storage. */
 const clients = [
   ['postgres', 'psql "postgres://app:$P@postgres:5432/app" -tc "select 42"', 'PG_VERSION'],
@@ -80,11 +82,16 @@ services:
 }, 240_000);
 
 test('all shipped packages become healthy', async () => {
-  await importDataServices(cluster.bed.host(0), images);
-  await cluster.json(0, ['import', 'data-services', '--yes', '--wait', '--timeout', '4m'], 600_000);
+  const host = cluster.bed.host(0);
+  const planned = await cluster.json(0, ['import', 'data-services', '--dry-run']);
+  expect(JSON.stringify(planned)).toContain('postgres:17');
+  // An import would push the large local image to the cluster six times, so apply the same file without pushing.
+  await importDataServices(host, [image]);
   const secrets = clients.map(([name]) => `${name}-password`);
-  const client = { role: 'web', image: images[0], command: ['sleep', '9999'], secrets };
-  await cluster.mustApply(0, JSON.stringify({ apiVersion: 'trellis/v1', services: { client } }));
+  const client = JSON.stringify({ role: 'web', image, command: ['sleep', '9999'], secrets });
+  const text = readFileSync(shipped, 'utf8').replaceAll(/image: .*/g, `image: ${image}`);
+  host.writeFile('/run/all.yaml', `${text}  client: ${client}\n`);
+  await cluster.json(0, 'apply -f /run/all.yaml --no-push --wait --timeout 4m'.split(' '), 300_000);
   const store = String.raw`exec 3<>/dev/tcp/memcached/11211; printf 'set a 0 0 1\r\nb\r\n' >&3; head -1 <&3`;
   expect((await inside('client', store)).stdout).toContain('STORED');
 }, 900_000);
