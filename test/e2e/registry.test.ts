@@ -30,10 +30,11 @@ beforeAll(async () => {
   skopeo = `LD_LIBRARY_PATH=${home}/libs ${home}/usr/bin/skopeo --insecure-policy`;
   cluster = await TestCluster.create({ hosts: 3, roles: [['lb'], ['web'], ['web']] });
   [h1, h2, h3] = [cluster.bed.host(0), cluster.bed.host(1), cluster.bed.host(2)];
-  client = await cluster.bed.grow({ engine: true, hasTrellis: false });
+  client = await cluster.bed.grow({ engine: false, hasTrellis: false });
   outside = await ExternalMachine.beside(cluster);
   await outside.point(domain, [h1]);
-  await publishApi(cluster);
+  // Docker caches the resolver's configuration, so it starts after the DNS server.
+  await Promise.all([publishApi(cluster), client.startEngine()]);
 }, 600_000);
 
 afterAll(() => cluster?.destroy());
@@ -88,7 +89,7 @@ describe('a site for Trellis itself', { timeout: 300_000 }, () => {
   it('accepts a push after a login, and other hosts run the image', async () => {
     const id = await webImage(client, prod, 'one');
     expect((await client.docker(['push', prod])).stderr).toContain('no basic auth');
-    expect((await client.exec(`docker login -u nobody -p wrong ${domain}`)).stderr).toContain(
+    expect.soft((await client.exec(`docker login -u nobody -p wrong ${domain}`)).stderr).toContain(
       '401',
     );
     await dockerLogin(cluster, client);
@@ -97,11 +98,11 @@ describe('a site for Trellis itself', { timeout: 300_000 }, () => {
     const file = `/var/lib/trellis/blobs/sha256/${hash.slice(0, 2)}/${hash}`;
     expect([h1, h2, h3].filter((host) => host.exists(file))).toHaveLength(2);
     expect(await client.mustExec(`docker push ${prod}`)).toContain('Layer already exists');
-    expect(JSON.stringify(await cluster.json(0, ['audit']))).toContain(`"${client.ip}"`);
     await h1.mustExec('trellis host set h1 dc=east && trellis host set h2 dc=east');
     await cluster.mustApply(0, shop);
     await Promise.all([runs(h2, id), runs(h3, id)]);
     await client.mustExec(`docker rmi ${prod} && docker pull ${prod} && docker inspect ${id}`);
+    expect(JSON.stringify(await cluster.json(0, ['audit']))).toContain(`"${client.ip}"`);
   });
 
   it('takes the image out of an index with zstd layers and an attestation', async () => {
@@ -164,7 +165,6 @@ describe('a site for Trellis itself', { timeout: 300_000 }, () => {
     );
     const id = await webImage(client, prod, 'two');
     await client.mustExec(`docker push ${prod}`);
-    await runs(h2, id);
     for (const host of [h1, h2]) {
       await host.changeAddress(`10.44.0.${101 + host.index}`);
       const isKnown = async () =>
@@ -177,7 +177,9 @@ describe('a site for Trellis itself', { timeout: 300_000 }, () => {
     h3.writeFile('/etc/resolv.conf', h1.readFile('/etc/resolv.conf'));
     await h3.startEngine();
     await cluster.startDaemon(2);
+    await cluster.waitReady(3);
     await runs(h3, id);
+    await runs(h2, id);
     expect(cluster.log(2)).toContain('rendezvous.found');
   });
 
@@ -192,7 +194,7 @@ describe('a site for Trellis itself', { timeout: 300_000 }, () => {
   it('records no tag when its host dies during a push, and accepts the push on the next host', async () => {
     const image = `${domain}/big:1`;
     await client.mustExec(
-      `cd /srv; head -c 100M /dev/urandom >data; tar -c data | docker import - ${image}`,
+      `cd /srv; head -c 30M /dev/urandom >data; tar -c data | docker import - ${image}`,
     );
     const pushing = await client.spawn(['docker', 'push', image], { label: 'push' });
     await h1.mustExec('until [ -n "$(ls /var/lib/trellis/blobs/tmp)" ]; do :; done');
