@@ -89,9 +89,9 @@ describe('a site for Trellis itself', { timeout: 300_000 }, () => {
   it('accepts a push after a login, and other hosts run the image', async () => {
     const id = await webImage(client, prod, 'one');
     expect((await client.docker(['push', prod])).stderr).toContain('no basic auth');
-    expect.soft((await client.exec(`docker login -u nobody -p wrong ${domain}`)).stderr).toContain(
-      '401',
-    );
+    expect
+      .soft((await client.exec(`docker login -u nobody -p wrong ${domain}`)).stderr)
+      .toContain('401');
     await dockerLogin(cluster, client);
     await client.mustExec(`docker push ${prod}`);
     const hash = id.slice(7);
@@ -102,7 +102,8 @@ describe('a site for Trellis itself', { timeout: 300_000 }, () => {
     await cluster.mustApply(0, shop);
     await Promise.all([runs(h2, id), runs(h3, id)]);
     await client.mustExec(`docker rmi ${prod} && docker pull ${prod} && docker inspect ${id}`);
-    expect(JSON.stringify(await cluster.json(0, ['audit']))).toContain(`"${client.ip}"`);
+    expect(JSON.stringify(await cluster.json(0, ['audit']))).toContain('"command":"tag"');
+    expect(cluster.log(0)).toContain(`"command":"tag","via":"https","address":"${client.ip}"`);
   });
 
   it('takes the image out of an index with zstd layers and an attestation', async () => {
