@@ -228,7 +228,7 @@ export class LocalHost {
       `${options.label ?? 'process'}-${number}-${Date.now() % 1_000_000}.log`,
     );
     const inner = typeof command === 'string' ? ['sh', '-c', `exec ${command}`] : command;
-    const pidFile = `/run/testbed/${number}.pid`;
+    const pidFile = `/run/testbed/${randomUUID()}.pid`;
     const script = `echo $$ > ${pidFile}.new && mv ${pidFile}.new ${pidFile} && exec "$@"`;
     const log = openSync(logFile, 'a');
     const args = this.#enter(['sh', '-c', script, 'sh', ...inner], options.env);

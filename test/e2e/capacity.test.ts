@@ -34,9 +34,9 @@ afterAll(() => cluster?.destroy());
 describe('a role with a provider', { timeout: 900_000 }, () => {
   it('is checked, and shows its price before anything changes', async () => {
     expect(
-      (await cluster.apply(0, shopFile(5).replace('name: dev', 'name: hetzer'), ['--yes'])).stderr,
+      (await cluster.apply(0, shopFile(5).replace('name: dev', 'name: hetzer'), ['--yes'])).stdout,
     ).toContain('providers/hetzer does not exist');
-    expect((await cluster.apply(0, shopFile(5))).stderr).toContain(
+    expect((await cluster.apply(0, shopFile(5))).stdout).toContain(
       'may rent 3 machines (local at dev) for a total of 0 EUR an hour',
     );
     expect((await cluster.capacity()).roles).toEqual([]);
@@ -91,7 +91,7 @@ describe('a role with a provider', { timeout: 900_000 }, () => {
       'data that no other host has',
     );
     const without = file(0, 1).replace(/web: .*/, 'web: {}');
-    expect((await cluster.apply(0, without, ['--yes'])).stderr).toContain(`rents ${name}`);
+    expect((await cluster.apply(0, without, ['--yes'])).stdout).toContain(`rents ${name}`);
     await cluster.machines()[0]!.mustExec('ip link set eth0 down');
     await eventually(
       async () =>

@@ -55,7 +55,7 @@ describe('a running cluster', { timeout: 400_000 }, () => {
     await cluster.json(1, ['service', 'split', 'blog', '--wait']);
     await cluster.json(1, ['service', 'split', 'shop', '--wait']);
     await cluster.waitAsDesired(0);
-    expect((await cluster.apply(0, desired('2Gi'))).stderr).toContain('STALE');
+    expect((await cluster.apply(0, desired('2Gi'))).stdout).toContain('STALE');
     expect(await containers()).toEqual(before);
   });
 
