@@ -23,7 +23,7 @@ import type { Crypto, KeyPair } from '../ports.ts';
 import { ownEntry } from './own-entry.ts';
 
 /** The maximum number of topics under which one host may publish status records. Further topics are rejected. */
-const topicsPerOwnerMax = 32;
+const topicsPerOwnerMax = 64;
 /**
  * Matches valid topic names for status records. The pattern is strict because topics are also used as object keys,
  * where arbitrary strings would be unsafe.

@@ -8,6 +8,7 @@ import { CounterProject } from '../testbed/counter-project.ts';
 import { SystemdCluster } from '../testbed/systemd-cluster.ts';
 
 const all = [0, 1, 2];
+const wait = { withinMs: 120_000, everyMs: 250 };
 const long = { timeout: 400_000 };
 const paying = `apiVersion: trellis/v1
 services:
@@ -101,6 +102,9 @@ describe('an upgrade', () => {
     // Every vault host has restarted, and nobody has logged in since.
     await run(0, 'trellis service restart pay --yes --wait --watch 0s');
     const pay = '$(docker ps -q --filter label=trellis.service=pay)';
+    // The replaced containers drain after the command has returned.
+    for (const index of all)
+      await eventually(async () => (await run(index, `echo ${pay} | wc -w`)).trim() === '1', wait);
     expect(await run(1, `docker exec ${pay} cat /run/secrets/stripe`)).toBe('sk-volatile');
     containers = await containerStarts();
   });
@@ -143,7 +147,6 @@ describe('an upgrade', () => {
     const down = (await counter.settledPrimary()) === 0 ? 2 : 0;
     await run(down, 'systemctl stop trellis-guard');
     expect((await upgrade(0, 'h2 --to /root/bad.tar.gz --detach')).code).toBe(0);
-    const wait = { withinMs: 120_000, everyMs: 250 };
     const waiting = { state: 'waiting', details: `voter h${down + 1} is down` };
     await eventually(async () => (expect(await stateOf()).toMatchObject(waiting), true), wait);
     await run(down, 'systemctl start trellis-guard');

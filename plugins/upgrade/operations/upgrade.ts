@@ -24,6 +24,8 @@ import {
   type Choice,
 } from './select.ts';
 import { reportedVoters } from '../../../daemon/exclusive/reported-leases.ts';
+import { until } from '../../../daemon/operations/until.ts';
+import { hostFactOf } from '../../../daemon/operations/hosts/host-rows.ts';
 
 export function upgradeOperations(tools: HostTools): readonly Operation[] {
   return [
@@ -35,6 +37,7 @@ export function upgradeOperations(tools: HostTools): readonly Operation[] {
           throw new ClusterError('INVALID', {
             reason: 'specify either hosts or --all, and name a bundle with --to',
           });
+        await waitUntilStarted(context);
         const members = selected(node, given.hosts).filter(
           ({ host }) => given.all || given.hosts?.length || host.id === selfHost(node).id,
         );
@@ -57,6 +60,19 @@ export function upgradeOperations(tools: HostTools): readonly Operation[] {
     handle(commands['upgrade cancel'], cancel),
     handle(commands['upgrade approve'], approve),
   ];
+}
+
+/** A daemon accepts commands before it has published its build, and would be mistaken for an older release. */
+async function waitUntilStarted(context: OperationContext): Promise<void> {
+  const node = memberOf(context);
+  const isStarting = ({ host, fact }: Member): boolean =>
+    host.id === node.self.host && fact === null && hostFactOf(node, host)?.isReady === false;
+  if (selected(node).some(isStarting))
+    await until(context, {
+      timeoutMs: 60_000,
+      check: () => (selected(node).some(isStarting) ? null : true),
+      timedOut: () => new ClusterError('DAEMON_STARTING'),
+    });
 }
 
 /** Returns the named hosts, or all hosts of the environment if there are no names. */

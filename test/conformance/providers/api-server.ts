@@ -21,8 +21,9 @@ const files = new Map<string, Json>();
 function load(reference: string, from: string): Json {
   const [path, pointer = ''] = reference.split('#');
   const file = path ? resolve(dirname(from), path) : from;
+  const read = () => readFileSync(file, 'utf8');
   if (!files.has(file))
-    files.set(file, (file.endsWith('.json') ? JSON.parse : parse)(readFileSync(file, 'utf8')));
+    files.set(file, file.endsWith('.json') ? JSON.parse(read()) : parse(read()));
   const found = pointer
     .split('/')
     .slice(1)

@@ -116,9 +116,9 @@ describe('status facts', () => {
     expect(facts.accept(signedFact(h2, { incarnation: 2 ** 50 }), 0, 0, anybody)).toBe('rejected');
     for (const topic of ['__proto__', 'Über', '', 'a b'])
       expect(facts.accept(signedFact(h2, { topic }), 0, 0, anybody)).toBe('rejected');
-    for (let index = 0; index < 40; index++)
+    for (let index = 0; index < 80; index++)
       facts.accept(signedFact(h2, { topic: `t${index}` }), 0, 0, anybody);
-    expect(Object.keys(facts.versions()[h2.node] ?? {})).toHaveLength(32);
+    expect(Object.keys(facts.versions()[h2.node] ?? {})).toHaveLength(64);
     expect(facts.accept(signedFact(h2, { topic: 't1', seq: 2 }), 0, 0, anybody)).not.toBe(
       'rejected',
     );
