@@ -257,7 +257,8 @@ export class Daemon implements Lifecycle, MachineControl {
   depart(reason?: string): void {
     const { log } = this.#settings;
     const progress = (text: string): void => log.info('leave.progress', { text });
-    this.#departure ??= this.leave(
+    if (this.#departure !== null) return;
+    this.#departure = this.leave(
       { isForced: false, reason },
       { signal: new AbortController().signal, progress },
     )

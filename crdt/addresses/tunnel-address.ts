@@ -6,7 +6,8 @@ export const tunnelPort = 7442;
 /** A UDP port on which nothing listens. The kernel's refusal shows that a packet arrived, even if the daemon is down. */
 export const probePort = 7440;
 
-export const defaultRange = '10.214.0.0/16';
+/** Container networks use 10.213.0.0/16, and those of Compose projects 10.214.0.0/16. */
+export const defaultRange = '10.212.0.0/16';
 /** Reserved addresses, which stand for one service on one host inside the tunnel. */
 export const aliasNetwork = '240.0.0.0/4';
 /** The last 12 bits of a host's address select its /16 of `aliasNetwork`. */

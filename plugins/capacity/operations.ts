@@ -29,7 +29,7 @@ export function capacityOperations(tools: HostTools): readonly Operation[] {
     handle(commands['capacity show'], (context, given) => {
       const node = nodeOf(context, given);
       return {
-        services: demands(node).map(({ spec: _, isPaused: __, ...row }) => row),
+        services: demands(node).map(({ spec: _spec, isPaused: _paused, ...row }) => row),
         roles: rentingRoles(node),
       };
     }),

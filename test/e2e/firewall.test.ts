@@ -135,7 +135,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     const { stdout } = await cluster.trellis(0, ['firewall', 'show', '--host', h2.name]);
     expect(stdout).toMatch(
       new RegExp(
-        `${dbNumber}/tcp at 10.214.[\\d.]+ +members +db/http .*refused, last from ${out.ip}`,
+        `${dbNumber}/tcp at 10.212.[\\d.]+ +members +db/http .*refused, last from ${out.ip}`,
       ),
     );
     expect(stdout).toMatch(/9090\/tcp +everybody +not managed by Trellis/);

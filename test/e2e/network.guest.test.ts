@@ -11,7 +11,7 @@ const tunnel = async (action: string, n: number) =>
   JSON.parse(await guest.run(`ip netns exec h${n} node /root/tunnel.mjs ${action} ${n}`));
 const ping = (seconds: number) =>
   guest.run(
-    `ip netns exec h2 timeout ${seconds} sh -c 'until ping -c 1 -W 1 -s 1392 -M do 10.214.0.3; do :; done' | tail -3`,
+    `ip netns exec h2 timeout ${seconds} sh -c 'until ping -c 1 -W 1 -s 1392 -M do 10.212.0.3; do :; done' | tail -3`,
   );
 const recreate = (n: number) =>
   `ip -n h${n} link delete trellis-000000${n}; ip netns exec h${n} sh /root/h${n}/restore.sh boot`;

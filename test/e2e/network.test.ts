@@ -74,10 +74,10 @@ describe('the private network', { timeout: 300_000 }, () => {
   });
 
   it("refuses a range that overlaps any host's network before anything changes", async () => {
-    await host(2).mustExec('ip route add 10.214.7.0/24 via 10.44.0.254');
+    await host(2).mustExec('ip route add 10.212.7.0/24 via 10.44.0.254');
     const history = await cluster.ask(0, 'history/ls');
     expect((await set('network.encrypt', 'on')).stderr).toMatch(
-      /10.214.7.0\/24 of h3.*network.range 10.215.0.0\/16/s,
+      /10.212.7.0\/24 of h3.*network.range 10.215.0.0\/16/s,
     );
     expect((await set('network.range', '10.44.0.0/16')).stderr).toContain('overlaps');
     expect(await cluster.ask(0, 'history/ls')).toEqual(history);

@@ -22,14 +22,14 @@ const deviceOf = (n: number) =>
 const others = [1, 2, 3].filter((n) => n !== self);
 const peers = others.map((n) => ({
   key: deviceOf(n).publicKey,
-  address: `10.214.0.${n}`,
+  address: `10.212.0.${n}`,
   endpoint: n === 1 ? `10.44.${self}.1:7442` : null,
   allowed: (self === 1 ? [n] : n === 1 ? others : [])
-    .flatMap((one) => networksOf(`10.214.0.${one}`))
+    .flatMap((one) => networksOf(`10.212.0.${one}`))
     .toSorted()
     .join(),
 }));
-const config = { address: `10.214.0.${self}`, mtu: 1_420, peers };
+const config = { address: `10.212.0.${self}`, mtu: 1_420, peers };
 const device = deviceOf(self);
 const alive = setInterval(() => undefined, 1_000);
 if (action === 'create') {
@@ -40,7 +40,7 @@ if (action === 'create') {
 const live = (await device.read())!;
 if (action === 'reset')
   await device.setPeers(config, live, new Map(peers.map(({ key }) => [key, undefined])));
-const mtu = action === 'probe' ? await pathMtu('10.214.0.3', config.mtu) : null;
+const mtu = action === 'probe' ? await pathMtu('10.212.0.3', config.mtu) : null;
 console.log(
   JSON.stringify({
     driver: device.driver,

@@ -315,7 +315,7 @@ export const leaseCommands = section('leases', {
       'to its load balancers and the services that list it in `dependsOn`. `firewall closed` also closes all other host ports, ' +
       'except those that are currently listening. `firewall off` disables the firewall. Add `potential` to allow all hosts that may run a service, or ' +
       '`actual` to allow only those that currently do.\n\n' +
-      '`network.encrypt on|off` switches the private network between hosts, and waits for every host. `network.range 10.214.0.0/16` and ' +
+      '`network.encrypt on|off` switches the private network between hosts, and waits for every host. `network.range 10.212.0.0/16` and ' +
       '`network.mtu auto` set its addresses and packet size. `ports.range 30000-30999` provides the ports for `host: auto`.\n\n' +
       '`outgoing.deny dns mail all` rejects these kinds of traffic from hosts and containers to other networks, except to `outgoing.allow NETWORKS` ' +
       'and from the hosts of `outgoing.role ROLES`.\n\n' +

@@ -410,6 +410,6 @@ function inStartOrder(instances: readonly DesiredInstance[]): readonly DesiredIn
 }
 
 /** A disk reservation does not affect the container, so changing it must not recreate it. */
-function limitsOf({ resources: { diskBytes: _, ...limits } }: Service): Service['resources'] {
+function limitsOf({ resources: { diskBytes: _disk, ...limits } }: Service): Service['resources'] {
   return limits;
 }

@@ -30,7 +30,7 @@ interface PageHeadProps {
   readonly title: string;
   readonly of: Pick<Polled<unknown>, 'data' | 'problem'>;
   /** The filters and buttons next to the title. */
-  readonly children: ComponentChildren;
+  readonly children?: ComponentChildren;
 }
 
 /** The title of a page, followed by the error or the loading message of its request. */

@@ -1,7 +1,7 @@
 /** The Capacity view: autoscaled services, rented machines, and moving services. */
 import { useSignal } from '@preact/signals';
 import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { notice } from '../../../daemon/ui/actions/action.ts';
+import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Badge } from '../../../daemon/ui/parts/badge.tsx';
 import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
@@ -111,7 +111,7 @@ function Machines({ role }: { readonly role: RentingRole }) {
 function MoveDialog({ onClose }: { readonly onClose: () => void }) {
   const [instance, to] = [useSignal(''), useSignal('')];
   const params = { instance: instance.value.trim(), to: to.value.trim() };
-  const action = {
+  const action: Action = {
     title: 'Move an instance',
     call: 'service/move',
     params,
@@ -130,7 +130,7 @@ function MoveDialog({ onClose }: { readonly onClose: () => void }) {
 function SplitDialog({ onClose }: { readonly onClose: () => void }) {
   const [service, role] = [useSignal(''), useSignal('')];
   const params = { service: service.value.trim(), role: role.value.trim() };
-  const action = {
+  const action: Action = {
     title: 'Give a service its own role',
     call: 'service/split',
     params,

@@ -6,7 +6,7 @@ import { mustRunTool } from '../../shared/tools.ts';
 export const routeProtocol = 214;
 
 const otherRanges = [
-  '10.214.0.0/16',
+  '10.212.0.0/16',
   '10.215.0.0/16',
   '10.87.0.0/16',
   '100.96.0.0/16',

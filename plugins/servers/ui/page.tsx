@@ -38,7 +38,7 @@ const groups = [
     'Private network',
     {
       encrypt: 'Encryption between hosts: on or off',
-      range: 'The addresses of the hosts, by default 10.214.0.0/16',
+      range: 'The addresses of the hosts, by default 10.212.0.0/16',
       mtu: 'The largest packet, by default detected',
     },
   ],

@@ -6,7 +6,7 @@ import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import { PageWorld } from '../../page/world.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 
-const [ipv6, tunnel] = ['2001:db8::1', '10.214.0.1'];
+const [ipv6, tunnel] = ['2001:db8::1', '10.212.0.1'];
 let world: PageWorld;
 
 beforeAll(async () => {

@@ -11,7 +11,7 @@ import { settingParsers } from '../../../plugins/network/schema.ts';
 
 const member = (id: string, tunnel = {}, liveness = 'alive') =>
   ({ id, liveness, tunnel: { ...noTunnel, state: 'up', key: id, ...tunnel } }) as Member;
-const address = '10.214.0.1';
+const address = '10.212.0.1';
 
 test('1,000 hosts get distinct blocks of aliases', () => {
   const taken = new Set<string>();
@@ -32,7 +32,7 @@ test('a missing status keeps a peer, and a removal deletes it', () => {
   const [self, silent] = [member('a'), { ...member('b'), tunnel: noTunnel }];
   const stored = {
     address,
-    peers: [{ id: 'b', key: 'b', address: '10.214.0.2', endpoint: null, relay: null }],
+    peers: [{ id: 'b', key: 'b', address: '10.212.0.2', endpoint: null, relay: null }],
   };
   expect(assignAddresses(self, [self, silent], defaultRange, stored)).toEqual(stored);
   expect(assignAddresses(self, [self], defaultRange, stored).peers).toEqual([]);

@@ -86,7 +86,12 @@ function firewallOn(
     }).edit.puts,
   );
   const view = buildEnvView('prod', doc);
-  const planHosts = hosts.map((host) => ({ ...host, isAlive: true, cpu: 1, memoryBytes: 1 }));
+  const planHosts = hosts.map(({ address: _address, ...host }) => ({
+    ...host,
+    isAlive: true,
+    cpu: 1,
+    memoryBytes: 1,
+  }));
   const inputs: PlanInputs = {
     ...decidedInputs(view, null),
     v: 1,
