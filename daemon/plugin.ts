@@ -50,7 +50,11 @@ export interface HostContext {
   /** Whether the daemon was started with `--no-tasks`. */
   readonly refusesTasks: boolean;
   /** Returns the cloud-init user data with which a machine joins the cluster. */
-  userData(invitation: { readonly invite: string; readonly code: string }): Promise<string>;
+  userData(invitation: {
+    readonly invite: string;
+    readonly code: string;
+    readonly expiresAtWallMs: number;
+  }): Promise<string>;
   /** Runs the checks of `doctor` whose failures no finding reports. */
   selfTest(): Promise<DoctorAnswer>;
   readonly clock: Clock;

@@ -10,8 +10,13 @@ import { json } from 'node:stream/consumers';
 import { parse } from 'yaml';
 import type { LocalHost } from './local-host.ts';
 import { LocalLan } from './local-lan.ts';
-import type { Machine, NewMachine } from '../../plugins/capacity/providers/provider.ts';
 import { reasonOf } from '../../daemon/errors.ts';
+
+interface Machine {
+  readonly id: string;
+  readonly name: string;
+  readonly labels: object;
+}
 
 export const providerProgram = `#!/bin/sh
 response=$(curl -sS --fail-with-body --unix-socket /srv/shared/provider.sock --data-binary @- "http://dev/$1") ||
@@ -39,7 +44,7 @@ async function runUserData(host: LocalHost, userData: string): Promise<void> {
 async function respond(
   lan: LocalLan,
   action: string,
-  request: NewMachine & { id: string },
+  request: Machine & { userData: string },
 ): Promise<object> {
   const { id, name, labels, userData } = request;
   if (action === '/list') return { machines: lan.hosts.flatMap((host) => machineOn(host) ?? []) };

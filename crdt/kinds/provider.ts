@@ -35,7 +35,14 @@ export const providerForm = group<Provider, Provider>({
     example: 'hetzner',
     form: nameOf('provider'),
     isRequired: true,
-    privilege: 'none',
+    // This covers the other fields too.
+    privilege: (name: string, { size, region, max, secret, options }: Provider) => [
+      {
+        what: 'rents machines',
+        item: `up to ${max} ${size} at ${name}`,
+        detail: JSON.stringify([region, secret, options]),
+      },
+    ],
   },
   size: {
     about: 'The type of machine.',

@@ -1,5 +1,5 @@
 /** Declares roles, which group hosts by purpose. Every service and storage belongs to one role. */
-import type { Role, Provider } from '../objects.ts';
+import type { Role } from '../objects.ts';
 import type { Kind, ObjectSpec, Form } from './field.ts';
 import { checkedText, flag, mark, nameOf, whole } from './forms.ts';
 import { readHostAddress } from '../addresses/host-address.ts';
@@ -178,13 +178,7 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
       form: providerForm,
       level: 7,
       change: 'nothing',
-      privilege: ({ name, size, region, max, secret, options }: Provider) => [
-        {
-          what: 'rents machines',
-          item: `up to ${max} ${size} at ${name}`,
-          detail: JSON.stringify([region, secret, options]),
-        },
-      ],
+      privilege: 'parts',
     },
   },
 };

@@ -51,7 +51,8 @@ async function receive<Message>(
   signal.addEventListener('abort', abort);
   try {
     const first = await stream.messages[Symbol.asyncIterator]().next();
-    return schema.parse(first.done === true ? null : decodeFrame(first.value));
+    if (first.done === true) throw new Error('the other host closed the connection');
+    return schema.parse(decodeFrame(first.value));
   } finally {
     signal.removeEventListener('abort', abort);
   }

@@ -1,6 +1,5 @@
 /** Implements `service move` and `service split`. */
 import commands from './commands.ts';
-import { balancerRole, resolveSites } from '../sites/schema/resolve.ts';
 import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
@@ -23,6 +22,7 @@ import { objectIds } from '../../daemon/operations/object-ids.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { envMembers } from '../../daemon/exclusive/members.ts';
 import { listed } from '../../crdt/listed.ts';
+import { sitesOf } from '../sites/service.ts';
 
 type Given<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 
@@ -111,7 +111,7 @@ function split(context: OperationContext, given: Given<'service split'>): Promis
   const old = view.roles.get(service.role);
   if (
     view.roles.has(role) ||
-    role === balancerRole ||
+    role === 'lb' ||
     node.hosts().some(({ roles }) => roles.includes(role))
   )
     refuse(`role ${role} already exists`, 'choose a new name with --role');
@@ -132,9 +132,10 @@ function split(context: OperationContext, given: Given<'service split'>): Promis
   const names = services.map(({ name }) => name);
   const hosts = envMembers(node).filter(({ roles }) => roles.includes(service.role));
   // Without `lb`, a site would follow its service to the new role.
-  const sites = resolveSites(node.planInputs()).filter(
-    (one) => one.role === service.role && names.includes(one.site.service),
-  );
+  const inputs = node.planInputs();
+  const sites = names
+    .flatMap((name) => sitesOf(inputs, name))
+    .filter((one) => one.role === service.role);
   const puts: LeafPut[] = [
     ...newRolePuts(objectIds(context, node)('role', role), { name: role }),
     ...hosts.map((host) => hostRolePut(host, role, true)),

@@ -1,6 +1,6 @@
 import { command, section, typed } from '../../daemon/cli/command.ts';
 import { imagePattern } from '../../daemon/cli/commands/containers.ts';
-import { mutation } from '../../daemon/cli/flags.ts';
+import { mutation, dryRunFlag } from '../../daemon/cli/flags.ts';
 import type { ImageRow } from '../../daemon/operations/images/image-answers.ts';
 
 export default section('looking', {
@@ -13,6 +13,7 @@ export default section('looking', {
       { name: 'NAME', param: 'image', pattern: [imagePattern] },
       { name: 'DIGEST', param: 'digest', pattern: [/^sha256:[0-9a-f]{64}$/] },
     ],
+    flags: [dryRunFlag],
     answer: typed<ImageRow>(),
   }),
 });

@@ -21,7 +21,11 @@ const tagsKept = 10;
 export async function tagImage(
   context: OperationContext,
   uploads: Uploads,
-  { image, digest }: { readonly image: string; readonly digest: string },
+  {
+    image,
+    digest,
+    dryRun,
+  }: { readonly image: string; readonly digest: string; readonly dryRun: boolean },
 ): Promise<ImageRow> {
   const fault = imageNameError(image);
   if (fault !== null) throw new ClusterError('INVALID', { reason: `${image} ${fault}` });
@@ -31,6 +35,7 @@ export async function tagImage(
   const row = { reference: image, ...converted };
   const users = [...node.envView().services.values()].filter((one) => one.image === image);
   refuseUnrunnable(node, users, new Map([[image, row.platform!]]));
+  if (dryRun) return row;
   await copyToOtherHost(context, row.manifest as Hash);
   const added = await withImagePorts(context, [putOf(node, row)]);
   const puts = [...added, ...removalPuts(node, oldTags(node, image))];

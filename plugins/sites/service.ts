@@ -1,9 +1,12 @@
-/** What the sites plugin offers to the secrets plugin. */
+/** What the sites plugin offers to other plugins. */
 import type { HostId } from '../../crdt/ids.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { needsOf } from './certificates/status.ts';
 import { isOrdered } from './schema/certificate-id.ts';
+import type { PluginKey } from '../api.ts';
+import { balancerTopic } from './schema/balancer-fact.ts';
+import { resolveSites, type ResolvedSite } from './schema/resolve.ts';
 
 /**
  * The DNS hook runs as root, and any operator can change a secret. Too many variables make a program load code (PATH,
@@ -36,3 +39,13 @@ export const orderingBalancers = memoized(
   (inputs: PlanInputs): ReadonlySet<HostId> =>
     new Set([...needsOf(inputs).values()].flatMap(({ id, hosts }) => (isOrdered(id) ? hosts : []))),
 );
+
+/** The number of requests for each site since this host's load balancer started. */
+export const requestCounts: PluginKey<{
+  counts(): Promise<readonly { readonly site: string; readonly requests: number }[]>;
+}> = balancerTopic;
+
+/** Lists the sites of a service, each with the role of its load balancers. */
+export function sitesOf(inputs: PlanInputs, service: string): readonly ResolvedSite[] {
+  return resolveSites(inputs).filter(({ site }) => site.service === service);
+}

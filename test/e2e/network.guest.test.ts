@@ -75,6 +75,6 @@ describe("the kernel's WireGuard", { timeout: 300_000 }, () => {
     const left = await guest.run(
       "ip netns exec h1 sh -c 'sh /root/h1/remove.sh; ip link; ip route; iptables-save'",
     );
-    expect(left).not.toMatch(/trellis|10\.214|240\./);
+    expect(left).not.toMatch(/trellis|10\.212|240\./);
   });
 });

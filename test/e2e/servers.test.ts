@@ -84,7 +84,8 @@ test('DNS answers members for hosts and sites, and forwards once it has an upstr
   await set('dns.role', 'infra');
   await prints(2, `dig +short @${address} shop.test`, address);
   await prints(2, `dig +short +tcp @${address} dns.server.${zone}`, address);
-  await prints(2, `getent hosts h2.host.${zone}`, cluster.host(1).ip);
+  await prints(2, `dig +short @${address} h2.host.${zone}`, cluster.host(1).ip);
+  await prints(2, `getent hosts dns.server.${zone}`, address);
   expect(await run(2, `dig @${address} example.test`)).toContain('REFUSED');
   await set('dns.upstream', upstream);
   for (const index of [0, 1, 2]) await prints(index, 'dig +short example.test', '198.51.100.7');

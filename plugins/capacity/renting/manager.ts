@@ -177,7 +177,7 @@ export class Manager {
   ): ReturnType<PoolCluster['invite']> {
     const { member, store, clock } = this.#context;
     const { keyPair } = store.identity;
-    const { id, code, record } = createInvite({
+    const { id, code, record, expiresAtWallMs } = createInvite({
       clusterId: member.node.clusterId,
       session: grant.session as SessionId,
       sign: (bytes) => keyPair.sign(bytes),
@@ -191,7 +191,7 @@ export class Manager {
       isProven: true,
       rental: { issued: { grant: signedInvite(member.roster, grant.id), by: keyPair.publicKey } },
     });
-    const userData = await this.#context.userData({ invite: id, code });
+    const userData = await this.#context.userData({ invite: id, code, expiresAtWallMs });
     await member.keep(record);
     return { id, userData };
   }

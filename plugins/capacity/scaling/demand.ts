@@ -5,12 +5,12 @@ import type { ScaledService } from '../answers.ts';
 import { scaledServices, pauseReason } from '../automation.ts';
 import { plannedCount } from '../../../daemon/plan/placement/capacity.ts';
 import { factOf } from '../fact.ts';
-import { resolveSites } from '../../sites/schema/resolve.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import { instanceOf } from '../../../daemon/plan/data/volume-data.ts';
 import { sum } from '../../../daemon/load/usage.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import { count } from '../../../crdt/listed.ts';
+import { sitesOf } from '../../sites/service.ts';
 
 /** Smaller deviations from the target change nothing. */
 const tolerance = 0.1;
@@ -81,7 +81,7 @@ function wantedCount(instances: number, signals: readonly Signal[]): number {
 function signalsOf(
   node: NodeApi,
   { inputs, plan }: CommittedPlan,
-  { id, scale: { cpu, requests } = {}, resources }: Service,
+  { id, name, scale: { cpu, requests } = {}, resources }: Service,
   cores: ReadonlyMap<string, number>,
 ): readonly Signal[] {
   const placed = plan.placements.filter(({ service }) => service === id);
@@ -98,13 +98,11 @@ function signalsOf(
     });
   }
   if (requests !== undefined) {
-    const samples = resolveSites(inputs)
-      .filter(({ service }) => service?.id === id)
-      .flatMap(({ site, role }) =>
-        envMembers(node)
-          .filter((host) => host.roles.includes(role) && !isRented(host))
-          .map((host) => factOf(node, host).requests[site.name]),
-      );
+    const samples = sitesOf(inputs, name).flatMap(({ site, role }) =>
+      envMembers(node)
+        .filter((host) => host.roles.includes(role) && !isRented(host))
+        .map((host) => factOf(node, host).requests[site.name]),
+    );
     const rate = samples.every((one) => one === undefined)
       ? 'unknown'
       : Math.round(totalOf(samples) / Math.max(1, placed.length));

@@ -1,18 +1,14 @@
 /** Measures the load of autoscaled services on this host. */
 import { ContainerUsages } from '../../../daemon/load/container-usage.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
-import type { PluginKey } from '../../api.ts';
-import { balancerTopic } from '../../sites/schema/balancer-fact.ts';
 import type { InstancesFact } from '../../../crdt/facts/instances-fact.ts';
 import type { CapacityFact } from '../fact.ts';
 import { scaledServices } from '../automation.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
+import { requestCounts } from '../../sites/service.ts';
 
 /** Programs often use far more CPU while they start. */
 const warmupMs = 60_000;
-
-const balancer: PluginKey<{ counts(): Promise<readonly { site: string; requests: number }[]> }> =
-  balancerTopic;
 
 interface Counter {
   readonly value: number;
@@ -55,7 +51,7 @@ export class Sampler {
     const sites = new Set(
       inputs.sites?.flatMap(({ name, service }) => (scales.get(service)?.requests ? name : [])),
     );
-    const counts = sites.size === 0 ? [] : await this.#context.find(balancer)?.counts();
+    const counts = sites.size === 0 ? [] : await this.#context.find(requestCounts)?.counts();
     for (const { site, requests: total } of counts ?? []) {
       const rate = sites.has(site) ? rateOf(site, total) : null;
       if (rate !== null) requests[site] = rate;

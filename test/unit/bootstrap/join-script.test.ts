@@ -505,7 +505,7 @@ test('the cloud-init user data retries until it succeeds or the code expires', a
     const data = parse(text) as { write_files: { content: string }[] };
     // The network comes up during the first pause, and this machine's own state must not matter.
     const script = data.write_files[0]!.content.replace('/var/lib/', '/nonexistent/');
-    return sh(`curl() { return 7; }; sleep() { unset -f curl; }\n${script}`);
+    return sh(`curl() { return 7; }; \n${script.replace('sleep 10', 'unset -f curl')}`);
   };
   expect(await run(Date.now() + 60_000)).toMatchObject({
     exit: 0,

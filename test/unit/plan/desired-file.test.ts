@@ -114,12 +114,12 @@ services:
 
   test('rejects each field that is not supported yet', () => {
     const text = `${service(`    config: { a: b }
-    resources: { disk: 1Gi, network: 10Mbit }
+    resources: { network: 10Mbit }
     placement: { policy: least-load }
 `)}storage: { data: { role: web, driver: external, path: /srv/x } }\n`;
     const errors = errorsOf(text);
     expect(errors.every((error) => error.includes('NOT_SUPPORTED'))).toBe(true);
-    expect(errors.map((error) => Number(error.split(' ')[0]))).toEqual([6, 7, 7, 8, 9]);
+    expect(errors.map((error) => Number(error.split(' ')[0]))).toEqual([6, 7, 8, 9]);
   });
 
   test('parses exclusive services and storage', () => {
