@@ -50,24 +50,21 @@ async function costOf(
 const prepareApply: OperationHooks['prepareApply'] = async (context, { roles }) => {
   const node = nodeOf(context);
   const before = (role: string): Provider | undefined => node.envView().roles.get(role)?.provider;
-  const concerned = roles.filter(({ name, provider }) => provider ?? before(name));
+  const concerned = roles.filter(({ provider }) => provider !== undefined);
   // The check of privileges refuses a change by anyone else.
   if (concerned.length === 0 || context.isAdmin !== true) return null;
   const costs: string[] = [];
   for (const { name, provider } of concerned)
     if (provider && provider.max > 0 && !isSameValue(provider, before(name)))
       costs.push(await costOf(context, name, provider));
+  const params = { roles: concerned.map(({ name }) => name) };
   const write = async (): Promise<void> => {
-    for (const { name, provider } of concerned) {
-      if (provider === undefined) refuseWhileRenting(node, name, 'remove the provider');
-      const params = { env: node.env, roles: [name], revoke: provider === undefined };
-      if (isHome(node))
-        await context.remote(node.self.host, { group: 'capacity', command: 'authorize', params });
-      else if (provider && !before(name))
-        context.progress(
-          `warning: role ${name} rents nothing until you run \`trellis capacity authorize\` on a host of ${node.env}`,
-        );
-    }
+    if (isHome(node))
+      await context.remote(node.self.host, { group: 'capacity', command: 'authorize', params });
+    else if (!params.roles.every(before))
+      context.progress(
+        `warning: a new provider rents nothing until you run \`trellis capacity authorize\` on a host of ${node.env}`,
+      );
   };
   return { puts: [], costs, write };
 };

@@ -73,7 +73,8 @@ function totalOf(samples: Signal['samples']): number {
 }
 
 function wantedCount(instances: number, signals: readonly Signal[]): number {
-  const need = Math.max(0, ...signals.map(({ samples, target }) => totalOf(samples) / target));
+  // Without an instance there would be no load to measure.
+  const need = Math.max(1, ...signals.map(({ samples, target }) => totalOf(samples) / target));
   if (need > instances * (1 + tolerance)) return Math.ceil(need);
   return need < instances * (1 - tolerance) && isComplete(signals) ? Math.ceil(need) : instances;
 }

@@ -4,6 +4,9 @@ import { providerKey } from '../../../crdt/rented-hosts.ts';
 import { makePlan } from '../../../daemon/operations/planning/planning.ts';
 import { needsOf } from '../../../plugins/capacity/renting/needs.ts';
 import { PageWorld } from '../../page/world.ts';
+import { contextKey } from '../../../plugins/capacity/operations.ts';
+import { capacityTopic, emptyFact } from '../../../plugins/capacity/fact.ts';
+import { grantsFor } from '../../../plugins/capacity/renting/rentals.ts';
 
 let world: PageWorld;
 const apply = (text: string, actor = {}) =>
@@ -139,4 +142,25 @@ test.each([
   const { plan } = planned(rented, rented);
   expect(plan.placements).toEqual([]);
   expect(plan.unplaceable[0]!.perHost[0]!.reason).toContain('is rented');
+});
+
+test('a provider with machines cannot be removed, but another file can use its role', async () => {
+  const { node, daemon } = world.host(0);
+  world.services.set(contextKey, { member: daemon.access });
+  const applyAs = (source: string, role: string) =>
+    world.call('desired/apply', {
+      source,
+      text: `apiVersion: trellis/v1\nroles: { burst: ${role} }`,
+    });
+  await applyAs('cloud', '{ provider: { name: dev, size: local, max: 0 } }');
+  const machines = [{ name: 'burst-1', host: '', state: 'starting', reason: '', todo: '' }];
+  node.publishFact(capacityTopic, {
+    ...emptyFact,
+    roles: { burst: { price: '', machines, problem: null, isStopped: false, advice: '' } },
+  });
+  world.pass(2_000);
+  await applyAs('other', '{}');
+  await expect(applyAs('cloud', '{}')).rejects.toThrow('rents burst-1');
+  await expect(world.call('role/delete', { role: 'burst' })).rejects.toThrow('rents burst-1');
+  expect(grantsFor(daemon.access.roster, node.env, 'burst')).toHaveLength(1);
 });
