@@ -11,7 +11,6 @@ import { LoadedHosts, passedOver } from '../../daemon/plan/placement/loaded-host
 import { instanceOf } from '../../daemon/plan/data/volume-data.ts';
 import { keyOf } from '../../daemon/plan/placement/order.ts';
 import { isExclusive } from '../../daemon/operations/services/service-rows.ts';
-import { waitForServices } from '../../daemon/operations/services/waiting.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
 import type { HostView } from '../../crdt/model.ts';
@@ -23,6 +22,8 @@ import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { envMembers } from '../../daemon/exclusive/members.ts';
 import { listed } from '../../crdt/listed.ts';
 import { sitesOf } from '../sites/service.ts';
+import { until } from '../../daemon/operations/until.ts';
+import { liveInstances, isInstanceReady } from '../../daemon/operations/hosts/live-instances.ts';
 
 type Given<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 
@@ -94,13 +95,29 @@ async function move(
     { ...given, moves, actions: [] },
     { message: `move ${instanceOf(placement)} to ${to.name}`, puts: [] },
   );
-  if (given.wait && !given.dryRun)
-    await waitForServices(context, {
-      services: [service.name],
-      timeoutMs: given.timeoutMs,
-      watchMs: 0,
-    });
+  if (given.wait && !given.dryRun && service.isEnabled)
+    await waitForMove(context, instanceOf(placement), to, given.timeoutMs);
   return { ...answer, needsConfirmation: service.relocatable !== 'yes' };
+}
+
+async function waitForMove(
+  context: OperationContext,
+  instance: string,
+  to: HostView,
+  timeoutMs: number,
+): Promise<void> {
+  const check = (): true | null => {
+    const [first, ...others] = liveInstances(nodeOf(context)).filter(
+      ({ fact }) => fact.instance === instance,
+    );
+    return (first?.host.id === to.id && isInstanceReady(first.fact) && others.length === 0) || null;
+  };
+  context.progress(`waiting for ${instance} to become ready on ${to.name}`);
+  const timedOut = () => ({
+    what: `moving ${instance}`,
+    todo: 'the move continues in the background; check `trellis ps`',
+  });
+  await until(context, { timeoutMs, check, timedOut });
 }
 
 function split(context: OperationContext, given: Given<'service split'>): Promise<EditAnswer> {

@@ -117,7 +117,7 @@ describe('the private network', { timeout: 300_000 }, () => {
     ).toMatch(/^10\.215\./);
     expect(await isOpen()).toBe(true);
     await mustSet('network.encrypt', 'off');
-    await cluster.json(0, ['service', 'rm', 'pinned', '--yes']);
+    await cluster.mustApply(0, desired(), ['--prune', '--yes', '--wait']);
     expect(await leftovers(1)).not.toContain('proto 214');
     await cluster.mustApply(0, `${desired()}sites: { ':8080': { service: web, lb: front } }`);
     loops.push(await loop('http://127.0.0.1:8080/'));
