@@ -31,7 +31,13 @@ export const registryBenches: BenchGroup = {
       const program = `${await registryPrograms()}/usr/bin/docker-registry`;
       const { pid } = await host.spawn([program, 'serve', '/root/registry.yml'], { label: 'peer' });
       await eventually(() => host.mustExec(`curl -fsS https://${peer}/v2/`), { withinMs: 30_000 });
-      await dockerLogin(cluster, host);
+      // Docker caches the hosts file for a few seconds.
+      await eventually(() => dockerLogin(cluster, host).then(() => true), {
+        withinMs: 30_000,
+        everyMs: 1_000,
+      });
+      // The command is a wrapper, and the daemon is its child.
+      const daemon = Number(await host.mustExec(`pgrep -P ${cluster.daemon(0).pid}`));
       const [ours, theirs]: [Push[], Push[]] = [[], []];
       for (let round = 0; round < context.pick(3, 1); round++) {
         await host.mustExec(
@@ -39,7 +45,7 @@ export const registryBenches: BenchGroup = {
           slow,
         );
         theirs.push(await push(cluster, peer, pid));
-        ours.push(await push(cluster, domain, cluster.daemon(0).pid));
+        ours.push(await push(cluster, domain, daemon));
       }
       const [time, memory] = (['seconds', 'megabytes'] as const).map((key) => ({
         ours: figureOf(ours.map((one) => one[key])),
