@@ -92,7 +92,7 @@ export function serveProvider(lanName: string): void {
         (error: unknown) => response.writeHead(500).end(reasonOf(error)),
       );
   });
-  // Whoever can connect can run commands as root.
+  // Restrict the socket to root, because a client can run commands as root.
   const umask = process.umask(0o077);
   server.listen(socket);
   process.umask(umask);
