@@ -27,8 +27,9 @@ export function currentBoot(
   nowMs: number,
 ): Boot {
   if (stored?.kernelId === kernel.kernelId) return stored;
-  // A system container, or a machine without a hardware clock, can report the same time for every boot.
-  const atMs = kernel.atMs > (stored?.atMs ?? 0) ? kernel.atMs : nowMs;
+  // A system container, or a machine without a hardware clock, can report a time before the previous boot ended.
+  const atMs =
+    kernel.atMs > Math.max(stored?.atMs ?? 0, stored?.recordedMs ?? 0) ? kernel.atMs : nowMs;
   const hash = createHash('sha256').update(`${host}:${Math.floor(atMs / 1_000)}`);
   const session = hash.digest('hex').slice(0, 6);
   return { ...kernel, atMs, session, previous: stored?.session ?? session, recordedMs: 0 };

@@ -182,4 +182,6 @@ test('a boot session is a hash of the host and the boot time, and survives a clo
   expect(currentBoot('h1', { kernelId: 'a', atMs: 1.8e12 }, boot, 0)).toEqual(boot);
   const next = currentBoot('h1', { kernelId: 'b', atMs: boot.atMs }, boot, 1.8e12);
   expect([next.previous, next.session === boot.session]).toEqual([boot.session, false]);
+  const drifted = { kernelId: 'b', atMs: boot.atMs + 1_000 };
+  expect(currentBoot('h1', drifted, { ...boot, recordedMs: 1.75e12 }, 1.8e12).atMs).toBe(1.8e12);
 });
