@@ -16,8 +16,8 @@ const options = { timeout: 240_000 };
 const password = `a$b 'c" ${randomBytes(12).toString('hex')}`;
 const data = '/srv/trellis/shop/volumes/data';
 const never = "schedule: '0 0 29 2 *'";
-/** At any one moment, `a` has as many lines as `z`, or one more. */
-const writer = `[sh, -c, 'trap exit TERM; while :; do echo x >>/data/a; echo x >>/data/z; sleep 0.1; done']`;
+/** At any one moment, `a` has as many lines as `z`, or one more. Only flushed writes keep their order. */
+const writer = `[sh, -c, 'trap exit TERM; while :; do echo x >>/data/a; sync /data/a; echo x >>/data/z; sync /data/z; sleep 0.1; done']`;
 
 let targets: BackupTargets;
 let cluster: TestCluster;
@@ -316,10 +316,11 @@ services: { notes: { role: edge, image: 'notes:1', follows: notes, mounts: { /da
       files: 2,
     });
 
+    const records = '/var/lib/trellis/plugins/backups/tasks.json';
+    await eventually(() => host(2).readFile(records).includes('"check/'), soon);
     // The host is down for longer than the interval of both the backup and the check.
     await cluster.daemon(2).signal('TERM');
     await cluster.daemon(2).exited;
-    const records = '/var/lib/trellis/plugins/backups/tasks.json';
     const earlier = (_: string, key: string, ms: string) =>
       `"${key}":${Number(ms) - 5 * 366 * 86_400_000}`;
     const age = (text: string) => text.replaceAll(/"(\w+Ms)":(\d+)/g, earlier);
