@@ -6,28 +6,28 @@ import type { AddressInfo } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { Ajv } from 'ajv';
-import { parse } from 'yaml';
+import { cloudDescriptions } from '../../testbed/cached-files.ts';
 
 export type Json = ReturnType<typeof JSON.parse>;
 export interface Route {
   /** A reference to the operation in the API description. */
   readonly operation: string;
+  /** The schemas of query parameters that the description defines only in its prose. */
+  readonly query?: Json;
   respond(request: { query: Json; body: Json; id: number }): [number, Json?];
 }
 
-const descriptions = resolve(import.meta.dirname, '../../../../shared/inputs/providers');
+const descriptions = await cloudDescriptions();
 const files = new Map<string, Json>();
 
 function load(reference: string, from: string): Json {
   const [path, pointer = ''] = reference.split('#');
   const file = path ? resolve(dirname(from), path) : from;
-  const read = () => readFileSync(file, 'utf8');
-  if (!files.has(file))
-    files.set(file, file.endsWith('.json') ? JSON.parse(read()) : parse(read()));
+  if (!files.has(file)) files.set(file, JSON.parse(readFileSync(file, 'utf8')));
   const found = pointer
     .split('/')
     .slice(1)
-    .reduce((node, key) => node[key.replaceAll('~1', '/')], files.get(file));
+    .reduce((node, key) => node[decodeURIComponent(key).replaceAll('~1', '/')], files.get(file));
   return JSON.parse(
     JSON.stringify(found, (key, value) => (/^(x-|examples?$)/.test(key) ? undefined : value)),
     (_, value) => {
@@ -80,7 +80,7 @@ export async function serveApi(token: string, routes: Record<string, Route>) {
     const properties = Object.fromEntries(parameters.map((one: Json) => [one.name, one.schema]));
     const schemaOf = (part: Json) => part.content['application/json'].schema;
     state.violations.push(
-      ...violations({ type: 'object', properties }, query, true),
+      ...violations({ type: 'object', properties: { ...route.query, ...properties } }, query, true),
       ...(requestBody ? violations(schemaOf(requestBody), body) : []),
     );
     const [status, data] = route.respond({

@@ -15,7 +15,7 @@ const pageOf = (all: Json[], page: number) =>
 
 function hetznerRoutes(): Record<string, Route> {
   const all = new Map<number, Json>();
-  const at = (path: string) => `hetzner.json#/paths/~1${path}`;
+  const at = (path: string) => `hetzner.cloud.json#/paths/~1${path}`;
   const small = {
     cores: 2,
     memory: 4,
@@ -47,6 +47,7 @@ function hetznerRoutes(): Record<string, Route> {
     },
     'GET /servers': {
       operation: at('servers/get'),
+      query: { page: { type: 'integer', minimum: 1 }, per_page: { type: 'integer', maximum: 50 } },
       respond: ({ query }) => {
         const [key, value] = query.label_selector.split('=');
         const [servers, hasMore] = pageOf(
@@ -64,8 +65,7 @@ function hetznerRoutes(): Record<string, Route> {
 
 function digitaloceanRoutes(): Record<string, Route> {
   const all = new Map<number, Json>();
-  const at = (name: string) =>
-    `digitalocean/specification/resources/${name.split('_')[0]}/${name}.yml`;
+  const at = (path: string) => `digitalocean.com.json#/paths/~1v2~1${path}`;
   const sizes = ['huge', 'large', 'small'].map((slug) => ({
     slug,
     vcpus: 2,
@@ -80,11 +80,11 @@ function digitaloceanRoutes(): Record<string, Route> {
   };
   return {
     'GET /sizes': {
-      operation: at('sizes_list'),
+      operation: at('sizes/get'),
       respond: ({ query }) => list('sizes', sizes, query.page),
     },
     'POST /droplets': {
-      operation: at('droplets_create'),
+      operation: at('droplets/post'),
       respond: ({ body: { name, tags } }) => [
         202,
         {
@@ -95,11 +95,11 @@ function digitaloceanRoutes(): Record<string, Route> {
       ],
     },
     'DELETE /droplets/{id}': {
-      operation: at('droplets_destroy'),
+      operation: at('droplets~1{droplet_id}/delete'),
       respond: ({ id }) => [all.delete(id) ? 204 : 404],
     },
     'GET /droplets': {
-      operation: at('droplets_list'),
+      operation: at('droplets/get'),
       respond: ({ query }) =>
         list(
           'droplets',
