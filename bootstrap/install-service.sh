@@ -39,6 +39,8 @@ start_service() {
     none) start_detached ;;
   esac
   wait_until 30 'the daemon' daemon_answers_or_died
+  # The daemon answers before it has loaded the cluster's state.
+  [ "$(service_kind)" != systemd ] || wait_until 600 'the daemon to start' systemctl is-active --quiet trellis.service
 }
 
 # Writes and enables the units without starting or stopping any.
