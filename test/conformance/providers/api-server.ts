@@ -51,8 +51,10 @@ function unknownFields(schemas: Json[], value: Json): string[] {
         item,
       ),
     );
-  if (typeof value !== 'object' || value === null || all.some((one) => one.additionalProperties))
-    return [];
+  const isMap =
+    all.some((one) => one.additionalProperties) ||
+    all.every((one) => one.type === 'object' && !one.properties);
+  if (typeof value !== 'object' || value === null || isMap) return [];
   return Object.keys(value).flatMap((key) => {
     const own = all.flatMap((one) => one.properties?.[key] ?? []);
     return own.length === 0 ? `unknown field ${key}` : unknownFields(own, value[key]);
