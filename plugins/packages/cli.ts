@@ -16,7 +16,12 @@ import { shippedNames } from './names.ts';
 export async function run(run: Run): Promise<number> {
   const { name: place = '', hints, envFile } = run.params as Readonly<Record<string, string>>;
   const [base = '', query = ''] = place.includes('://') ? place.split(/(\?.*)/) : [place];
-  const content = shippedNames.includes(place) ? undefined : await read(place);
+  const isShipped = shippedNames.includes(place);
+  if (!isShipped && /^[\w-]+$/.test(place) && !existsSync(place)) {
+    const reason = `${place} is neither a file nor a shipped package (${shippedNames.join(', ')})`;
+    throw new ClusterError('INVALID', { reason });
+  }
+  const content = isShipped ? undefined : await read(place);
   const signature = content && (await read(`${base}.sig${query}`, true));
   if (content && !hints && existsSync(path.join(place, '../trellis.hints.yaml')))
     printNotes(run, ['ignoring trellis.hints.yaml, which is not signed: use it with --hints FILE']);

@@ -52,7 +52,7 @@ export function confine(
     (kind === 'role' ? [] : specsIn(file, kind)).flatMap((spec: Placed) => {
       const now: Placed | undefined = objectsOf(view, kind).get(spec.name);
       if (!allowed.includes(kind)) refuseAt([sectionInFile(kind)], 'is not allowed in a package');
-      // A password that an operator has stored beforehand is used as it is.
+      // A password that an operator or an earlier import has stored is used as it is.
       if (kind === 'secret' && now?.source === commandSource && 'generate' in spec) return [];
       if (now !== undefined && now.source !== source)
         refuseAt([sectionInFile(kind), spec.name], `already exists and belongs to ${now.source}`);

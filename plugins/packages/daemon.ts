@@ -1,5 +1,6 @@
 /** Checks a package, and applies it like any other file. */
 import { z } from 'zod';
+import { commandSource } from '../../crdt/kinds/object.ts';
 import { unknownRole } from '../../daemon/compose/read-project.ts';
 import { parse } from '../../daemon/operations/desired/compare-file.ts';
 import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
@@ -41,7 +42,7 @@ async function run(context: OperationContext, given: Given): Promise<ApplyAnswer
     .catch((error: unknown) => Promise.reject(inFile(error)));
   const isShipped = given.content === undefined;
   const isTrusted = isShipped || given.unsigned;
-  const { roles } = node.envView();
+  const { roles, secrets } = node.envView();
   const known = [...new Set([...roles.keys(), ...node.hosts().flatMap((host) => host.roles)])];
   const own = isTrusted && whole.roles.some(({ name }) => used.has(name)) ? whole.roles : [];
   for (const role of used) {
@@ -58,6 +59,11 @@ async function run(context: OperationContext, given: Given): Promise<ApplyAnswer
     const isPlain = isShipped && roles.get(role.name)?.includes === undefined;
     return puts.filter(({ pointer }) => !id || (isPlain && pointer.startsWith('/includes')));
   });
+  // `down` keeps a database's data, which still requires its passwords, so they belong to no file either.
+  for (const { name } of isShipped ? (file.secrets ?? []) : []) {
+    const object = secrets.get(name)?.id ?? objectIds(context, node)('secret', name);
+    extraPuts.push({ object, pointer: '/source', value: commandSource });
+  }
   if (!given.dryRun) await send();
   const answer = await applyParsed(context, { ...params, extraPuts }, { file, was: undefined });
   const tags = file.services.filter(({ image }) => !isShipped && !image.includes('@sha256:'));

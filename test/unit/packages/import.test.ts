@@ -229,3 +229,28 @@ test('shipped packages keep a stored password, and the group adds the missing on
     changed: 0,
   });
 });
+
+test('a generated password outlives its shipped package, as the data does', async () => {
+  const version = () => view().secrets.get('postgres-password')?.version;
+  const down = () =>
+    world.call('desired/apply', {
+      source: view().services.get('postgres')!.source,
+      text: 'apiVersion: trellis/v1',
+      prune: true,
+    });
+  await world.call('package/import', { name: 'data-services' });
+  const first = version();
+  expect(first).toBeDefined();
+  await down();
+  expect([roleOf('postgres'), version()]).toEqual([undefined, first]);
+  await world.call('package/import', { name: 'postgres' });
+  expect([roleOf('postgres'), version()]).toEqual(['postgres', first]);
+  await down();
+  await world.call('secret/rm', { names: ['postgres-password'] });
+  expect(version()).toBeUndefined();
+});
+
+test('a name that is neither a file nor a shipped package lists the shipped packages', async () => {
+  expect(await run('import postgresql')).toMatch(/postgresql is neither.*postgres, mariadb/s);
+  expect(await run('import postgres.yaml')).toContain('file postgres.yaml does not exist');
+});
