@@ -78,6 +78,10 @@ async function authorize(
   const { node, roster, sessions } = member;
   const { id: session } = sessionOf(context, 'authorizing a provider');
   const sign = (bytes: Uint8Array): Uint8Array => sessions.sign(session, bytes);
+  // `apply` authorizes a role before creating it, so only a revocation can check the name.
+  for (const name of isRevoking ? roles : [])
+    if (!node.envView().roles.has(name) && grantsFor(roster, node.env, name).length === 0)
+      throw new ClusterError('NOT_FOUND', { kind: 'role', name, list: 'trellis role ls' });
   const hosts = isRevoking ? [] : managersOf(context);
   const keys = hosts.map((host) => host.node).toSorted();
   for (const role of roles) {
