@@ -26,7 +26,7 @@ export async function waitForHost(
     const host = node.hosts().find(({ name, id }) => name === given.host || id === given.host);
     const state = host === undefined ? null : hostState(node, host);
     const words = state ?? unknownHost;
-    if (words !== seen) context.progress(`${given.host} is ${words}`);
+    if (words !== seen) context.progress(`${host?.name ?? given.host} is ${words}`);
     seen = words;
     return state;
   };

@@ -177,6 +177,17 @@ services:
     await expect(late).rejects.toMatchObject({ code: 'TIMED_OUT' });
   });
 
+  test('are named in progress messages when they are waited for by ID', async () => {
+    const progress: string[] = [];
+    node.setHostFact('h2', { isReady: true });
+    await run(
+      'host/wait',
+      { host: node.host('h2').id, state: 'ready' },
+      { onProgress: (text) => void progress.push(text) },
+    );
+    expect(progress).toEqual(['h2 is ready']);
+  });
+
   test('are rescanned individually by name', async () => {
     const calls: unknown[] = [];
     const remote: NonNullable<RunOptions['remote']> = (host, call) => {
