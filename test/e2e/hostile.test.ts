@@ -105,7 +105,11 @@ async function assertUnharmed(before: ReadonlyMap<string, number>): Promise<void
   // A busy machine may delay a response or two, but it must not lose a member.
   await eventually(
     async () => {
-      expect((await metrics(first)).get('trellis_connections')).toBe(1);
+      // Besides their main connection, each member may have opened one for copies of the log.
+      const own = `ss -Htn state established '( sport 7440 or dport 7440 )' dst ${cluster.bed.host(second).ip} | wc -l`;
+      const connections = Number(await cluster.bed.host(first).mustExec(own));
+      expect(connections).toBeOneOf([1, 2, 3]);
+      expect((await metrics(first)).get('trellis_connections')).toBe(connections);
       const rows = await cluster.hosts(second);
       expect(rows.map((row) => row.state)).toEqual(['ready', 'ready']);
       return true;
