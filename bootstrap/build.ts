@@ -1,6 +1,7 @@
 /**
- * Builds the release bundle. It contains four programs as one file each: the daemon, the CLI, the guard process that
- * manages leases, and the reader for large files. It also contains the Automerge wasm, a Node runtime, a wrapper script
+ * Builds the release bundle. It contains five programs as one file each: the daemon, the CLI, the guard process that
+ * manages leases, the reader for large files, and the bare-metal installer.
+ * It also contains the Automerge wasm, a Node runtime, a wrapper script
  * and licenses.
  *
  * Only releases are built. In development, Node runs the sources directly. Each program is bundled into one file
@@ -9,7 +10,7 @@
  * Layout under `trellis/`:
  * - `VERSION` and `bundle.json`
  * - `bin/trellis`, the target of the /usr/local/bin/trellis link
- * - `lib/`, with daemon.mjs, cli.mjs, guard.mjs, reader.mjs, automerge_wasm_bg.wasm, node and the files that the daemon
+ * - `lib/`, with daemon.mjs, cli.mjs, guard.mjs, reader.mjs, live.mjs, automerge_wasm_bg.wasm, node and the files that the daemon
  *   serves
  * - `share/`, with the licenses and the installer
  */
@@ -37,6 +38,7 @@ const programs = {
   cli: 'daemon/cli/main.ts',
   guard: 'daemon/guard/main.ts',
   reader: 'daemon/operations/desired/file-reader-main.ts',
+  live: 'plugins/metal/live/main.ts',
 } as const;
 
 type Program = keyof typeof programs;
@@ -46,6 +48,7 @@ export const runtimeFiles = [
   ...['join.sh.template', ...installParts].map((file) => `bootstrap/${file}`),
   'daemon/api/openapi.json',
   'plugins/packages/data-services.yaml',
+  ...['build', 'initrd', 'disk'].map((name) => `plugins/metal/scripts/system-${name}.sh`),
 ];
 
 /** Files copied to share/: documentation, and the scripts that `install.sh` needs to install from a bundle. */
@@ -195,6 +198,7 @@ const unused: Record<Program, RegExp> = {
   daemon: unusedByEngineClient,
   cli: unusedByEngineClient,
   reader: unusedByEngineClient,
+  live: unusedByEngineClient,
   guard:
     /^(@noble\/(curves|ciphers)\/.+|@noble\/hashes\/hkdf\.js|@chainsafe\/as-(chacha20poly1305|sha256))$/,
 };

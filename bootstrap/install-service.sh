@@ -115,11 +115,11 @@ stop_balancer() {
   [ ! -e "$state/plugins/balancer/unit-switched-off" ] || systemctl enable --quiet --now haproxy.service
 }
 
-# Stops the private network, keepalived and the DNS, time and mail servers, which are also independent of the daemon.
+# Stops the private network, keepalived and the DNS, boot, time and mail servers, which are also independent of the daemon.
 stop_servers() {
-  rm -f "$state/plugins/address/start.sh" "$state"/plugins/servers/*/start.sh
+  rm -rf "$run-netboot" "$state/plugins/metal/start.sh" "$state/plugins/address/start.sh" "$state"/plugins/servers/*/start.sh
   [ ! -e "$state/plugins/network/remove.sh" ] || sh "$state/plugins/network/remove.sh" || true
-  for server in network/wireguard-go address/keepalived dns/dnsmasq time/chronyd mail/exim; do
+  for server in network/wireguard-go address/keepalived dns/dnsmasq netboot/dnsmasq time/chronyd mail/exim; do
     unit=trellis-${server%/*}
     if [ -e "$units/$unit.service" ]; then
       remove_systemd_unit "$unit.service"

@@ -68,6 +68,9 @@ export const fullPackages = [
 export const guestPackages = [
   { name: 'qemu-system-x86', has: () => onPath('qemu-system-x86_64') },
   { name: 'e2fsprogs', has: () => onPath('mke2fs') },
+  { name: 'squashfs-tools', has: () => onPath('mksquashfs') },
+  { name: 'dnsmasq-base', has: () => onPath('dnsmasq') },
+  { name: 'ovmf', has: () => existsSync('/usr/share/OVMF/OVMF_CODE_4M.fd') },
 ];
 
 /** Returns the names of the packages in `list` that are not installed. */

@@ -35,5 +35,6 @@ case ${1-} in
     exec "$lib/node" --max-semi-space-size=1 --heap-growing-percent=100 --v8-pool-size=1 --no-parallel-scavenge \
       --no-maglev --max-lazy "$lib/guard.mjs" "$@"
     ;;
+  live) exec "$lib/node" "$lib/live.mjs" "$@" ;;
   *) exec "$lib/node" "$lib/cli.mjs" "$@" ;;
 esac

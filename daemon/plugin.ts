@@ -12,12 +12,13 @@ import type { MachineControl } from './member/machine-control.ts';
 import type { NodeApi } from './node-api.ts';
 import type { LoadHistory } from './load/load-history.ts';
 import type { DoctorAnswer } from './health/doctor/doctor-answers.ts';
+import type { Hash } from '../crdt/ids.ts';
 
 export interface DaemonPlugin {
   /** Implements the commands in the plugin's `commands.ts`. */
   operations?(tools: HostTools): readonly Operation[];
   /** Returns files and image manifests that the configuration needs, so that they are not garbage-collected. */
-  neededBlobs?(node: NodeApi): readonly string[];
+  neededBlobs?(node: NodeApi, blobs: Blobs): readonly string[];
   /** Runs before the daemon contacts any other host. */
   beforeStart?(paths: Paths): void;
   /** Runs each time the daemon starts, whether or not this host is in a cluster. */
@@ -41,7 +42,8 @@ export interface HostContext {
   readonly member: LocalMember;
   readonly leases: Leases;
   readonly store: Store;
-  readonly blobs: Blobs;
+  /** `verify` checks a stored blob against its hash, and removes it if it is damaged. */
+  readonly blobs: Blobs & { verify(hash: Hash): Promise<boolean> };
   readonly machine: MachineControl;
   readonly load: LoadHistory;
   readonly runDir: string;

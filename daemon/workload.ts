@@ -185,7 +185,7 @@ export class Workload {
     this.#reconciler.request();
     this.#copies.start();
     this.#stopCollecting = collectBlobs(member.node, blobs, { clock, log }, () =>
-      daemonPlugins.flatMap((plugin) => plugin.neededBlobs?.(member.node) ?? []),
+      daemonPlugins.flatMap((plugin) => plugin.neededBlobs?.(member.node, blobs) ?? []),
     );
     this.load.start();
     for (const { background } of this.#parts) background?.start?.();

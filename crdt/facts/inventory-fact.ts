@@ -48,6 +48,8 @@ export interface InventoryFact {
     readonly sizeBytes: number;
     readonly model: string;
     readonly isRotational: boolean;
+    /** The file systems and other signatures, such as 'ext4 "photos"'. Omitted if they could not be listed. */
+    readonly contents?: string;
   }[];
   readonly kernel: { readonly release: string; readonly cgroup: 'v1' | 'v2' | 'none' };
   /** The operating system from os-release, such as 'debian', '12' and 'Debian GNU/Linux 12 (bookworm)'. */

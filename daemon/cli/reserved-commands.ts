@@ -2,11 +2,10 @@
 import { ClusterError } from '../errors.ts';
 
 /** Command names that are reserved but not implemented yet. */
-export const reservedCommands: readonly string[] = ['recommend', 'mirror'];
+export const reservedCommands: readonly string[] = ['recommend'];
 
 /** Names that people know from other tools, with what to use instead. */
 const replacements = new Map([
-  ['hw', 'show hardware changes with `trellis check diff hardware`'],
   ['branch', 'label edits with --change NAME, or collect them with --draft NAME'],
   ['release', 'bundle changes with `trellis change publish NAME`'],
 ]);
@@ -18,7 +17,7 @@ export function rejectReservedCommand(argv: readonly string[]): void {
   if (instead !== undefined)
     throw new ClusterError('USAGE', {
       reason: `there is no \`trellis ${words[0]}\`: ${instead}`,
-      command: words[0] === 'hw' ? 'check' : 'change',
+      command: 'change',
     });
   const later = reservedCommands.find((name) =>
     name.split(' ').every((word, i) => words[i] === word),

@@ -76,6 +76,10 @@ export class BlobTransfer implements Blobs {
     return this.#options.store.put(bytes);
   }
 
+  verify(hash: Hash): Promise<boolean> {
+    return this.#options.store.verify(hash);
+  }
+
   /** Garbage-collects unreferenced images and files, except those that are being downloaded. */
   collect(isReferenced: (hash: Hash) => boolean, graceMs: number): Promise<Collected> {
     return this.#options.store.collect(

@@ -47,10 +47,12 @@ export function createInvite(options: {
    * only if every host in the environment supports it.
    */
   readonly isProven?: boolean;
+  /** The public key of a code that the joining host has generated itself. The returned code is then of no use. */
+  readonly codeKey?: Uint8Array;
   readonly rental?: Pick<InviteRecord, 'issuers' | 'issued'>;
 }): CreatedInvite {
   const code = systemRandom.bytes(codeBytes);
-  const codeKey = deriveCodeKeys(code, 'host').publicKey;
+  const codeKey = options.codeKey ?? deriveCodeKeys(code, 'host').publicKey;
   const id = options.rental?.issued ? issuedId(codeKey, systemCrypto) : hex(systemRandom.bytes(16));
   const expiresAt = options.nowWallMs + options.ttlMs;
   const record = seal(

@@ -19,6 +19,7 @@ import metrics from '../metrics/commands.ts';
 import tasks from '../tasks/commands.ts';
 import checks from '../checks/commands.ts';
 import capacity from '../capacity/commands.ts';
+import metal from '../metal/commands.ts';
 import packages from '../packages/commands.ts';
 import links from '../links/commands.ts';
 import clusterBackup from '../cluster-backup/commands.ts';
@@ -46,6 +47,7 @@ export const pluginCommands = [
   tasks,
   checks,
   capacity,
+  metal,
   packages,
   links,
   clusterBackup,

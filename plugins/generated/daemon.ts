@@ -19,6 +19,7 @@ import metrics from '../metrics/daemon.ts';
 import tasks from '../tasks/daemon.ts';
 import checks from '../checks/daemon.ts';
 import capacity from '../capacity/daemon.ts';
+import metal from '../metal/daemon.ts';
 import packages from '../packages/daemon.ts';
 import links from '../links/daemon.ts';
 import clusterBackup from '../cluster-backup/daemon.ts';
@@ -46,6 +47,7 @@ export const daemonPlugins = [
   tasks,
   checks,
   capacity,
+  metal,
   packages,
   links,
   clusterBackup,

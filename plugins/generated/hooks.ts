@@ -16,6 +16,7 @@ import backups from '../backups/hooks.ts';
 import notifications from '../notifications/hooks.ts';
 import checks from '../checks/hooks.ts';
 import capacity from '../capacity/hooks.ts';
+import metal from '../metal/hooks.ts';
 import clusterBackup from '../cluster-backup/hooks.ts';
 import upgrade from '../upgrade/hooks.ts';
 import promotion from '../promotion/hooks.ts';
@@ -38,6 +39,7 @@ export const operationHooks = [
   notifications,
   checks,
   capacity,
+  metal,
   clusterBackup,
   upgrade,
   promotion,

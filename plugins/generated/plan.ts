@@ -12,6 +12,7 @@ import backups from '../backups/plan.ts';
 import notifications from '../notifications/plan.ts';
 import checks from '../checks/plan.ts';
 import capacity from '../capacity/plan.ts';
+import metal from '../metal/plan.ts';
 
 export const planHooks = [
   sites,
@@ -27,4 +28,5 @@ export const planHooks = [
   notifications,
   checks,
   capacity,
+  metal,
 ] as const;

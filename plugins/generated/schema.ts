@@ -11,6 +11,7 @@ import backups from '../backups/schema.ts';
 import notifications from '../notifications/schema.ts';
 import checks from '../checks/schema.ts';
 import capacity from '../capacity/schema.ts';
+import metal from '../metal/schema.ts';
 import clusterBackup from '../cluster-backup/schema.ts';
 import upgrade from '../upgrade/schema.ts';
 import promotion from '../promotion/schema.ts';
@@ -28,6 +29,7 @@ export const pluginSchemas = [
   notifications,
   checks,
   capacity,
+  metal,
   clusterBackup,
   upgrade,
   promotion,

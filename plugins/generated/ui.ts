@@ -13,6 +13,7 @@ import notifications from '../notifications/ui.ts';
 import tasks from '../tasks/ui.ts';
 import checks from '../checks/ui.ts';
 import capacity from '../capacity/ui.ts';
+import metal from '../metal/ui.ts';
 import packages from '../packages/ui.ts';
 import links from '../links/ui.ts';
 import upgrade from '../upgrade/ui.ts';
@@ -33,6 +34,7 @@ export const pluginPages = [
   tasks,
   checks,
   capacity,
+  metal,
   packages,
   links,
   upgrade,

@@ -9,7 +9,7 @@ import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import type { Plugin, PluginContext, RunningPlugin, PluginKey } from '../api.ts';
 import { readCpu, readDisks, readFilesystems, readMemory, readStateDisk } from './hardware.ts';
 import { readInterfaces } from './network.ts';
-import { readValue, type Source } from './source.ts';
+import { readValue, type Source, withinMs, noteGap } from './source.ts';
 import {
   readBootId,
   readHostname,
@@ -19,6 +19,7 @@ import {
   readPrivileges,
 } from './system.ts';
 import { queryEngine, engineEndpoint, socketOf, ToolVersions, toolDirs } from './tools.ts';
+import { listBlockDevices } from '../shared/block-devices.ts';
 
 export interface InventoryConfig {
   /** The root directory for reading system files. Anything other than '/' is for tests. */
@@ -121,7 +122,7 @@ async function takeInventory(
     memory: readMemory(source),
     stateDisk: readStateDisk(source, config.stateDir),
     filesystems: readFilesystems(source),
-    disks: readDisks(source),
+    disks: disksWithContents(source),
     kernel: readKernel(source),
     os: readOs(source),
   });
@@ -136,6 +137,18 @@ async function takeInventory(
   });
   // Take the timestamp last, because it is used to compare clocks and a scan can take seconds on a busy host.
   return { v: 1, takenAtWallMs: clock.wallMs(), ...machine, ...state, gaps: source.gaps };
+}
+
+async function disksWithContents(source: Source): Promise<InventoryFact['disks']> {
+  const disks = await readDisks(source);
+  if (source.root !== '/') return disks;
+  const listed = await withinMs(2_000, listBlockDevices(), 'lsblk').catch((error: unknown) =>
+    noteGap(source, 'disks', error),
+  );
+  return disks.map((disk) => {
+    const contents = listed?.find(({ name }) => name === disk.name)?.contents;
+    return contents === undefined ? disk : { ...disk, contents };
+  });
 }
 
 /** Like `Promise.all`, for the fields of an object. */

@@ -10,6 +10,7 @@ import { secretsByRole } from '../../daemon/plan/files/host-secrets.ts';
 import { ackSchema, entriesSchema, noAck, type Ack } from './protocol/records.ts';
 import { standingOf, type Policy, type Report, type Standing } from './protocol/rules.ts';
 import { rebootsLevel } from './schema.ts';
+import { bootBeforeUpdate } from '../metal/service.ts';
 
 export const bootsTopic = 'boots';
 
@@ -122,7 +123,9 @@ function statusOf(
     isAsking: view.release === 'ask',
     hasVolatileSecrets:
       mode !== 'local' && inputs !== undefined && hostsWithVolatile(inputs).has(host.id),
-    drainedBoot: settings?.isDrained === true ? (settings.drain?.boot ?? null) : null,
+    drainedBoot:
+      (settings?.isDrained === true ? settings.drain?.boot : null) ??
+      bootBeforeUpdate(node, host.id),
     ack: ackOf(view, host.id),
   };
   return { ...standingOf(reports, policy), host, policy, reports, currentKey };

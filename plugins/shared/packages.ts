@@ -37,6 +37,7 @@ export function packageOf(program: string, manager: string | null): string {
   if (program === 'chronyd') return 'chrony';
   if (program === 'dnsmasq' && manager === 'apt-get') return 'dnsmasq-base';
   if (program === 'exim' && manager === 'apt-get') return 'exim4-daemon-light';
+  if (program === 'mksquashfs') return 'squashfs-tools';
   if (program === 'wg') return 'wireguard-tools';
   if (program === 'btrfs') return 'btrfs-progs';
   if (program === 'dockerd') return engines[manager ?? ''] ?? 'docker';

@@ -92,6 +92,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'plugins/address': ['floating-address', 'servers'],
   'plugins/network': ['network', 'network-nat', 'network.guest', 'clones', 'systemd', ...journeys],
   'plugins/capacity': ['capacity', 'moves'],
+  'plugins/metal': ['netboot.guest', 'metal.guest'],
   'plugins/servers': ['servers'],
   'plugins/tasks': ['tasks', 'checks'],
   'plugins/checks': ['checks'],

@@ -210,7 +210,7 @@ function levelOfEnv(node: NodeApi): number {
 }
 
 /** Warns about roles that do not exist. They are allowed because they may be created later, but they may also be typos. */
-function unknownRoles(node: NodeApi, asked: readonly string[]): readonly string[] {
+export function unknownRoles(node: NodeApi, asked: readonly string[]): readonly string[] {
   const known = node.envView().roles;
   return asked
     .filter((role) => !known.has(role))
@@ -224,7 +224,7 @@ function unknownRoles(node: NodeApi, asked: readonly string[]): readonly string[
  * If no roles were requested and the environment has only the automatically created default role, the new host gets
  * that role.
  */
-function rolesToGive(node: NodeApi, asked: readonly string[]): readonly string[] {
+export function rolesToGive(node: NodeApi, asked: readonly string[]): readonly string[] {
   const known = [...node.envView().roles.keys()];
   return asked.length === 0 && known.join() === firstRoleName ? known : asked;
 }

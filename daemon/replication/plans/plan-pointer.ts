@@ -103,6 +103,8 @@ const laterLists = Object.keys({
   repositories: true,
   channels: true,
   checks: true,
+  netboot: true,
+  systems: true,
 } satisfies Record<LaterList, true>) as readonly LaterList[];
 
 /** Hashes the part of a plan's inputs that operators control, such as services, roles and images. */

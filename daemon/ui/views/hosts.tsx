@@ -26,6 +26,9 @@ function HostList() {
       <div class="over-list">
         <h1>Hosts</h1>
         <Filter label="Filter hosts" hint="name, status, role, address" />
+        <a class="button" href={at(['machines'])}>
+          Add machines
+        </a>
         <a class="button main" href={at(['hosts', 'invite'])}>
           Invite host
         </a>

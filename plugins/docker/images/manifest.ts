@@ -2,7 +2,7 @@
  * Encodes and decodes the manifests of images stored in the cluster. They are OCI manifests with uncompressed layers,
  * so a layer's digest equals its diff ID.
  */
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { Blobs } from '../../api.ts';
 import { manifestMediaType } from './registry.ts';
@@ -68,7 +68,10 @@ export function referencedBlobs(blobs: Pick<Blobs, 'path'>, manifests: Iterable<
   for (const manifest of manifests) {
     hashes.add(manifest);
     const path = blobs.path(manifest);
-    const image = path === null ? null : decodeManifest(readFileSync(path));
+    // Plugins also name large files, such as system images.
+    if (path === null || (statSync(path, { throwIfNoEntry: false })?.size ?? Infinity) > 1 << 20)
+      continue;
+    const image = decodeManifest(readFileSync(path));
     if (image === null) continue;
     for (const { hash } of [image.config, ...image.layers]) hashes.add(hash);
   }

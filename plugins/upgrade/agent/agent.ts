@@ -11,7 +11,13 @@ import { readJson, writeFileAtomic } from '../../shared/atomic-file.ts';
 import { isSwitching, parseStep, upgradeTopic, type Step, type UpgradeFact } from '../builds.ts';
 import { latestUpgrade, type Target, type Upgrade } from '../request.ts';
 import { turnBlocker, upgradeStatus } from '../status.ts';
-import { baselineOf, healthReport, quorumBlocker, runsThisBuild, type Baseline } from './health.ts';
+import {
+  baselineOf,
+  healthReport,
+  quorumBlocker,
+  runsThisBuild,
+  type Baseline,
+} from '../service.ts';
 import { Installation } from './installation.ts';
 
 const pollMs = 200;

@@ -1,9 +1,9 @@
-/** The health check of a new build, which compares the host with its condition before the switch. */
+/** The health check of a new build or system, which compares the host with its condition before the switch. */
 import { readlinkSync } from 'node:fs';
-import { knownLevel } from '../../../crdt/levels.ts';
-import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
-import { hostNames } from '../../../daemon/host-names.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import { knownLevel } from '../../crdt/levels.ts';
+import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
+import { hostNames } from '../../daemon/host-names.ts';
+import type { HostContext } from '../../daemon/plugin.ts';
 
 /** Later releases read this from disk, so it may only gain fields. */
 export interface Baseline {

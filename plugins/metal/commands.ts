@@ -1,0 +1,388 @@
+/** Commands for bare-metal machines and their operating systems. */
+import { command, section, typed } from '../../daemon/cli/command.ts';
+import {
+  reads,
+  mutation,
+  confirmDryRun,
+  dryRunFlag,
+  waitFlag,
+  timeoutFlag,
+} from '../../daemon/cli/flags.ts';
+import {
+  machinesView,
+  machineView,
+  systemsView,
+  systemChangesView,
+  mirrorView,
+} from './cli/views.ts';
+import { formatPackageChange } from './format.ts';
+import type {
+  InstallAnswer,
+  MachineList,
+  MachineRow,
+  MetalAnswer,
+  MirrorRow,
+  PackageChange,
+  SegmentProbe,
+  SystemChanges,
+  SystemList,
+} from './answers.ts';
+
+const hourMs = 3_600_000;
+const acts = {
+  ...mutation('admin'),
+  otherEnv: 'forward',
+  view: ({ plan }: MetalAnswer) => plan.join('\n') || 'no changes needed',
+} as const;
+const slow = { ...acts, timeLimitMs: 24 * hourMs } as const;
+const machineArg = { name: 'ID', param: 'id', min: 1, max: 100 } as const;
+const systemArg = {
+  name: 'NAME',
+  param: 'name',
+  isName: true,
+  isOptional: true,
+  default: 'default',
+} as const;
+const forFlag = {
+  name: 'for',
+  kind: 'duration',
+  value: 'TIME',
+  param: 'forMs',
+  summary: 'How long to answer (default: 1h)',
+  min: 60_000,
+  max: 30 * 24 * hourMs,
+  default: hourMs,
+} as const;
+const toFlag = {
+  name: 'to',
+  kind: 'integer',
+  value: 'N',
+  summary: 'Version number (default: the latest)',
+  min: 1,
+} as const;
+const followFlags = [
+  dryRunFlag,
+  { ...waitFlag, summary: 'Wait until the hosts are ready' },
+  {
+    ...timeoutFlag,
+    summary: 'Maximum time to wait (default: 1h)',
+    max: 23 * hourMs,
+    default: hourMs,
+  },
+] as const;
+
+export default section('hosts', {
+  'hw open': command({
+    summary: 'Let unknown machines boot from the network for a while',
+    about:
+      'Booting writes to no disk, and your DHCP server keeps assigning addresses. The first use offers to make this host a provisioner and to build a system.',
+    ...slow,
+    answer: typed<MetalAnswer>(),
+    flags: [
+      forFlag,
+      {
+        name: 'mac',
+        kind: 'strings',
+        value: 'MAC',
+        param: 'macs',
+        summary: 'Answer only this machine (repeatable)',
+        max: 40,
+        countMax: 256,
+        default: [],
+      },
+      {
+        name: 'subnet',
+        kind: 'string',
+        value: 'SUBNET',
+        summary: "Subnet of the machines (default: this host's)",
+        max: 40,
+      },
+      {
+        name: 'range',
+        kind: 'string',
+        value: 'RANGE',
+        summary: 'Addresses to lease if the subnet has no DHCP server, or off',
+        max: 40,
+      },
+      dryRunFlag,
+    ],
+    examples: [
+      'trellis hw open --dry-run',
+      'trellis hw open --mac 52:54:00:12:34:56 --for 10m --dry-run',
+    ],
+    confirm: confirmDryRun,
+  }),
+  'hw close': command({
+    summary: 'Stop answering unknown machines, and end rescues',
+    about: 'Waiting machines that have data on a disk reboot into their own system.',
+    ...acts,
+    answer: typed<MetalAnswer>(),
+    examples: ['trellis hw close'],
+  }),
+  'hw ls': command({
+    summary: 'List machines that have booted from the network',
+    ...reads,
+    otherEnv: 'forward',
+    examples: ['trellis hw ls'],
+    answer: typed<MachineList>(),
+    view: machinesView,
+  }),
+  'hw show': command({
+    summary: "Show a machine's hardware, disks and boot timeline",
+    about:
+      'ID can also be a MAC address, a serial number or a host name. For later changes to the hardware of a host, see `trellis check diff hardware`.',
+    ...reads,
+    otherEnv: 'forward',
+    positionals: [machineArg],
+    examples: ['trellis hw show k7m2-9xqa'],
+    answer: typed<MachineRow>(),
+    view: machineView,
+  }),
+  'hw install': command({
+    summary: 'Install a system on waiting machines, and let them join',
+    about:
+      "Compare the ID with the one on the machine's screen. A disk with data is written only if --erase names it; --yes does not imply that.",
+    ...slow,
+    answer: typed<InstallAnswer>(),
+    positionals: [{ ...machineArg, param: 'ids', isMany: true, isOptional: true, countMax: 256 }],
+    flags: [
+      {
+        name: 'role',
+        kind: 'strings',
+        value: 'ROLE',
+        param: 'roles',
+        summary: 'Role of the new hosts (repeatable)',
+        complete: 'role',
+        isName: true,
+        countMax: 32,
+        default: [],
+      },
+      {
+        name: 'name',
+        kind: 'string',
+        value: 'NAME',
+        summary: 'Host name (default: ROLE-NNN)',
+        isName: true,
+      },
+      {
+        name: 'system',
+        kind: 'string',
+        value: 'NAME',
+        summary: 'System to install (default: default)',
+        isName: true,
+      },
+      {
+        name: 'address',
+        kind: 'string',
+        value: 'IP',
+        summary: 'Static address (default: DHCP, or a free one if Trellis has a range)',
+        min: 1,
+        max: 40,
+      },
+      {
+        name: 'disk',
+        kind: 'string',
+        value: 'DISK',
+        summary: 'Empty disk to install on (default: the smallest)',
+        max: 300,
+      },
+      {
+        name: 'erase',
+        kind: 'string',
+        value: 'DISK',
+        summary: 'Install on this disk, and destroy its data',
+        max: 300,
+      },
+      {
+        name: 'next',
+        kind: 'integer',
+        value: 'N',
+        summary: 'Approve the next N machines whose disks are all empty, while this command runs',
+        min: 1,
+        max: 256,
+      },
+      ...followFlags,
+    ],
+    examples: [
+      'trellis hw install k7m2-9xqa --role web --wait',
+      'trellis hw install --next 20 --role web',
+    ],
+    confirm: async (run) => {
+      const { plan, machines } = (await (
+        await import('../../daemon/cli/confirm.ts')
+      ).dryRun(run)) as InstallAnswer;
+      // A MAC address could belong to another boot, with other disks, by the time that the user confirms.
+      return { lines: plan, params: { ids: machines.map(({ id }) => id) } };
+    },
+  }),
+  'hw reboot': command({
+    summary: 'Restart a machine that has booted from the network',
+    ...acts,
+    answer: typed<MetalAnswer>(),
+    positionals: [machineArg],
+    examples: ['trellis hw reboot k7m2-9xqa'],
+  }),
+  'hw forget': command({
+    summary: "Withdraw a machine's approval, and restart it",
+    ...acts,
+    answer: typed<MetalAnswer>(),
+    positionals: [machineArg],
+    examples: ['trellis hw forget k7m2-9xqa'],
+  }),
+  'hw rescue': command({
+    summary: 'Let a host boot from the network into a root shell on its console',
+    about:
+      'There, `trellis live repair` rewrites the system and the boot loader, and keeps the data. To reinstall the host instead, use `trellis hw install ID --erase DISK`.',
+    ...slow,
+    answer: typed<MetalAnswer>(),
+    positionals: [{ name: 'HOST', param: 'host', complete: 'host', max: 64 }],
+    flags: [forFlag],
+    examples: ['trellis hw rescue h2'],
+  }),
+  'hw probe': command({
+    summary: "Find the other DHCP servers or the used addresses in this provisioner's subnet",
+    ...reads,
+    access: 'admin',
+    withoutEnv: true,
+    flags: [
+      {
+        name: 'addresses',
+        kind: 'strings',
+        value: 'IP',
+        summary: 'Addresses to check',
+        max: 15,
+        countMax: 32,
+        default: [],
+      },
+    ],
+    answer: typed<SegmentProbe>(),
+  }),
+  'hw release': command({
+    summary: 'Make this provisioner restart and forget a machine',
+    ...mutation('admin'),
+    withoutEnv: true,
+    positionals: [{ name: 'MAC', param: 'mac', max: 17 }],
+    answer: typed<MetalAnswer>(),
+  }),
+  'system build': command({
+    summary: 'Build the next version of an operating system image',
+    about:
+      'Builds on this host, which needs Debian or Ubuntu and 5 GiB of free space. No host reboots. See `trellis help file systems`.',
+    ...slow,
+    answer: typed<MetalAnswer>(),
+    privilege: 'depends',
+    positionals: [systemArg],
+    flags: [
+      {
+        name: 'offline',
+        kind: 'boolean',
+        summary: 'Use only the packages of the previous version',
+      },
+    ],
+    examples: ['trellis system build storage', 'trellis system build --offline'],
+  }),
+  'system update': command({
+    summary: 'Roll out a version of a system, one host at a time',
+    about:
+      'Each host writes its spare partition, drains, and boots it once. Unless it is then healthy for a minute, it rolls back and the update stops.',
+    ...slow,
+    answer: typed<MetalAnswer>(),
+    positionals: [systemArg],
+    flags: [
+      toFlag,
+      {
+        name: 'host',
+        kind: 'strings',
+        value: 'HOST',
+        param: 'hosts',
+        summary: 'Host to update (repeatable; default: all that run this system)',
+        complete: 'host',
+        max: 64,
+        countMax: 1_000,
+        default: [],
+      },
+      {
+        name: 'trial',
+        kind: 'duration',
+        value: 'TIME',
+        param: 'trialMs',
+        summary: 'Time from boot until an unhealthy host rolls back (default: 10m)',
+        min: 120_000,
+        max: hourMs,
+        default: 600_000,
+      },
+      { name: 'now', kind: 'boolean', summary: 'Ignore maintenance windows' },
+      ...followFlags,
+    ],
+    examples: ['trellis system update --wait', 'trellis system update --to 1 --host h2'],
+    confirm: confirmDryRun,
+  }),
+  'system cancel': command({
+    summary: 'Stop a system update, or give up a failed one',
+    ...acts,
+    answer: typed<MetalAnswer>(),
+    examples: ['trellis system cancel'],
+  }),
+  'system ls': command({
+    summary: 'List the versions of systems, and the progress of an update',
+    ...reads,
+    examples: ['trellis system ls'],
+    answer: typed<SystemList>(),
+    view: systemsView,
+  }),
+  'system show': command({
+    summary: "Show a host's system, and the local changes that an update would drop",
+    ...reads,
+    otherEnv: 'forward',
+    positionals: [{ name: 'HOST', param: 'host', complete: 'host', max: 64, isOptional: true }],
+    flags: [
+      {
+        name: 'keep',
+        kind: 'strings',
+        value: 'PATH',
+        summary: 'Paths that the update keeps',
+        max: 300,
+        countMax: 500,
+        pattern: [/^[\w/.@+-]+$/],
+        only: 'api',
+      },
+    ],
+    examples: ['trellis system show h2'],
+    answer: typed<SystemChanges>(),
+    view: systemChangesView,
+  }),
+  'system diff': command({
+    summary: 'List the packages that differ between two versions of a system',
+    ...reads,
+    otherEnv: 'forward',
+    positionals: [systemArg],
+    flags: [
+      { ...toFlag, name: 'from', summary: 'Version to compare with (default: the one before)' },
+      toFlag,
+    ],
+    examples: ['trellis system diff --from 1'],
+    answer: typed<readonly PackageChange[]>(),
+    view: (rows) => rows.map(formatPackageChange).join('\n') || 'The packages are the same.',
+  }),
+  'system rm': command({
+    summary: 'Remove a system and its versions',
+    ...acts,
+    answer: typed<MetalAnswer>(),
+    positionals: [{ name: 'NAME', param: 'name', isName: true }],
+    flags: [dryRunFlag],
+    examples: ['trellis system rm storage'],
+    confirm: confirmDryRun,
+  }),
+  'mirror check': command({
+    summary: 'Verify the images and packages of all systems, and fetch damaged ones again',
+    about: 'Exits with code 1 if no online host has a good copy of a file.',
+    ...mutation('operator'),
+    otherEnv: 'forward',
+    timeLimitMs: hourMs,
+    flags: [{ name: 'here', kind: 'boolean', summary: 'Check only this host', only: 'api' }],
+    examples: ['trellis mirror check'],
+    answer: typed<readonly MirrorRow[]>(),
+    view: mirrorView,
+    isFailure: (rows) => rows.some(({ missing }) => missing.length > 0),
+  }),
+});

@@ -1,0 +1,104 @@
+/** Generates the configuration of dnsmasq, and the scripts that lead a machine from iPXE to the live system. */
+import type { ProvisionerPlace, Admission } from './machines.ts';
+import { addressText, rangeSpan } from '../schema/addresses.ts';
+import { prefixLengthOf } from '../../../crdt/addresses/tunnel-address.ts';
+import { bootPort, kernelOptions, liveDir } from '../constants.ts';
+import type { SystemVersion } from '../records.ts';
+import type { LiveConfig } from '../live/provisioners.ts';
+
+/** `options` has the addresses for DHCP options by their numbers, and is null unless this provisioner leases addresses. */
+export function netbootConfig(
+  { netboot, link, index }: ProvisionerPlace,
+  {
+    dir,
+    isOpen,
+    options,
+  }: {
+    readonly dir: string;
+    readonly isOpen: boolean;
+    readonly options: Readonly<Record<number, readonly string[]>> | null;
+  },
+): string {
+  const netmask = addressText(2 ** 32 - 2 ** (32 - prefixLengthOf(netboot.subnet)));
+  const [first, last] = rangeSpan(netboot.range ?? '');
+  const third = (number: number): number => first + Math.floor(((last - first + 1) * number) / 3);
+  const loaders = { x86PC: 'undionly.kpxe', 'X86-64_EFI': 'snponly.efi', BC_EFI: 'snponly.efi' };
+  const mode =
+    options === null
+      ? [
+          `dhcp-range=${netboot.subnet.split('/')[0]},proxy,${netmask}`,
+          'pxe-prompt=Trellis,0',
+          ...Object.entries(loaders).flatMap(([firmware, file]) => [
+            `pxe-service=tag:!ipxe,${firmware},Trellis,${file}`,
+            `pxe-service=tag:ipxe,${firmware},Trellis,boot.ipxe`,
+          ]),
+        ]
+      : [
+          `dhcp-range=${addressText(third(index))},${addressText(third(index + 1) - 1)},${netmask},10m`,
+          'dhcp-ignore-clid',
+          'dhcp-boot=tag:ipxe,boot.ipxe',
+          'dhcp-boot=tag:!ipxe,tag:bios,undionly.kpxe',
+          'dhcp-boot=tag:!ipxe,tag:!bios,snponly.efi',
+          ...Object.entries(options).map(
+            ([number, addresses]) => `dhcp-option=${[number, ...addresses].join()}`,
+          ),
+        ];
+  return `port=0
+interface=${link}
+except-interface=lo
+bind-interfaces
+enable-tftp
+tftp-root=${dir}/tftp
+dhcp-leasefile=${dir}/leases
+dhcp-hostsfile=${dir}/hosts
+dhcp-no-override
+dhcp-userclass=set:ipxe,iPXE
+dhcp-match=set:bios,option:client-arch,0
+${[0, 7, 9].map((number) => `dhcp-vendorclass=set:boot,PXEClient:Arch:0000${number}`).join('\n')}
+dhcp-vendorclass=set:boot,trellis-live
+dhcp-ignore=tag:!boot
+dhcp-ignore=tag:ignored
+${isOpen ? '' : 'dhcp-ignore=tag:!named,tag:!rescue'}
+${mode.join('\n')}
+`;
+}
+
+export function dhcpHosts({ macs }: Admission): string {
+  return [...macs].map(([mac, tag]) => `${mac},set:${tag}\n`).join('');
+}
+
+/** Tries each provisioner, and finally lets the firmware continue with its next boot device. */
+export function chainScript(addresses: readonly string[]): string {
+  const lines = addresses.map(
+    (one) => `chain --autofree --timeout 5000 http://${one}:${bootPort}/boot && exit 1 ||\n`,
+  );
+  return `#!ipxe\n${lines.join('').repeat(3)}exit 1\n`;
+}
+
+export function kernelScript(
+  { files }: SystemVersion,
+  mac: string,
+  addresses: readonly string[],
+): string {
+  const servers = addresses.map((one) => `${one}:${bootPort}`).join();
+  return `#!ipxe
+imgfree vmlinuz ||
+kernel --timeout 10000 --name vmlinuz /files/${files.vmlinuz} initrd=initrd ${kernelOptions} systemd.unit=trellis-live.target trellis.image=${files['root.squashfs']} trellis.servers=${servers} trellis.mac=${mac} trellis.address=\${netX/ip} trellis.netmask=\${netX/netmask}
+initrd --timeout 10000 --name initrd /files/${files.initrd}
+boot
+`;
+}
+
+/** Downloads this release's bundle and starts its installer, so that old images work with new releases. */
+export function startScript(config: LiveConfig, nowMs: number): string {
+  return `set -e
+date -s @${(nowMs / 1_000).toFixed(3)}
+echo ${Buffer.from(JSON.stringify(config)).toString('base64')} | base64 -d >config.json
+echo '${config.ca}' >ca.pem
+for one in ${config.servers.map(({ host, port }) => `${host}:${port}`).join(' ')}; do
+  curl -fsS -y 120 --connect-timeout 5 --cacert ca.pem --connect-to "::$one" https://${config.servername}/bundle/trellis-linux-x64.tar.gz | tar -xz || continue
+  ln -sf ${liveDir}/trellis/bin/trellis /usr/local/bin/
+  exec trellis live serve
+done
+`;
+}

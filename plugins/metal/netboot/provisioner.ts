@@ -1,0 +1,232 @@
+/** Runs dnsmasq and the boot server, but only while some machine may boot. */
+import { existsSync } from 'node:fs';
+import { chmod, mkdir, readFile, rm } from 'node:fs/promises';
+import type { Server } from 'node:http';
+import { isIPv4 } from 'node:net';
+import { join } from 'node:path';
+import { metalRecords, type MetalFact, type SystemVersion } from '../records.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
+import type { PluginContext } from '../../api.ts';
+import { ManagedProgram } from '../../shared/managed-program.ts';
+import { signal } from '../../shared/unit.ts';
+import { writeIfChanged, writeFileAtomic, readText } from '../../shared/atomic-file.ts';
+import { listenerOn } from '../../shared/port-owner.ts';
+import { reasonOf } from '../../shared/reason.ts';
+import { mustRunTool } from '../../shared/tools.ts';
+import { serverAddresses } from '../../servers/service.ts';
+import { BootServer } from './boot-server.ts';
+import { admissionOf, provisionersOf, liveVersion, type ProvisionerPlace } from './machines.ts';
+import type { OtherServers, SegmentProbe } from '../answers.ts';
+import { addressesInUse, findDhcpServers } from './probe.ts';
+import { chainScript, dhcpHosts, netbootConfig } from './boot-files.ts';
+import { listenHttp } from '../file-server.ts';
+import { bootPort } from '../constants.ts';
+import { isInSpan, subnetSpan } from '../schema/addresses.ts';
+import { listed } from '../../../crdt/listed.ts';
+
+const probeEveryMs = 300_000;
+
+export class Provisioner {
+  readonly server: BootServer;
+  readonly #context: HostContext;
+  readonly #dnsmasq: ManagedProgram;
+  /** Files for dnsmasq, which cannot read the daemon's directories after it has dropped its privileges. */
+  readonly #dir: string;
+  #listener: Server | null = null;
+  #probed: (OtherServers & { readonly atMs: number }) | null = null;
+  #options: Readonly<Record<number, readonly string[]>> = {};
+  #loaded = { hosts: '', loader: '' };
+
+  constructor(context: HostContext, own: PluginContext) {
+    this.#context = context;
+    this.#dir = `${context.runDir}-netboot`;
+    this.server = new BootServer(context);
+    this.#dnsmasq = new ManagedProgram(
+      own,
+      {
+        name: 'netboot',
+        description: 'network boot server',
+        program: 'dnsmasq',
+        purpose: 'answer network boots',
+        units: ['dnsmasq.service'],
+        unitLines: [`ConditionPathExists=${this.#dir}/hosts`],
+        command:
+          'exec dnsmasq --keep-in-foreground --log-facility=- --pid-file --conf-file="$run/config"',
+      },
+      { stateDir: own.stateDir, runDir: join(context.runDir, 'netboot') },
+    );
+  }
+
+  async step(): Promise<MetalFact['provisioner']> {
+    const { member, clock } = this.#context;
+    const place = this.#place();
+    if (place === undefined) return void (await this.remove());
+    const { windows, rescues } = metalRecords(member.node.envView());
+    const seen = [
+      ...new Set([...windows.values(), ...rescues.values()].map(({ untilMs }) => untilMs)),
+    ];
+    const status = { seen, isServing: false, warning: '', error: '' };
+    try {
+      let admission = admissionOf(member.node, clock.wallMs());
+      if (admission.isOpen || [...admission.macs.values()].some((one) => one !== 'ignored')) {
+        if (clock.monotonicMs() - (this.#probed?.atMs ?? -Infinity) > probeEveryMs)
+          await this.probe([]);
+        const { addressServers, bootServers } = this.#probed!;
+        const { range } = place.netboot;
+        if (range !== undefined && addressServers.length > 0)
+          status.warning = `range ${range} is suspended, because ${listed(addressServers)} assigns addresses`;
+        if (admission.isOpen && bootServers.length > 0)
+          status.warning = `only machines named with --mac are answered, because ${listed(bootServers)} answers network boots too`;
+        admission = { ...admission, isOpen: admission.isOpen && bootServers.length === 0 };
+        this.server.admission = admission;
+        status.isServing = await this.#serve(
+          place,
+          range !== undefined && addressServers.length === 0,
+        );
+      } else {
+        this.server.admission = admission;
+        await this.remove();
+      }
+    } catch (error) {
+      status.error = reasonOf(error);
+    }
+    return { ...status, machines: this.server.sightings() };
+  }
+
+  /** Looks for other DHCP servers, or, if addresses are given, checks which of them are in use. */
+  async probe(addresses: readonly string[]): Promise<SegmentProbe> {
+    const place = this.#place();
+    if (place === undefined) throw new Error('this host is not a provisioner yet');
+    this.#options = await this.#dhcpOptions(place);
+    if (addresses.length === 0) {
+      const found = await findDhcpServers(place);
+      const isOther = (one: string): boolean =>
+        one === place.address || this.server.places.every(({ address }) => address !== one);
+      this.#probed = {
+        addressServers: found.addressServers.filter(isOther),
+        bootServers: found.bootServers.filter(isOther),
+        atMs: this.#context.clock.monotonicMs(),
+      };
+    }
+    const { addressServers = [], bootServers = [] } = this.#probed ?? {};
+    const used =
+      addresses.length === 0
+        ? []
+        : await addressesInUse(
+            addresses.filter((one) => isInSpan(subnetSpan(place.netboot.subnet), one)),
+          );
+    return {
+      addressServers,
+      bootServers,
+      used,
+      gateways: this.#options[3]!,
+      dns: this.#options[6]!,
+    };
+  }
+
+  /** Stops answering. A provisioner without a daemon could not close the window, so this also runs when the daemon stops. */
+  async remove(): Promise<void> {
+    this.#listener?.close().closeAllConnections();
+    this.#listener = null;
+    if (!this.#dnsmasq.isSetUp && !existsSync(this.#dir)) return;
+    await this.#dnsmasq.remove();
+    await rm(this.#dir, { recursive: true, force: true });
+    this.#loaded = { hosts: '', loader: '' };
+  }
+
+  #place(): ProvisionerPlace | undefined {
+    const { node } = this.#context.member;
+    const all = provisionersOf(node);
+    const own = all.find(({ host }) => host.id === node.self.host);
+    this.server.places = own
+      ? [own, ...all.filter((one) => one !== own && one.netboot === own.netboot)]
+      : [];
+    return own;
+  }
+
+  async #serve(place: ProvisionerPlace, isLeasing: boolean): Promise<boolean> {
+    const [{ member, blobs }, dir, { admission, places }] = [this.#context, this.#dir, this.server];
+    const version = liveVersion(member.node);
+    if (version === undefined) throw new Error('no system has been built');
+    const isComplete = Object.values(version.files).every((hash) => blobs.has(hash));
+    if (!this.#dnsmasq.isSetUp) {
+      // dnsmasq would share the port, and take some of the other server's requests.
+      const owner = await listenerOn(67, 'udp');
+      if (owner !== null) throw new Error(`port 67 is in use by ${owner.name}`);
+      if (!isComplete) return false;
+    }
+    if (isComplete && this.#loaded.loader !== version.files['snponly.efi'])
+      await this.#copyLoaders(version);
+    this.#listener ??= await listenHttp(bootPort, '0.0.0.0', (request, response) =>
+      this.server.respond(request, response),
+    );
+    const hosts = dhcpHosts(admission);
+    await writeIfChanged(
+      join(dir, 'tftp/boot.ipxe'),
+      chainScript(places.map(({ address }) => address)),
+      0o644,
+    );
+    await writeIfChanged(join(dir, 'hosts'), hosts, 0o644);
+    const state = await this.#dnsmasq.keep(
+      netbootConfig(place, {
+        dir,
+        isOpen: admission.isOpen,
+        options: isLeasing ? this.#options : null,
+      }),
+    );
+    const pid = await this.#dnsmasq.pid();
+    if (state !== 'running' || pid === null) return false;
+    if (this.#loaded.hosts !== hosts) signal(pid, 'SIGHUP');
+    this.#loaded.hosts = hosts;
+    return isComplete;
+  }
+
+  async #copyLoaders({ files }: SystemVersion): Promise<void> {
+    const tftp = join(this.#dir, 'tftp');
+    await mkdir(tftp, { recursive: true });
+    for (const dir of [this.#dir, tftp]) await chmod(dir, 0o755);
+    for (const name of ['undionly.kpxe', 'snponly.efi'] as const)
+      await writeFileAtomic(
+        join(tftp, name),
+        await readFile(await this.#context.blobs.fetch(files[name], {})),
+        0o644,
+      );
+    this.#loaded.loader = files['snponly.efi'];
+  }
+
+  /** Returns the router and the DNS, log, time and mail servers: the cluster's, or else this host's own resolvers. */
+  async #dhcpOptions({ netboot }: ProvisionerPlace): Promise<Record<number, readonly string[]>> {
+    const { node } = this.#context.member;
+    const { servers = [], syslogRole = '', roles } = node.envView();
+    const of = (kind: string): string[] =>
+      servers
+        .flatMap((one) =>
+          one.kind === kind ? serverAddresses(one, [...roles.values()], node.hosts()) : [],
+        )
+        .filter((one) => isIPv4(one));
+    const routers =
+      (await mustRunTool('ip', ['-4', 'route', 'show', 'default'])).match(/(?<=via )\S+/g) ?? [];
+    const resolver =
+      (await readText('/run/systemd/resolve/resolv.conf')) ??
+      (await readText('/etc/resolv.conf')) ??
+      '';
+    return {
+      3: [netboot.gateway ?? '', ...routers]
+        .filter((one) => isInSpan(subnetSpan(netboot.subnet), one))
+        .slice(0, 1),
+      6:
+        of('dns').length > 0
+          ? of('dns')
+          : (resolver.match(/(?<=^nameserver\s+)(?!127\.)\S+/gm) ?? []).filter((one) =>
+              isIPv4(one),
+            ),
+      7: node
+        .hosts()
+        .flatMap((host) =>
+          host.roles.includes(syslogRole) && isIPv4(host.address ?? '') ? host.address! : [],
+        ),
+      42: of('time'),
+      69: of('mail'),
+    };
+  }
+}

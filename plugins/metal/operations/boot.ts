@@ -1,0 +1,332 @@
+/** The `hw` commands that control and show network boots. */
+import commands from '../commands.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { selfHost, findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { until, waitForSpread } from '../../../daemon/operations/until.ts';
+import { isoOf } from '../../../daemon/operations/format-time.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import { readNetwork } from '../../../crdt/addresses/networks.ts';
+import { listed } from '../../../crdt/listed.ts';
+import { formatDuration } from '../../../crdt/durations.ts';
+import { reasonOf } from '../../shared/reason.ts';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import {
+  agentOf,
+  refuse,
+  save,
+  creationPuts,
+  findMachine,
+  parseMac,
+  probeFrom,
+  revokeApproval,
+  rowWithJoin,
+} from './common.ts';
+import { buildVersion } from './systems.ts';
+import {
+  interfacesOf,
+  knownMachines,
+  liveVersion,
+  membersByMac,
+  provisionersOf,
+  type ProvisionerPlace,
+  type KnownMachine,
+} from '../netboot/machines.ts';
+import { metalFactOf, metalRecords, recordPut } from '../records.ts';
+import { netbootError, subnetError, provisionerRole } from '../schema.ts';
+import { addressText, subnetSpan, isInSpan } from '../schema/addresses.ts';
+import type { MetalAnswer } from '../answers.ts';
+import { commandSource } from '../../../crdt/kinds/object.ts';
+
+type OpenParams = ParamsOf<(typeof commands)['hw open']>;
+
+export function bootOperations(tools: HostTools): readonly Operation[] {
+  return [
+    handle(commands['hw open'], (context, given) => open(tools, context, given)),
+    handle(commands['hw close'], async (context) => {
+      const { windows, rescues } = metalRecords(nodeOf(context).envView());
+      await save(context, 'close network boot', [
+        ...windows.keys().map((key) => recordPut('window', key, null)),
+        ...rescues.keys().map((key) => recordPut('rescue', key, null)),
+      ]);
+      return { plan: ['Network boot is closed. Approved machines finish their installation.'] };
+    }),
+    handle(commands['hw ls'], (context) => {
+      const node = nodeOf(context);
+      const untilMs = Math.max(
+        ...metalRecords(node.envView())
+          .windows.values()
+          .map((one) => one.untilMs),
+      );
+      const machines = knownMachines(node).map((one) => rowWithJoin(tools, context, one));
+      return {
+        openUntil: untilMs > context.clock.wallMs() ? isoOf(untilMs) : null,
+        provisioners: online(node).map(({ host }) => host.name),
+        warnings: online(node).flatMap(({ host }) => {
+          const { error, warning } = metalFactOf(node, host).provisioner ?? {};
+          return error || warning ? `${host.name}: ${error || warning}` : [];
+        }),
+        machines: machines.toSorted(
+          (a, b) => a.name.localeCompare(b.name) || a.mac.localeCompare(b.mac),
+        ),
+      };
+    }),
+    handle(commands['hw show'], (context, { id }) =>
+      rowWithJoin(tools, context, findMachine(nodeOf(context), id)),
+    ),
+    handle(commands['hw reboot'], async (context, { id }) => {
+      const machine = findMachine(nodeOf(context), id);
+      const { isOnline, report } = machine.sighting ?? {};
+      if (!isOnline || !report || report.state === 'installed')
+        refuse(
+          `${id} is not running the live system`,
+          'restart it with its power button or `systemctl reboot`',
+        );
+      await restart(context, machine);
+      return { plan: [`Asked ${machine.id} to reboot.`] };
+    }),
+    handle(commands['hw forget'], async (context, { id }) => {
+      const machine = findMachine(nodeOf(context), id);
+      if (machine.host)
+        refuse(
+          `${id} is the member ${machine.host.name}`,
+          `run \`trellis host remove ${machine.host.name} --drain\``,
+        );
+      await revokeApproval(context, machine);
+      if (machine.approval)
+        await save(context, `forget machine ${machine.id}`, [
+          recordPut('machine', machine.id, null),
+        ]);
+      if (machine.sighting) await restart(context, machine);
+      return { plan: [`Forgot ${machine.id}. It needs a new approval to join.`] };
+    }),
+    handle(commands['hw rescue'], rescue),
+    handle(commands['hw probe'], async (_, { addresses }) =>
+      (await agentOf(tools)).provisioner
+        .probe(addresses)
+        .catch((error: unknown) =>
+          refuse(
+            `cannot probe the network: ${reasonOf(error)}`,
+            'try again, or choose another provisioner',
+          ),
+        ),
+    ),
+    handle(commands['hw release'], async (_, { mac }) => {
+      (await agentOf(tools)).provisioner.server.reboot(mac);
+      return { plan: [] };
+    }),
+  ];
+}
+
+function online(node: NodeApi): readonly ProvisionerPlace[] {
+  return provisionersOf(node).filter(({ host }) => host.liveness === 'alive');
+}
+
+async function restart(context: OperationContext, { mac }: KnownMachine): Promise<void> {
+  const node = nodeOf(context);
+  for (const { host } of online(node))
+    if (metalFactOf(node, host).provisioner?.machines.some((one) => one.mac === mac))
+      await runOn(context, host, { group: 'hw', command: 'release', params: { mac } });
+}
+
+/** Returns the configuration that `hw open` still needs, with a description of each part. */
+function setupOf(
+  context: OperationContext,
+  given: OpenParams,
+): { lines: string[]; puts: readonly LeafPut[]; role?: string } {
+  const node = nodeOf(context);
+  const [self, all] = [selfHost(node), [...node.envView().netboot.values()]];
+  const addresses = interfacesOf(node, self).flatMap((one) => one.addresses);
+  const own = addresses.find(({ address }) => address === self.address);
+  const [known] = all;
+  const subnet =
+    given.subnet ?? known?.subnet ?? readNetwork(`${own?.address}/${own?.prefixBits}`) ?? '';
+  const range = given.range === 'off' ? undefined : (given.range ?? known?.range);
+  const spec = { name: 'lan', subnet, ...(range !== undefined && { range }) };
+  const reason =
+    subnetError(subnet) === null ? netbootError(spec) : `--subnet ${subnetError(subnet)}`;
+  if (reason !== null) throw new ClusterError('INVALID', { reason });
+  const isChanged = subnet !== known?.subnet || range !== known.range;
+  if (isChanged && known && (all.length > 1 || known.source !== commandSource))
+    refuse(
+      'a file defines the network boot',
+      'change its `netboot` section, and run `trellis apply`',
+    );
+  const puts = known
+    ? [
+        { object: known.id, pointer: '/subnet', value: subnet },
+        { object: known.id, pointer: '/range', value: range ?? null },
+      ]
+    : creationPuts(context, 'netboot', spec);
+  const setup = isChanged
+    ? { lines: [`answer network boots in ${subnet}${range ? `, and lease ${range}` : ''}`], puts }
+    : { lines: [], puts: [] };
+  if (subnet === known?.subnet && provisionersOf(node).length > 0) return setup;
+  const role = known?.role ?? provisionerRole;
+  if (!addresses.some(({ address }) => isInSpan(subnetSpan(subnet), address)))
+    refuse(`${self.name} has no address in ${subnet}`, 'run this command on a host in that subnet');
+  return {
+    ...setup,
+    role,
+    lines: [...setup.lines, `give ${self.name} the role ${role}, which installs dnsmasq`],
+  };
+}
+
+async function open(
+  tools: HostTools,
+  context: OperationContext,
+  given: OpenParams,
+): Promise<MetalAnswer> {
+  const node = nodeOf(context);
+  const macs = given.macs.map(parseMac);
+  const member = macs.map((mac) => membersByMac(node).get(mac)).find(Boolean);
+  if (member)
+    refuse(
+      `that MAC address belongs to the member ${member.name}`,
+      `run \`trellis hw rescue ${member.name}\``,
+    );
+  const { lines, puts, role } = setupOf(context, given);
+  const names = [...node.envView().systems.keys()];
+  const unbuilt = liveVersion(node)
+    ? null
+    : names.includes('default')
+      ? 'default'
+      : (names[0] ?? 'default');
+  if (given.dryRun)
+    return {
+      plan: [
+        ...lines,
+        ...(unbuilt
+          ? [`build system ${unbuilt} from Debian's packages, which takes a few minutes`]
+          : []),
+      ],
+    };
+  if (puts.length > 0) await save(context, 'configure network boot', puts);
+  if (role !== undefined)
+    await context.remote(node.self.host, {
+      group: 'role',
+      command: 'add',
+      params: { roles: [role] },
+    });
+  if (online(node).length === 0)
+    refuse(
+      'no provisioner is online',
+      `run \`trellis role add ${provisionerRole}\` on a host in the subnet`,
+    );
+  context.progress('looking for DHCP servers');
+  await waitForSpread(context, node.committedPlan()!.pointerHash, 30_000);
+  const plan = await Promise.all(
+    online(node).map((place) => checkSegment(context, place, macs.length > 0)),
+  );
+  if (unbuilt) await buildVersion(tools, context, { name: unbuilt, offline: false });
+  const untilMs = context.clock.wallMs() + given.forMs;
+  await save(
+    context,
+    'open network boot',
+    (macs.length > 0 ? macs : ['all']).map((key) => recordPut('window', key, { untilMs })),
+  );
+  const hosts = await untilServing(context, untilMs);
+  return {
+    plan: [
+      ...new Set(plan),
+      `${listed(macs) || 'Unknown machines'} can boot from ${hosts} for ${formatDuration(given.forMs)}. Follow them with \`trellis hw ls\`.`,
+    ],
+  };
+}
+
+/** Throws CONFLICT if answering would disturb another server or be of no use. Otherwise says who assigns addresses. */
+async function checkSegment(
+  context: OperationContext,
+  place: ProvisionerPlace,
+  hasMacs: boolean,
+): Promise<string> {
+  const [{ addressServers, bootServers }, { subnet, range }] = [
+    await probeFrom(context, place),
+    place.netboot,
+  ];
+  if (range !== undefined && addressServers.length > 0)
+    refuse(
+      `${listed(addressServers)} already assigns addresses in ${subnet}`,
+      'remove `range` from your file, or use `--range off`',
+    );
+  if (bootServers.length > 0 && !hasMacs)
+    refuse(
+      `${listed(bootServers)} already answers network boots in ${subnet}`,
+      'name your machines with `trellis hw open --mac MAC`',
+    );
+  if (range !== undefined) return `Trellis leases ${range} to booting machines.`;
+  if (addressServers.length > 0) return `${listed(addressServers)} keeps assigning addresses.`;
+  // A server may answer only the machines that it knows.
+  if (hasMacs) return `No DHCP server answered in ${subnet}. The machines need one, or --range.`;
+  const [first, last] = subnetSpan(subnet);
+  const free = [
+    Math.max(last - 54, Math.floor((first + last) / 2)),
+    last - (last - first > 100 ? 5 : 1),
+  ];
+  return refuse(
+    `no DHCP server answers in ${subnet}`,
+    `let Trellis lease unused addresses, as in \`trellis hw open --range ${free.map(addressText).join('-')}\``,
+  );
+}
+
+/** Waits until a provisioner has acted on the record that ends at `untilMs`, and returns the names of those that have. */
+function untilServing(context: OperationContext, untilMs: number): Promise<string> {
+  const node = nodeOf(context);
+  context.progress('starting the boot server');
+  const check = (): string | null => {
+    const all = online(node).map(({ host }) => ({
+      name: host.name,
+      ...metalFactOf(node, host).provisioner,
+    }));
+    if (
+      all.length === 0 ||
+      !all.every((one) => one.seen?.includes(untilMs) && (one.isServing || one.error))
+    )
+      return null;
+    const serving = all.flatMap(({ name, isServing }) => (isServing ? name : []));
+    return (
+      listed(serving) ||
+      refuse(
+        `${all[0]?.name} cannot answer network boots: ${all[0]?.error}`,
+        'remove the cause, or run `trellis hw close`',
+      )
+    );
+  };
+  return until(context, {
+    timeoutMs: 600_000,
+    check,
+    timedOut: () => ({
+      what: 'starting the boot server',
+      todo: 'run `trellis findings` and `trellis mirror check`',
+    }),
+  });
+}
+
+async function rescue(
+  context: OperationContext,
+  given: ParamsOf<(typeof commands)['hw rescue']>,
+): Promise<MetalAnswer> {
+  const node = nodeOf(context);
+  const { id, name } = findHost(node, given.host);
+  if (!liveVersion(node) || online(node).every(({ host }) => host.id === id))
+    refuse(
+      'no other host can answer network boots',
+      `run \`trellis role add ${provisionerRole}\` and \`trellis hw open\` on another host in the subnet`,
+    );
+  const macs = [...membersByMac(node)].flatMap(([mac, host]) => (host.id === id ? mac : []));
+  if (macs.length === 0)
+    refuse(`the MAC address of ${name} is not known`, 'use `trellis hw open --mac MAC`');
+  const atMs = context.clock.wallMs();
+  await save(context, `rescue host ${name}`, [
+    recordPut('rescue', id, { atMs, untilMs: atMs + given.forMs, macs }),
+  ]);
+  await untilServing(context, atMs + given.forMs);
+  return {
+    plan: [
+      `Boot ${name} from the network within ${formatDuration(given.forMs)} to get a root shell on its console. \`trellis hw close\` ends the rescue.`,
+    ],
+  };
+}

@@ -1,0 +1,340 @@
+/** `trellis hw install`: approves machines by signing an invitation for the key that each has generated. */
+import commands from '../commands.ts';
+import { isDefaultDisk, chooseDisk } from './choose-disk.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
+import { until } from '../../../daemon/operations/until.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import { createInvite } from '../../../daemon/trust/invites.ts';
+import { unhex } from '../../../crdt/ids.ts';
+import { rolesToGive, unknownRoles } from '../../../daemon/operations/cluster/invite.ts';
+import { hostState } from '../../../daemon/operations/hosts/host-rows.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { prefixLengthOf } from '../../../crdt/addresses/tunnel-address.ts';
+import { listed, count } from '../../../crdt/listed.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import {
+  metalKey,
+  refuse,
+  save,
+  findMachine,
+  findVersion,
+  probeFrom,
+  revokeApproval,
+  rowWithJoin,
+} from './common.ts';
+import {
+  type KnownMachine,
+  knownMachines,
+  machineRow,
+  membersByMac,
+  provisionersOf,
+} from '../netboot/machines.ts';
+import { type MachineApproval, metalRecords, recordPut, versionName } from '../records.ts';
+import { approvalMs } from '../constants.ts';
+import { addressText, isInSpan, rangeSpan, subnetSpan } from '../schema/addresses.ts';
+import type { InstallAnswer } from '../answers.ts';
+
+type InstallParams = ParamsOf<(typeof commands)['hw install']>;
+
+interface Installation {
+  readonly machine: KnownMachine;
+  readonly approval: Omit<MachineApproval, 'invite' | 'atMs'>;
+  readonly roles: readonly string[];
+  /** The member that this machine was until now. */
+  readonly former: HostView | undefined;
+  readonly lines: readonly string[];
+}
+
+export function installOperation(tools: HostTools): Operation {
+  return handle(commands['hw install'], async (context, given): Promise<InstallAnswer> => {
+    const { ids = [], next } = given;
+    const invalid = (reason: string): ClusterError =>
+      new ClusterError('USAGE', { reason, command: 'hw install' });
+    if (ids.length > 0 === (next !== undefined))
+      throw invalid('give either machine IDs from `trellis hw ls` or --next');
+    if (
+      ids.length !== 1 &&
+      (given.name ?? given.address ?? given.disk ?? given.erase) !== undefined
+    )
+      throw invalid('--name, --address, --disk and --erase need exactly one machine');
+    const node = nodeOf(context);
+    if (next !== undefined && given.dryRun)
+      return {
+        machines: [],
+        plan: [
+          `The next ${count(next, 'machine')} with only empty disks will get ${versionName(findVersion(node, given.system ?? 'default'))} and join, without further confirmation.`,
+        ],
+      };
+    const all: Installation[] = [];
+    for (const machine of new Map(
+      ids.map((id) => findMachine(node, id)).map((one) => [one.id, one]),
+    ).values())
+      all.push(await prepare(context, given, machine, all));
+    if (!given.dryRun) for (const one of all) await approve(tools, context, one);
+    while (all.length < (next ?? 0)) {
+      context.progress(`waiting for machine ${all.length + 1} of ${next}`);
+      const one = await prepare(context, given, await nextEmpty(context, given, all.length), all);
+      await approve(tools, context, one);
+      context.progress(one.lines.join(' '));
+      all.push(one);
+    }
+    const machines = all.map(({ machine, approval }) => ({
+      id: machine.id,
+      name: approval.name,
+      disk: approval.disk.id,
+    }));
+    const plan = [...all.flatMap(({ lines }) => lines), ...unknownRoles(node, given.roles)];
+    if (given.dryRun) return { machines, plan };
+    if (!given.wait)
+      return { machines, plan: [...plan, 'Follow the installation with `trellis hw ls`.'] };
+    await untilJoined(tools, context, machines, given.timeoutMs);
+    return { machines, plan: machines.map(({ name }) => `${name} is ready`) };
+  });
+}
+
+function nextEmpty(
+  context: OperationContext,
+  { timeoutMs }: InstallParams,
+  done: number,
+): Promise<KnownMachine> {
+  const node = nodeOf(context);
+  const approved = `${count(done, 'machine')} approved`;
+  const check = (): KnownMachine | null => {
+    const [nowMs, members] = [context.clock.wallMs(), membersByMac(node)];
+    const found = knownMachines(node).find((one) => {
+      const { state, disks } = machineRow(one, nowMs);
+      return (
+        state === 'waiting' &&
+        !members.has(one.mac) &&
+        disks.every(({ isEmpty }) => isEmpty) &&
+        disks.some(isDefaultDisk)
+      );
+    });
+    const isOpen = metalRecords(node.envView())
+      .windows.values()
+      .some(({ untilMs }) => untilMs > nowMs);
+    return (
+      found ??
+      (isOpen ? null : refuse(`network boot is closed, with ${approved}`, 'run `trellis hw open`'))
+    );
+  };
+  return until(context, {
+    timeoutMs,
+    check,
+    timedOut: () => ({
+      what: `waiting for a machine with only empty disks (${approved})`,
+      todo: 'check `trellis hw ls`',
+    }),
+  });
+}
+
+async function prepare(
+  context: OperationContext,
+  given: InstallParams,
+  machine: KnownMachine,
+  batch: readonly Installation[],
+): Promise<Installation> {
+  const node = nodeOf(context);
+  const { id, mac, state, hardware, serial } = machineRow(machine, context.clock.wallMs());
+  if (state === 'member')
+    refuse(
+      `${id} is already the member ${machine.host?.name}`,
+      'to reinstall it, start with `trellis hw rescue`',
+    );
+  if (state === 'failed')
+    refuse(
+      `the installation of ${id} has failed`,
+      `resume it with \`trellis hw reboot ${id}\`, or start over with \`trellis hw forget ${id}\``,
+    );
+  if (state !== 'waiting')
+    refuse(`${id} is ${state}`, 'install it while `trellis hw ls` shows it as waiting');
+  const { key, macs, disks, memoryBytes } = machine.sighting!.report!;
+  if (memoryBytes < 1.5 * 2 ** 30) refuse(`${id} has ${hardware}`, 'a host needs 2 GiB of memory');
+  const former = membersByMac(node).get(mac);
+  if (former && (former.liveness !== 'dead' || former.env !== node.env))
+    refuse(
+      `${mac} belongs to the running host ${former.name}`,
+      'reinstall it once `trellis host ls` shows it as dead',
+    );
+  const records = [...metalRecords(node.envView()).machines.values()];
+  const earlier = records.find((one) => one.mac === mac);
+  const others = [
+    ...records.filter((one) => one !== earlier),
+    ...batch.map(({ approval }) => approval),
+  ];
+  const roles = (given.roles.length === 0 && former?.roles) || rolesToGive(node, given.roles);
+  const taken = new Set(
+    [...envMembers(node).filter((one) => one.id !== former?.id), ...others].map((one) => one.name),
+  );
+  const numbered = Array.from(
+    { length: taken.size + 1 },
+    (_, index) => `${roles[0]?.slice(0, 58) ?? 'host'}-${String(index + 1).padStart(3, '0')}`,
+  );
+  const name =
+    given.name ?? former?.name ?? earlier?.name ?? numbered.find((one) => !taken.has(one))!;
+  if (taken.has(name)) refuse(`the name ${name} is taken`, 'choose another with --name');
+  const version = findVersion(node, given.system ?? earlier?.version.system ?? 'default');
+  const disk = chooseDisk(id, disks, given);
+  const network =
+    (given.address === undefined && earlier?.network) ||
+    (await networkFor(context, machine, given.address, others));
+  const kept = disks.flatMap((one) => (one === disk ? [] : one.id));
+  const lines = [
+    `${name} (${id}) gets ${versionName(version)} on ${disk.id}${network ? `, with address ${network.address}` : ''}.${kept.length > 0 ? ` Not touched: ${listed(kept)}.` : ''}`,
+    ...(disk.isEmpty ? [] : [`All data on ${disk.id} is destroyed: ${disk.contents}.`]),
+    ...(former ? [`The host ${former.name} is removed, and its key revoked.`] : []),
+  ];
+  return {
+    machine,
+    roles,
+    former,
+    lines,
+    approval: {
+      key,
+      mac,
+      macs,
+      name,
+      version,
+      hardware,
+      serial,
+      network,
+      disk: { id: disk.id, fingerprint: disk.fingerprint },
+    },
+  };
+}
+
+/** Returns a static address that nothing else uses, or undefined if the host is to use DHCP. */
+async function networkFor(
+  context: OperationContext,
+  { sighting }: KnownMachine,
+  wanted: string | undefined,
+  others: readonly Installation['approval'][],
+): Promise<MachineApproval['network']> {
+  const node = nodeOf(context);
+  const place =
+    provisionersOf(node).find(
+      ({ netboot, host }) =>
+        host.liveness === 'alive' && isInSpan(subnetSpan(netboot.subnet), sighting!.address),
+    ) ?? refuse('no provisioner is online', 'check `trellis host ls`');
+  const { subnet, range } = place.netboot;
+  if (wanted === undefined && range === undefined) return undefined;
+  const [span, suffix] = [subnetSpan(subnet), `/${prefixLengthOf(subnet)}`];
+  const taken = new Set([
+    ...node.allHosts().map(({ address }) => address),
+    ...provisionersOf(node).map(({ address }) => address),
+    ...[...node.envView().roles.values()].map(({ address }) => address),
+    ...others.map(({ network }) => network?.address.split('/')[0]),
+  ]);
+  // The first address is left to a router.
+  const all = wanted
+    ? [wanted.replace(suffix, '')]
+    : Array.from({ length: Math.min(4_096, span[1] - span[0]) }, (_, index) =>
+        addressText(span[0] + 1 + index),
+      );
+  const free = all.filter(
+    (one) => isInSpan(span, one) && !isInSpan(rangeSpan(range ?? ''), one) && !taken.has(one),
+  );
+  while (free.length > 0) {
+    const some = free.splice(0, 32);
+    const {
+      used,
+      gateways: [gateway],
+      dns,
+    } = await probeFrom(context, place, some);
+    const address = some.find(
+      (one) => one !== gateway && (!used.includes(one) || one === sighting?.address),
+    );
+    if (address !== undefined) return { address: address + suffix, gateway, dns: [...dns] };
+  }
+  return refuse(
+    `${wanted ? `${wanted} is not a` : 'there is no'} free address in ${subnet}${range ? ` outside ${range}` : ''}`,
+    'choose an unused one with --address',
+  );
+}
+
+async function approve(
+  tools: HostTools,
+  context: OperationContext,
+  { machine, approval, roles, former }: Installation,
+): Promise<void> {
+  const { member } = tools.plugin(metalKey);
+  const [{ node }, atMs, session] = [
+    member,
+    context.clock.wallMs(),
+    sessionOf(context, 'installing a machine').id,
+  ];
+  const replaced = knownMachines(node).filter((one) => one.approval && one.mac === machine.mac);
+  if (former)
+    await context.remote(node.self.host, {
+      group: 'host',
+      command: 'remove',
+      params: { host: former.id },
+    });
+  for (const one of replaced) await revokeApproval(context, one);
+  const invite = createInvite({
+    clusterId: node.clusterId,
+    session,
+    sign: (bytes) => member.sessions.sign(session, bytes),
+    env: node.env,
+    roles,
+    uses: 1,
+    ttlMs: approvalMs,
+    nowWallMs: atMs,
+    hostName: approval.name,
+    meta: { ...former?.meta, machine: machine.id },
+    isProven: true,
+    codeKey: unhex(approval.key)!,
+  });
+  const [message, puts] = [
+    `install machine ${machine.id} as ${approval.name}`,
+    [
+      ...replaced.map(({ id }) => recordPut('machine', id, null)),
+      recordPut('machine', machine.id, { ...approval, atMs, invite: invite.id }),
+    ],
+  ];
+  await save(context, message, puts, true);
+  await member.keep(invite.record);
+  await save(context, message, puts);
+}
+
+function untilJoined(
+  tools: HostTools,
+  context: OperationContext,
+  machines: InstallAnswer['machines'],
+  timeoutMs: number,
+): Promise<true> {
+  const [node, shown] = [nodeOf(context), new Map<string, string>()];
+  const isReady = (
+    { id, name }: InstallAnswer['machines'][number],
+    known: readonly KnownMachine[],
+  ): boolean => {
+    const machine =
+      known.find((one) => one.id === id && one.approval) ??
+      refuse(`the approval of ${id} was withdrawn`, 'check `trellis hw ls`');
+    const { state, details } = rowWithJoin(tools, context, machine);
+    if (state === 'failed')
+      refuse(
+        `${name}: ${details}`,
+        `see \`trellis hw show ${id}\`, and retry with \`trellis hw reboot ${id}\``,
+      );
+    const line = `${name}: ${state === 'offline' ? 'not responding' : details || 'joined'}`;
+    if (shown.get(id) !== line) context.progress(line);
+    shown.set(id, line);
+    return machine.host !== undefined && hostState(node, machine.host) === 'ready';
+  };
+  const check = (): true | null => {
+    const known = knownMachines(node);
+    return machines.filter((one) => isReady(one, known)).length === machines.length || null;
+  };
+  return until(context, {
+    timeoutMs,
+    check,
+    timedOut: () => ({
+      what: 'the installation',
+      todo: 'it continues in the background; check `trellis hw ls`',
+    }),
+  });
+}

@@ -1,0 +1,49 @@
+/** Runs the shell scripts in this folder, which a bundle has next to its programs. */
+import { mkdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { launch } from '../../shared/launcher.ts';
+import type { SystemVersion } from '../records.ts';
+import { slotFiles } from '../constants.ts';
+import { writeFileAtomic } from '../../shared/atomic-file.ts';
+import type { Hash } from '../../../crdt/ids.ts';
+
+export type SystemSlot = 'a' | 'b';
+
+export function scriptPath(name: 'build' | 'disk'): string {
+  return join(import.meta.dirname, `system-${name}.sh`);
+}
+
+/** Runs a program that may take minutes, and returns its output. */
+export async function runSlow(program: string, ...args: readonly string[]): Promise<string> {
+  const { code, stdout, stderr } = await launch(program, args, {
+    timeoutMs: 1_800_000,
+    charsMax: 16 << 20,
+  });
+  if (code === 0) return stdout;
+  throw new Error(stderr.trim().split('\n').at(-1) || `${program} exited with code ${code}`);
+}
+
+export function diskCommand(layout: string, ...args: readonly string[]): Promise<string> {
+  return runSlow('unshare', '--mount', 'sh', scriptPath('disk'), layout, ...args);
+}
+
+/** Writes a version to a partition, whose overlay starts afresh at its next boot. `data` is the data partition's mount point. */
+export async function writeSlot(
+  {
+    layout,
+    data,
+    slot,
+  }: { readonly layout: string; readonly data: string; readonly slot: SystemSlot },
+  version: SystemVersion,
+  fetch: (hash: Hash) => Promise<string>,
+): Promise<void> {
+  const files: string[] = [];
+  for (const name of slotFiles)
+    files.push(name, await fetch(version.files[name]), version.files[name]);
+  const record = join(data, slot, 'version.json');
+  await mkdir(join(data, slot), { recursive: true });
+  await rm(join(data, slot, 'ready'), { force: true });
+  await writeFileAtomic(record, 'null');
+  await diskCommand(layout, 'write', slot, ...files);
+  await writeFileAtomic(record, JSON.stringify(version));
+}

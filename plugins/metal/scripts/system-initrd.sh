@@ -1,0 +1,133 @@
+# The initramfs-tools boot script of a system. It mounts the image, from the network or from partition A or B, under a
+# writable overlay. `panic` reboots, because the kernel's command line has `panic=`.
+
+parameter() { tr ' ' '\n' </proc/cmdline | sed -n "s/^trellis\.$1=//p"; }
+
+wait_for() {
+  for _ in $(seq 600); do
+    "$@" && return
+    sleep 0.1
+  done
+  panic "Trellis: timed out: $*"
+}
+
+must() { "$@" || panic "Trellis: failed: $*"; }
+
+# mount_overlay IMAGE DIRECTORY
+mount_overlay() {
+  mkdir -p /run/trellis-image "$2/upper" "$2/work"
+  must mount -t squashfs -o loop,ro "$1" /run/trellis-image
+  must mount -t overlay -o "lowerdir=/run/trellis-image,upperdir=$2/upper,workdir=$2/work" overlay "$rootmnt"
+}
+
+# ---- the live system ---------------------------------------------------------------------------------------------
+
+find_link() { link=$(grep -lx "$mac" /sys/class/net/*/address | cut -d/ -f5 | head -n 1) && [ -n "$link" ]; }
+
+download() {
+  for _ in $(seq 30); do
+    for server in $(cat servers); do
+      echo "Trellis: downloading the system from $server"
+      wget -q -c -T 10 -O "$1" "http://$server/files/$1" || continue
+      [ "$(fast-sha256sum <"$1")" != "$1  -" ] || return 0
+      rm "$1"
+    done
+    sleep 2
+  done
+  return 1
+}
+
+mount_live() {
+  mac=$(parameter mac) image=$(parameter image)
+  mkdir -p /run/trellis-live /run/udev/rules.d /run/systemd/network
+  echo 'ACTION=="add", ENV{DEVTYPE}=="disk", KERNEL!="loop*", RUN+="/sbin/blockdev --setro $devnode"' >/run/udev/rules.d/01-read-only.rules
+  for rule in 64-md-raid-assembly 69-lvm 69-bcache; do ln -s /dev/null "/run/udev/rules.d/$rule.rules"; done
+  mount -t tmpfs -o size=90%,mode=755 live /run/trellis-live
+  cd /run/trellis-live
+  parameter servers | tr , ' ' >servers
+  wait_for find_link
+  ifconfig "$link" "$(parameter address)" netmask "$(parameter netmask)" up
+  must download "$image"
+  ip address flush dev "$link"
+  printf '[Match]\nMACAddress=%s\n[Network]\nDHCP=ipv4\n[DHCPv4]\nClientIdentifier=mac\nVendorClassIdentifier=trellis-live\n' \
+    "$mac" >/run/systemd/network/00-live.network
+  mount_overlay "$image" /run/trellis-live
+}
+
+# ---- an installed system -----------------------------------------------------------------------------------------
+
+# Copies what must survive an update from the other partition's overlay, $previous. Directories move to $data/keep once.
+carry_over() {
+  while read -r pattern; do
+    case $pattern in */) mkdir -p "$rootmnt$pattern" ;; esac
+    for found in "$rootmnt"$pattern "$previous"$pattern; do
+      path=${found#"$rootmnt"}
+      path=${path#"$previous"}
+      path=${path%/}
+      if [ -d "$found" ] && [ "$path" = "${pattern%/}" ]; then
+        [ -e "$data/keep$path" ] || keep_directory "$path"
+      elif [ "$found" = "$previous$path" ] && { [ -f "$found" ] || [ -d "$found" ] || [ -L "$found" ]; }; then
+        mkdir -p "$rootmnt${path%/*}"
+        must cp -a "$found" "$rootmnt${path%/*}/"
+      fi
+    done
+  done </run/trellis-image/usr/share/trellis/keep
+  # People keep their IDs, because /home survives. System accounts come from the image.
+  for pair in passwd:passwd passwd:shadow group:group group:gshadow; do
+    [ -f "$previous/etc/${pair%:*}" ] && [ -f "$previous/etc/${pair#*:}" ] || continue
+    for name in $(awk -F: '$3 >= 1000 && $3 != 65534 { print $1 }' "$previous/etc/${pair%:*}"); do
+      grep -q "^$name:" "$rootmnt/etc/${pair#*:}" || grep "^$name:" "$previous/etc/${pair#*:}" >>"$rootmnt/etc/${pair#*:}"
+    done
+  done
+}
+
+keep_directory() {
+  rm -rf "$data/new"
+  mkdir -p "$data/new" "$data/keep${1%/*}"
+  for from in "$rootmnt$1" "$previous$1"; do [ ! -d "$from" ] || must cp -a "$from" "$data/new/"; done
+  sync
+  must mv "$data/new/${1##*/}" "$data/keep$1"
+}
+
+mount_installed() {
+  partitions=/dev/disk/by-partuuid/$(parameter disk) slot=$(parameter slot) data=/run/trellis-data
+  if [ "$slot" = a ]; then previous=$data/b/upper; else previous=$data/a/upper; fi
+  wait_for test -e "$partitions$slot" -a -e "${partitions}d"
+  mkdir -p /run/trellis-slot $data
+  e2fsck -p "${partitions}d" >/dev/null
+  must mount -t ext4 -o ro "$partitions$slot" /run/trellis-slot
+  must mount -t ext4 "${partitions}d" $data
+  [ -e "$data/$slot/ready" ] || rm -rf "$data/$slot/upper" "$data/$slot/work"
+  mount_overlay /run/trellis-slot/root.squashfs "$data/$slot"
+  if [ ! -e "$data/$slot/ready" ]; then
+    carry_over
+    sync
+    must touch "$data/$slot/ready"
+    sync
+  fi
+  # A directory stays on the data partition even under a version that does not list it.
+  cat $data/[ab]/keep /run/trellis-image/usr/share/trellis/keep 2>/dev/null | sed 's,/$,,' | sort -u >/run/trellis-keep
+  cp /run/trellis-keep "$data/$slot/keep"
+  while read -r path; do
+    [ -d "$data/keep$path" ] || continue
+    mkdir -p "$rootmnt$path"
+    must mount -o bind "$data/keep$path" "$rootmnt$path"
+  done </run/trellis-keep
+  mkdir -p "$rootmnt/.data"
+  must mount -o move $data "$rootmnt/.data"
+}
+
+mountroot() {
+  if [ -n "$(parameter trial)" ]; then
+    must modprobe softdog "soft_margin=$(parameter trial)"
+    # The watchdog keeps running after its device is closed, until the daemon commits the update.
+    echo >"/dev/$(ls /sys/devices/virtual/watchdog)"
+  fi
+  modprobe -a loop squashfs overlay ext4
+  if [ -n "$(parameter image)" ]; then mount_live; else mount_installed; fi
+  cd /
+}
+
+mount_top() { :; }
+mount_premount() { :; }
+mount_bottom() { :; }

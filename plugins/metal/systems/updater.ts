@@ -1,0 +1,169 @@
+/** Carries out this host's part of an update. Every step is saved, and is safe to repeat after a power cut. */
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { Hash } from '../../../crdt/ids.ts';
+import type { JsonStateFile } from '../../shared/state-file.ts';
+import type { Partitions } from './partitions.ts';
+import type { Readiness, SystemBaseline } from './readiness.ts';
+import { type SystemUpdate, type UpdateStep } from '../records.ts';
+import { activeUpdate, hostAhead, isUpdating, hasFailed, systemStatus } from './status.ts';
+import { slotFiles } from '../constants.ts';
+import { reasonOf } from '../../shared/reason.ts';
+import type { SystemSlot } from '../scripts/run.ts';
+import type { Clock } from '../../../daemon/ports.ts';
+
+export interface UpdateProgress {
+  readonly step: UpdateStep | null;
+  /** The partition on trial, the boot that started the trial, and the host's condition at that time. */
+  readonly trial?: {
+    readonly slot: SystemSlot;
+    readonly fromBoot: string;
+    readonly baseline: SystemBaseline;
+  };
+}
+
+export interface UpdaterParts {
+  readonly node: NodeApi;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly partitions: Pick<
+    Partitions,
+    'booted' | 'other' | 'bootId' | 'trialLeftMs' | 'write' | 'reboot' | 'commit' | 'wouldDrop'
+  >;
+  readonly readiness: Pick<Readiness, keyof Readiness>;
+  readonly state: Pick<JsonStateFile<UpdateProgress>, 'now' | 'save'>;
+  fetch(hash: Hash): Promise<string>;
+  /** Publishes the step, and drains the host while the step requires it. */
+  report(step: UpdateStep | null): void;
+}
+
+const healthyMs = 60_000;
+/** An unhealthy host shuts down cleanly this long before the watchdog would reset it. */
+const shutdownMs = 30_000;
+/** Lets the other hosts see a drain, and this host see theirs, before it reboots. */
+const settleMs = 5_000;
+const rebooting = 'rebooting';
+
+export class Updater {
+  readonly #parts: UpdaterParts;
+  /** When the current step began or, during a trial, when the host was last unhealthy. */
+  #sinceMs: number;
+  #isRebooting = false;
+  #failedTest: string | undefined;
+
+  constructor(parts: UpdaterParts) {
+    this.#parts = parts;
+    this.#sinceMs = parts.clock.monotonicMs();
+    parts.report(parts.state.now.step);
+  }
+
+  /** `isSynced` is false until a daemon that has just started has heard from the other hosts. */
+  async step(isSynced: boolean): Promise<void> {
+    const { node, state } = this.#parts;
+    const { step } = state.now;
+    if (this.#isRebooting) return;
+    if (step?.state === 'trial') return await this.#followTrial(step);
+    if (!isSynced) return;
+    const update = activeUpdate(node);
+    const own = step?.updateMs === update?.atMs ? step : null;
+    if (own && (own.state === 'current' || hasFailed(own))) return;
+    if (
+      !update?.hosts.some(({ id }) => id === node.self.host) ||
+      systemStatus(node).state !== 'running'
+    ) {
+      if (step && isUpdating(step)) await this.#set(step.updateMs, 'waiting');
+      return;
+    }
+    await this.#advance(update, own?.state).catch((error: unknown) =>
+      this.#set(update.atMs, 'failed', reasonOf(error)),
+    );
+  }
+
+  async #advance(update: SystemUpdate, current: UpdateStep['state'] = 'fetching'): Promise<void> {
+    const { node, partitions, readiness, fetch, clock, state } = this.#parts;
+    const { atMs, version } = update;
+    const lost = readiness.dataPaths().find((path) => partitions.wouldDrop(path, version.keep));
+    if (lost !== undefined)
+      throw new Error(
+        `the update would drop ${lost}, which a service uses; add it to the system's \`keep\`, and build again`,
+      );
+    if (current === 'fetching') {
+      await this.#set(atMs, 'fetching');
+      for (const name of slotFiles) await fetch(version.files[name]);
+      return await this.#set(atMs, 'waiting');
+    }
+    const reason = hostAhead(node, update) ? '' : await readiness.blocker(update).catch(reasonOf);
+    if (reason !== null) return await this.#set(atMs, 'waiting', reason);
+    if (current !== 'draining') {
+      await this.#set(atMs, 'writing');
+      await partitions.write(version, fetch);
+      return await this.#set(atMs, 'draining');
+    }
+    const remaining = readiness.remaining(update);
+    if (remaining !== null) this.#sinceMs = clock.monotonicMs();
+    if (clock.monotonicMs() - this.#sinceMs < settleMs)
+      return await this.#set(atMs, 'draining', remaining ?? '');
+    await state.save({
+      trial: {
+        slot: partitions.other,
+        fromBoot: partitions.bootId,
+        baseline: await readiness.baseline(),
+      },
+    });
+    await this.#set(atMs, 'trial', rebooting);
+    await partitions.reboot(update.trialMs);
+    this.#isRebooting = true;
+  }
+
+  async #followTrial({ updateMs, details }: UpdateStep): Promise<void> {
+    const { partitions, readiness, clock, state } = this.#parts;
+    const { slot, fromBoot, baseline } = state.now.trial!;
+    if (partitions.bootId === fromBoot) return await this.#set(updateMs, 'draining');
+    if (partitions.booted !== slot)
+      return await this.#set(
+        updateMs,
+        'rolled-back',
+        details === rebooting
+          ? 'the new system did not start the daemon'
+          : details || 'it restarted during its trial',
+      );
+    const isDue = clock.monotonicMs() - this.#sinceMs >= healthyMs;
+    // Without a deadline, the partition was committed just before a power cut.
+    const isCommitted = partitions.trialLeftMs() === Infinity;
+    const problem = isCommitted
+      ? null
+      : await readiness.regression(baseline, isDue).catch(reasonOf);
+    if (problem === null && (isDue || isCommitted)) {
+      await partitions.commit();
+      return await this.#set(updateMs, 'current');
+    }
+    if (problem !== null) this.#sinceMs = clock.monotonicMs();
+    if (problem !== null && isDue) this.#failedTest = problem;
+    const isLate = partitions.trialLeftMs() < shutdownMs;
+    await this.#set(
+      updateMs,
+      'trial',
+      problem ?? this.#failedTest ?? (isLate ? 'it was not healthy for a whole minute' : ''),
+    );
+    if (!isLate) return;
+    await partitions.reboot();
+    this.#isRebooting = true;
+  }
+
+  async #set(updateMs: number, name: UpdateStep['state'], details = ''): Promise<void> {
+    const { state, report, clock, node } = this.#parts;
+    const step = { updateMs, state: name, details: details.slice(0, 300) };
+    if (JSON.stringify(step) === JSON.stringify(state.now.step)) return;
+    if (name !== state.now.step?.state) this.#sinceMs = clock.monotonicMs();
+    // The cause of a failure may be a full disk.
+    if (name === 'failed') report(step);
+    await state.save({ step });
+    report(step);
+    if (name === 'current' || hasFailed(step))
+      node.emit({
+        kind: `system.${name}`,
+        severity: hasFailed(step) ? 'warn' : 'info',
+        text: hasFailed(step)
+          ? `the system update failed: ${step.details}`
+          : 'the system update is complete',
+      });
+  }
+}

@@ -1,0 +1,100 @@
+/** The dialogs that open network boot and install machines. */
+import { useSignal } from '@preact/signals';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { ActionForm } from '../../../daemon/ui/parts/action-form.tsx';
+import { Field } from '../../../daemon/ui/add/field.tsx';
+import type { MachineRow } from '../answers.ts';
+import { formatDisk } from '../format.ts';
+
+const wordsOf = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean);
+
+export function OpenDialog({ onClose }: { readonly onClose: () => void }) {
+  const [macs, range] = [useSignal(''), useSignal('')];
+  const action: Action = {
+    title: 'Open network boot',
+    call: 'hw/open',
+    params: { macs: wordsOf(macs.value), range: range.value.trim() || undefined },
+    about: ['For one hour, machines that boot from the network are audited and listed here.'],
+    word: 'Open',
+    done: 'Network boot is open',
+  };
+  return (
+    <ActionForm action={action} onClose={onClose}>
+      <Field label="MAC addresses" text={macs} hint="Leave empty to answer all unknown machines" />
+      <Field
+        label="Address range"
+        text={range}
+        hint="Only if the subnet has no DHCP server, such as 192.168.1.200-249"
+      />
+    </ActionForm>
+  );
+}
+
+export function InstallDialog({
+  machines,
+  onClose,
+}: {
+  readonly machines: readonly MachineRow[];
+  readonly onClose: () => void;
+}) {
+  const [roles, system, name, address, chosen] = [
+    useSignal(''),
+    useSignal(''),
+    useSignal(''),
+    useSignal(''),
+    useSignal(''),
+  ];
+  const single = machines.length === 1 ? machines[0] : undefined;
+  const disk = single?.disks.find(({ id }) => id === chosen.value);
+  const texts = Object.entries({ system, name, address }).map(([key, { value }]) => [
+    key,
+    value.trim() || undefined,
+  ]);
+  const subject = single?.id ?? `${machines.length} machines`;
+  const action: Action = {
+    title: `Install ${subject}`,
+    call: 'hw/install',
+    params: {
+      ids: machines.map(({ id }) => id),
+      roles: wordsOf(roles.value),
+      ...Object.fromEntries(texts),
+      [disk?.isEmpty === false ? 'erase' : 'disk']: disk?.id,
+    },
+    about: ["Compare each ID with the one on the machine's screen."],
+    word: 'Install',
+    done: `Installing ${subject}`,
+    ...(disk?.isEmpty === false && { typed: disk.id, word: 'Erase and install' }),
+  };
+  const choices = [
+    ['', 'The smallest empty disk'],
+    ...(single?.disks ?? []).map(
+      (one) => [one.id, `${one.isEmpty ? '' : 'Erase '}${formatDisk(one)}`] as const,
+    ),
+  ] as const;
+  return (
+    <ActionForm action={action} onClose={onClose}>
+      <Field label="Roles" text={roles} />
+      <Field label="System" text={system} placeholder="default" />
+      {single && (
+        <>
+          <Field label="Host name" text={name} hint="By default, the role and a number" />
+          <Field label="Static address" text={address} hint="Optional" />
+          <fieldset>
+            <legend>Disk</legend>
+            {choices.map(([id, label]) => (
+              <label key={id} class="check">
+                <input
+                  type="radio"
+                  name="disk"
+                  checked={chosen.value === id}
+                  onChange={() => (chosen.value = id)}
+                />
+                {label}
+              </label>
+            ))}
+          </fieldset>
+        </>
+      )}
+    </ActionForm>
+  );
+}

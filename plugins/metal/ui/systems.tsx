@@ -1,0 +1,150 @@
+/** The versions of each system, their package differences, and the progress of an update. */
+import { useSignal } from '@preact/signals';
+import { usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { notice } from '../../../daemon/ui/actions/action.ts';
+import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
+import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
+import { Age } from '../../../daemon/ui/parts/age.tsx';
+import { formatBytes } from '../../shared/sizes.ts';
+import { AdminAction } from './action.tsx';
+import type { PackageChange, SystemList } from '../answers.ts';
+
+export function Systems() {
+  const { data, problem } = usePolled<SystemList>('system/ls', {}, 2_000, notice.value?.text ?? '');
+  if (data === null) return <Problem text={problem} />;
+  const { names, versions, hosts, state, summary } = data;
+  return (
+    <section class="card" aria-label="Systems">
+      <h2>Systems</h2>
+      <p>
+        <MessageText
+          text={
+            versions.length === 0
+              ? 'A system is the Debian image that machines get. None has been built.'
+              : capitalize(summary)
+          }
+        />
+      </p>
+      <div class="buttons">
+        {(names.length === 0 ? ['default'] : names).map((name) => (
+          <AdminAction
+            key={name}
+            word={`Build ${name}`}
+            title={`Build the next version of ${name}`}
+            call="system/build"
+            params={{ name }}
+            hasNoPlan
+            about={['This takes a few minutes. Keep this page open. No host reboots.']}
+            done={`Built ${name}`}
+          />
+        ))}
+        {['running', 'failed'].includes(state) && (
+          <AdminAction
+            word="Stop update"
+            title="Stop the update"
+            call="system/cancel"
+            params={{}}
+            hasNoPlan
+            about={['Hosts that are done keep their new version.']}
+            done="The update is canceled"
+          />
+        )}
+      </div>
+      {versions.length > 0 && (
+        <DataTable
+          label="Versions"
+          columns={['Version', 'Debian', 'Age', 'Size', 'Hosts', 'Actions']}
+        >
+          {versions.map((one) => (
+            <Version key={one.builtAt} version={one} />
+          ))}
+        </DataTable>
+      )}
+      {hosts.length > 0 && (
+        <DataTable
+          label="Systems of hosts"
+          columns={['Host', 'Status', 'Running', 'Other partition', 'Details']}
+        >
+          {hosts.map((one) => {
+            const tone =
+              one.state === 'current'
+                ? 'ok'
+                : ['failed', 'rolled-back'].includes(one.state)
+                  ? 'bad'
+                  : 'warn';
+            return (
+              <Row
+                key={one.name}
+                cells={[
+                  one.name,
+                  <Badge tone={tone} label={capitalize(one.state.replace('-', ' '))} />,
+                  one.running,
+                  one.other,
+                  <MessageText text={capitalize(one.details)} />,
+                ]}
+              />
+            );
+          })}
+        </DataTable>
+      )}
+    </section>
+  );
+}
+
+function Version({ version }: { readonly version: SystemList['versions'][number] }) {
+  const isOpen = useSignal(false);
+  const [title, params] = [
+    `${version.system}:${version.number}`,
+    { name: version.system, to: version.number },
+  ];
+  const actions = (
+    <div class="buttons">
+      <button
+        type="button"
+        aria-expanded={isOpen.value}
+        onClick={() => (isOpen.value = !isOpen.value)}
+      >
+        Package changes
+      </button>
+      <AdminAction
+        word="Roll out"
+        title={`Update hosts to ${title}`}
+        call="system/update"
+        params={params}
+        about={['Hosts that already run this version are skipped.']}
+        done={`Requested ${title}`}
+      />
+    </div>
+  );
+  return (
+    <Row
+      cells={[
+        title,
+        version.release,
+        <Age of={version.builtAt} />,
+        formatBytes(version.sizeBytes),
+        version.hosts,
+        actions,
+      ]}
+      expanded={isOpen.value ? <Differences params={params} /> : undefined}
+    />
+  );
+}
+
+function Differences({ params }: { readonly params: object }) {
+  const { answer, problem } = useAnswer<readonly PackageChange[]>('system/diff', params, '');
+  if (answer.value === null) return <Problem text={problem.value} />;
+  if (answer.value.length === 0)
+    return <p>The packages are the same as in the previous version.</p>;
+  return (
+    <DataTable label="Package changes" columns={['Package', 'Before', 'After']}>
+      {answer.value.map(({ name, from, to }) => (
+        <Row key={name} cells={[name, from, to]} />
+      ))}
+    </DataTable>
+  );
+}

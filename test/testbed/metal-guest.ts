@@ -1,0 +1,86 @@
+/** An emulated PC (TCG, no KVM) with real firmware and blank disks, plugged into a testbed's switch. */
+import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
+import { once } from 'node:events';
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
+import { eventually } from '../await.ts';
+import type { Testbed } from './testbed.ts';
+
+export class MetalGuest {
+  /** The serial console's output since the last power-on. */
+  output = '';
+  readonly mac: string;
+  readonly dir: string;
+  /** The disks' serial numbers, in the order of their PCI slots. */
+  disks: string[] = [];
+  readonly #bed: Testbed;
+  readonly #tap: string;
+  #qemu: ChildProcessWithoutNullStreams | null = null;
+
+  private constructor(bed: Testbed, number: number) {
+    this.#bed = bed;
+    this.#tap = `tap${number}`;
+    this.mac = `52:54:00:00:01:0${number}`;
+    this.dir = join(bed.dir, `guest${number}`);
+  }
+
+  /** `disks` has the size of each disk by its serial number. The firmware boots the one named SYSTEM. */
+  static async create(bed: Testbed, number: number, disks: Record<string, string>): Promise<MetalGuest> {
+    const guest = new MetalGuest(bed, number);
+    guest.disks = Object.keys(disks);
+    await mustRun('mkdir', [guest.dir]);
+    await guest.beside(`cp /usr/share/OVMF/OVMF_VARS_4M.fd vars
+      ${Object.entries(disks).map(([name, size]) => `truncate -s ${size} ${name}`).join('\n')}
+      ip tuntap add $tap mode tap; ip link set $tap master br0 up`);
+    return guest;
+  }
+
+  /** Runs a script in the switch's network namespace and the guest's directory. `$tap` is the guest's port. */
+  beside(script: string): Promise<string> {
+    return mustRun('nsenter', [`-t${this.#bed.switch.pid}`, '-n', 'unshare', '-m', 'sh', '-ec', `cd ${this.dir}; tap=${this.#tap}; ${script}`], { timeoutMs: 300_000 });
+  }
+
+  /** With `network`, the firmware tries the network before the disk. All guests have the same SMBIOS UUID. */
+  async powerOn({ isUefi = false, network = false, more = [] as string[] } = {}): Promise<void> {
+    const flash = ['/usr/share/OVMF/OVMF_CODE_4M.fd,readonly=on', 'vars'].map((file) => `-drive if=pflash,format=raw,file=${file}`);
+    const options = [
+      '-machine q35,accel=tcg,graphics=off -m 2048 -nodefaults -display none -serial stdio -device virtio-rng',
+      '-uuid 03000200-0400-0500-0006-000700080009',
+      `-netdev tap,id=lan,ifname=${this.#tap},script=no,downscript=no`,
+      `-device virtio-net-pci,netdev=lan,mac=${this.mac}${isUefi ? ',romfile=' : ''}${network ? ',bootindex=1' : ''}`,
+      ...this.disks.map((name) => `-drive if=none,id=${name},file=${name},format=raw,cache=unsafe -device virtio-blk-pci,drive=${name},serial=${name}${name === 'SYSTEM' && !isUefi ? ',bootindex=2' : ''}`),
+      ...(isUefi ? flash : []),
+    ];
+    this.output = '';
+    this.#qemu = spawn('nsenter', [`-t${this.#bed.switch.pid}`, '-n', 'setpriv', '--pdeathsig=KILL', 'qemu-system-x86_64', ...options.join(' ').split(' '), ...more], { cwd: this.dir });
+    for (const stream of [this.#qemu.stdout, this.#qemu.stderr])
+      stream.on('data', (chunk: Buffer) => {
+        this.output += chunk.toString().replaceAll('\r', '');
+        appendFileSync(join(this.dir, 'console.log'), chunk);
+      });
+    await once(this.#qemu, 'spawn');
+  }
+
+  async powerCut(): Promise<void> {
+    const qemu = this.#qemu;
+    this.#qemu = null;
+    if (qemu?.kill('SIGKILL') === true) await once(qemu, 'close');
+  }
+
+  waitFor(pattern: RegExp, start = 0, withinMs = 400_000): Promise<RegExpExecArray> {
+    return eventually(() => pattern.exec(this.output.slice(start)), { withinMs, everyMs: 100 }).catch((cause: unknown) => {
+      throw new Error(`the guest did not print ${pattern}:\n${this.output.slice(-3_000)}`, { cause });
+    });
+  }
+
+  /** Runs a script in the console's root shell, and returns its output. */
+  async run(script: string): Promise<string> {
+    const start = this.output.length;
+    this.#qemu?.stdin.write(`echo ${Buffer.from(script).toString('base64')} | base64 -d >/run/s; sh -e /run/s >/run/o 2>&1 </dev/null; echo "[exit $? $(base64 -w0 /run/o)]"\n`);
+    const [, code, encoded = ''] = await this.waitFor(/\[exit (\d+) (\S*)\]/, start);
+    const output = Buffer.from(encoded, 'base64').toString();
+    if (code !== '0') throw new Error(`exit code ${code} in the guest:\n${script}\n${output}`);
+    return output;
+  }
+}
