@@ -5,6 +5,7 @@
  * about 100 ms the first time, when tool versions are queried, about 20 ms afterward, and never more than a few
  * seconds.
  */
+import { existsSync } from 'node:fs';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import type { Plugin, PluginContext, RunningPlugin, PluginKey } from '../api.ts';
 import { readCpu, readDisks, readFilesystems, readMemory, readStateDisk } from './hardware.ts';
@@ -147,7 +148,10 @@ async function disksWithContents(source: Source): Promise<InventoryFact['disks']
   );
   return disks.map((disk) => {
     const contents = listed?.find(({ name }) => name === disk.name)?.contents;
-    return contents === undefined ? disk : { ...disk, contents };
+    // Without udev, lsblk does not know about signatures.
+    return contents === undefined || (contents === '' && !existsSync('/run/udev/data'))
+      ? disk
+      : { ...disk, contents };
   });
 }
 

@@ -23,7 +23,17 @@ export interface InspectedDisk extends BlockDevice {
   readonly fingerprint: string;
 }
 
-const columns = ['serial', 'wwn', 'model', 'type', 'tran', 'fstype', 'label', 'pttype'] as const;
+const columns = [
+  'serial',
+  'wwn',
+  'model',
+  'type',
+  'tran',
+  'fstype',
+  'label',
+  'pttype',
+  'mountpoint',
+] as const;
 type Listed = Readonly<Record<(typeof columns)[number], string | null>> & {
   readonly name: string;
   readonly size: number;
@@ -44,8 +54,12 @@ export function cleanSerial(text: string | null): string {
     : serial;
 }
 
-function signaturesOf({ fstype, label, children = [] }: Listed): readonly string[] {
-  const own = fstype ? [label ? `${fstype} ${JSON.stringify(label)}` : fstype] : [];
+function signaturesOf({ fstype, label, mountpoint, children = [] }: Listed): readonly string[] {
+  const own = fstype
+    ? [label ? `${fstype} ${JSON.stringify(label)}` : fstype]
+    : mountpoint
+      ? ['a mounted file system']
+      : [];
   return [...own, ...children.flatMap(signaturesOf)];
 }
 

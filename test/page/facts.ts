@@ -50,6 +50,15 @@ export function inventoryOf(index: number): object {
     memory: { totalBytes: memoryBytes, availableBytes: memoryBytes / 2, swapBytes: 0 },
     os: { id: 'debian', version: '13', name: 'Debian GNU/Linux 13 (trixie)' },
     stateDisk: null,
+    interfaces: [
+      {
+        name: 'eth0',
+        mac: `02:00:00:00:${Buffer.of(index >> 8).toString('hex')}:${Buffer.of(index).toString('hex')}`,
+        mtu: 1_500,
+        isUp: true,
+        addresses: [{ address: addressOf(index), prefixBits: 8, scope: 'loopback' }],
+      },
+    ],
     kernel: { release: '6.12.0' },
     engine: { state: 'ok', version: '20.10.24', endpoint: 'simulated' },
   };

@@ -291,6 +291,7 @@ async function approve(
   const [message, puts] = [
     `install machine ${machine.id} as ${approval.name}`,
     [
+      ...(former ? [recordPut('rescue', former.id, null)] : []),
       ...replaced.map(({ id }) => recordPut('machine', id, null)),
       recordPut('machine', machine.id, { ...approval, atMs, invite: invite.id }),
     ],

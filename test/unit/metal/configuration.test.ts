@@ -1,0 +1,83 @@
+/** Tests the validation and the privileges of `netboot` and `systems`, and what follows from the records. */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { MachineList } from '../../../plugins/metal/answers.ts';
+import hooks from '../../../plugins/metal/hooks.ts';
+import { admissionOf } from '../../../plugins/metal/netboot/machines.ts';
+import { bootBeforeUpdate, latestSystemUpdate } from '../../../plugins/metal/service.ts';
+import { metalWorld } from '../../page/metal-world.ts';
+import type { PageWorld } from '../../page/world.ts';
+import { runLine } from '../cli/simulated-cli.ts';
+
+let world: PageWorld;
+const apply = (text: string, operator = 'anna') =>
+  world.call(
+    'desired/apply',
+    { text: `apiVersion: trellis/v1\n${text}`, source: 'metal.yaml' },
+    { operator },
+  );
+
+beforeAll(async () => {
+  world = await metalWorld();
+  world.addOperator('otto', [{ right: 'operator' }]);
+});
+
+afterAll(() => world.stop());
+
+test.each([
+  ['netboot: { a: { subnet: 10.0.0.5/24 } }', 'network address'],
+  ['netboot: { a: { subnet: 10.0.0.0/24, range: 10.0.1.5-9 } }', 'outside 10.0.0.0/24'],
+  ['netboot: { a: { subnet: 10.0.0.0/24, range: 10.0.0.9-5 } }', 'at least three'],
+  [
+    'netboot: { a: { subnet: 10.0.0.0/24, range: 10.0.0.1-9, gateway: 10.0.0.1 } }',
+    'includes the gateway',
+  ],
+  ['systems: { a: { packages: ["htop; reboot"] } }', 'not a Debian package name'],
+  ['systems: { a: { available: [--purge] } }', 'not a Debian package name'],
+  ['systems: { a: { source: "[trusted=yes] http://a.test" } }', 'URL'],
+  ['systems: { a: { keep: [/opt/../etc] } }', 'absolute path'],
+  ['systems: { a: { keep: [/usr] } }', 'system directory'],
+  ['systems: { a: { release: bookworm } }', 'Debian 13 or later'],
+])('rejects %s', async (text, reason) => {
+  await expect(apply(text)).rejects.toThrow(reason);
+});
+
+test.each(['netboot: { a: { subnet: 10.0.0.0/24 } }', 'systems: { default: { script: /tmp/x } }'])(
+  'only an admin may apply %s',
+  async (text) => {
+    await expect(apply(text, 'otto')).rejects.toMatchObject({ code: 'FORBIDDEN' });
+  },
+);
+
+test('an approval and its invitation expire after a day', async () => {
+  const [machine] = ((await world.call('hw/ls', {})) as MachineList).machines;
+  expect((await runLine(world, `hw install ${machine!.mac} --yes`)).output).toContain('on S4EV0');
+  const [{ node }, nowMs] = [world.host(0), world.clock.wallMs()];
+  expect(
+    [23, 25].map((hours) => admissionOf(node, nowMs + hours * 3_600_000).pending.length),
+  ).toEqual([1, 0]);
+  const [invite] = (await world.call('invite/ls', {})) as { expiresAt: string }[];
+  expect((Date.parse(invite!.expiresAt) - nowMs) / 3_600_000).toBeCloseTo(24, 1);
+});
+
+test('an update survives applying the file, makes the reboot an expected one, and can be canceled', async () => {
+  const { node } = world.host(0);
+  await expect(world.call('system/update', { hosts: ['h1'] })).rejects.toThrow(
+    'does not run a Trellis system',
+  );
+  await world.call('system/update', {});
+  await apply('systems: { default: { packages: [htop] } }');
+  expect(bootBeforeUpdate(node, world.host(1).node.self.host)).toBeTruthy();
+  await expect(world.call('system/update', {})).rejects.toThrow('in progress');
+  await world.call('system/cancel', {});
+  expect(latestSystemUpdate(node)).toBeNull();
+});
+
+test('a system in use is reported when it is old, and cannot be removed', async () => {
+  const check = hooks.checks!.find(({ code }) => code === 'system-age')!;
+  expect(
+    [59, 61].map(
+      (days) => check.find(world.host(0).node, world.clock.wallMs() + days * 86_400_000).length,
+    ),
+  ).toEqual([0, 1]);
+  await expect(world.call('system/rm', { name: 'default' })).rejects.toThrow('runs on h2');
+});
