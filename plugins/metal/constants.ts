@@ -2,7 +2,8 @@ export const metalTopic = 'metal';
 export const bootPort = 7443;
 /** A privileged port on loopback, so that no other user can offer packages while the daemon is stopped. */
 export const mirrorPort = 744;
-export const kernelOptions = 'console=ttyS0,115200 console=tty0 quiet panic=5 systemd.gpt_auto=0';
+export const kernelOptions =
+  'console=ttyS0,115200 console=tty0 quiet panic=5 systemd.gpt_auto=0 systemd.ssh_auto=0';
 /** The files in partition A or B. */
 export const slotFiles = ['vmlinuz', 'initrd', 'root.squashfs'] as const;
 /** Where an installed host mounts its data partition. */

@@ -6,6 +6,7 @@ import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import { metalTopic } from './constants.ts';
+import { kernelOptionPattern } from './schema.ts';
 
 /** Created on first use, so that clusters without bare metal do not pay for them. */
 function createSchemas() {
@@ -29,6 +30,7 @@ function createSchemas() {
     builder: text,
     sizeBytes: z.number(),
     keep: text.array(),
+    options: z.string().regex(kernelOptionPattern).array(),
     files: z.record(
       z.enum([
         'vmlinuz',

@@ -25,6 +25,7 @@ export interface SystemDefinition extends Named {
   readonly release: string;
   readonly archive: string;
   readonly kernel: readonly string[];
+  readonly kernelOptions?: readonly string[];
   readonly packages?: readonly string[];
   readonly available?: readonly string[];
   readonly script?: string;
@@ -37,6 +38,7 @@ export interface SystemDefinition extends Named {
 type SpecFor<Value> = ObjectSpec & Partial<Omit<Value, keyof Named>>;
 
 export const provisionerRole = 'provisioner';
+export const kernelOptionPattern = /^(?!trellis\.)\w[\w.,:=/@+-]*$/;
 export const debianArchive = 'http://deb.debian.org/debian';
 
 const granting = (what: string) =>
@@ -175,6 +177,13 @@ const system: Kind<SystemDefinition, SpecFor<SystemDefinition>, 'systems'> = {
         'firmware-bnx2x',
         'firmware-intel-misc',
       ],
+    },
+    kernelOptions: {
+      ...runs,
+      title: 'kernel options',
+      about: "Additions to the kernel's command line.",
+      example: '[nomodeset]',
+      form: listOf('a kernel parameter without spaces or quotes', kernelOptionPattern),
     },
     packages: {
       ...runs,

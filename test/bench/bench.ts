@@ -40,6 +40,7 @@ import { environmentFamily } from './environments.ts';
 import { promotionBenches } from './promotion.ts';
 import { networkBenches } from './network.ts';
 import { capacityBenches } from './capacity.ts';
+import { metalBenches } from './metal.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -64,6 +65,7 @@ const families: readonly BenchGroup[] = [
   addressBenches,
   networkBenches,
   capacityBenches,
+  metalBenches,
   taskBenches,
   upgradeBenches,
   promotionBenches,

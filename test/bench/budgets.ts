@@ -236,6 +236,24 @@ export const budgets: readonly Budget[] = [
     budget: '50 MB',
   },
   {
+    id: 'netboot-20',
+    what: '20 simultaneous downloads of a system image',
+    unit: 'MB/s',
+    budget: '80% of nginx',
+  },
+  {
+    id: 'metal-member',
+    what: 'power-on of an empty emulated PC, until it is a ready member',
+    unit: 's',
+    budget: "half of Debian's installer and the join command",
+  },
+  {
+    id: 'system-update',
+    what: 'absence of that host during `trellis system update`',
+    unit: 's',
+    budget: '1.1 times a plain reboot, and no request lost',
+  },
+  {
     id: 'site-add',
     what: '`trellis site add` with a domain and an image, until the first HTTPS response',
     unit: 's',

@@ -169,7 +169,7 @@ describe('the boot loader', slow, () => {
   test.each([
     ['a kernel panic', tinyRoot('exit 1'), /slot=a trellis.trial.*Kernel panic/s],
     ['a hang', tinyRoot(hang), /slot=a trellis.trial.*softdog: Initiating system reboot/s],
-    ['a truncated image', 'truncate -s 4k m/root.squashfs', /(SeaBIOS.*){2}/s],
+    ['a truncated image', 'truncate -s 4k m/root.squashfs', /Trellis: failed: mount -t squashfs/],
     ['a missing kernel', 'rm m/vmlinuz', /cannot boot partition a/],
   ])('returns to the committed partition after %s', async (_, damage, symptom) => {
     onTestFinished(() => copy.powerCut());

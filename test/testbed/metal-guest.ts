@@ -26,34 +26,69 @@ export class MetalGuest {
   }
 
   /** `disks` has the size of each disk by its serial number. The firmware boots the one named SYSTEM. */
-  static async create(bed: Testbed, number: number, disks: Record<string, string>): Promise<MetalGuest> {
+  static async create(
+    bed: Testbed,
+    number: number,
+    disks: Record<string, string>,
+  ): Promise<MetalGuest> {
     const guest = new MetalGuest(bed, number);
     guest.disks = Object.keys(disks);
     await mustRun('mkdir', [guest.dir]);
     await guest.beside(`cp /usr/share/OVMF/OVMF_VARS_4M.fd vars
-      ${Object.entries(disks).map(([name, size]) => `truncate -s ${size} ${name}`).join('\n')}
+      ${Object.entries(disks)
+        .map(([name, size]) => `truncate -s ${size} ${name}`)
+        .join('\n')}
       ip tuntap add $tap mode tap; ip link set $tap master br0 up`);
     return guest;
   }
 
   /** Runs a script in the switch's network namespace and the guest's directory. `$tap` is the guest's port. */
   beside(script: string): Promise<string> {
-    return mustRun('nsenter', [`-t${this.#bed.switch.pid}`, '-n', 'unshare', '-m', 'sh', '-ec', `cd ${this.dir}; tap=${this.#tap}; ${script}`], { timeoutMs: 300_000 });
+    return mustRun(
+      'nsenter',
+      [
+        `-t${this.#bed.switch.pid}`,
+        '-n',
+        'unshare',
+        '-m',
+        'sh',
+        '-ec',
+        `cd ${this.dir}; tap=${this.#tap}; ${script}`,
+      ],
+      { timeoutMs: 300_000 },
+    );
   }
 
   /** With `network`, the firmware tries the network before the disk. All guests have the same SMBIOS UUID. */
   async powerOn({ isUefi = false, network = false, more = [] as string[] } = {}): Promise<void> {
-    const flash = ['/usr/share/OVMF/OVMF_CODE_4M.fd,readonly=on', 'vars'].map((file) => `-drive if=pflash,format=raw,file=${file}`);
+    const flash = ['/usr/share/OVMF/OVMF_CODE_4M.fd,readonly=on', 'vars'].map(
+      (file) => `-drive if=pflash,format=raw,file=${file}`,
+    );
     const options = [
       '-machine q35,accel=tcg,graphics=off -m 2048 -nodefaults -display none -serial stdio -device virtio-rng',
       '-uuid 03000200-0400-0500-0006-000700080009',
       `-netdev tap,id=lan,ifname=${this.#tap},script=no,downscript=no`,
       `-device virtio-net-pci,netdev=lan,mac=${this.mac}${isUefi ? ',romfile=' : ''}${network ? ',bootindex=1' : ''}`,
-      ...this.disks.map((name) => `-drive if=none,id=${name},file=${name},format=raw,cache=unsafe -device virtio-blk-pci,drive=${name},serial=${name}${name === 'SYSTEM' && !isUefi ? ',bootindex=2' : ''}`),
+      ...this.disks.map(
+        (name) =>
+          `-drive if=none,id=${name},file=${name},format=raw,cache=unsafe -device virtio-blk-pci,drive=${name},serial=${name}${name === 'SYSTEM' && !isUefi ? ',bootindex=2' : ''}`,
+      ),
       ...(isUefi ? flash : []),
     ];
     this.output = '';
-    this.#qemu = spawn('nsenter', [`-t${this.#bed.switch.pid}`, '-n', 'setpriv', '--pdeathsig=KILL', 'qemu-system-x86_64', ...options.join(' ').split(' '), ...more], { cwd: this.dir });
+    this.#qemu = spawn(
+      'nsenter',
+      [
+        `-t${this.#bed.switch.pid}`,
+        '-n',
+        'setpriv',
+        '--pdeathsig=KILL',
+        'qemu-system-x86_64',
+        ...options.join(' ').split(' '),
+        ...more,
+      ],
+      { cwd: this.dir },
+    );
     for (const stream of [this.#qemu.stdout, this.#qemu.stderr])
       stream.on('data', (chunk: Buffer) => {
         this.output += chunk.toString().replaceAll('\r', '');
@@ -69,16 +104,23 @@ export class MetalGuest {
   }
 
   waitFor(pattern: RegExp, start = 0, withinMs = 400_000): Promise<RegExpExecArray> {
-    return eventually(() => pattern.exec(this.output.slice(start)), { withinMs, everyMs: 100 }).catch((cause: unknown) => {
-      throw new Error(`the guest did not print ${pattern}:\n${this.output.slice(-3_000)}`, { cause });
+    return eventually(() => pattern.exec(this.output.slice(start)), {
+      withinMs,
+      everyMs: 100,
+    }).catch((cause: unknown) => {
+      throw new Error(`the guest did not print ${pattern}:\n${this.output.slice(-3_000)}`, {
+        cause,
+      });
     });
   }
 
   /** Runs a script in the console's root shell, and returns its output. */
-  async run(script: string): Promise<string> {
+  async run(script: string, withinMs?: number): Promise<string> {
     const start = this.output.length;
-    this.#qemu?.stdin.write(`echo ${Buffer.from(script).toString('base64')} | base64 -d >/run/s; sh -e /run/s >/run/o 2>&1 </dev/null; echo "[exit $? $(base64 -w0 /run/o)]"\n`);
-    const [, code, encoded = ''] = await this.waitFor(/\[exit (\d+) (\S*)\]/, start);
+    this.#qemu?.stdin.write(
+      `echo ${Buffer.from(script).toString('base64')} | base64 -d >/run/s; sh -e /run/s >/run/o 2>&1 </dev/null; echo "[exit $? $(base64 -w0 /run/o)]"\n`,
+    );
+    const [, code, encoded = ''] = await this.waitFor(/\[exit (\d+) (\S*)\]/, start, withinMs);
     const output = Buffer.from(encoded, 'base64').toString();
     if (code !== '0') throw new Error(`exit code ${code} in the guest:\n${script}\n${output}`);
     return output;

@@ -7,6 +7,9 @@ import { eventually } from '../await.ts';
 import { cached } from './cached-files.ts';
 import { TestCluster } from './cluster.ts';
 
+/** With random addresses, the emulator would translate every program again at each start. */
+export const emulationOptions = ['norandmaps', 'mitigations=off'];
+
 export const minutes = (count: number): number => count * 60_000;
 
 /** Returns a directory with Debian's signed package lists, and a few more packages than the tests' systems need. */
@@ -48,8 +51,20 @@ export class MetalLan {
   async setRouter(options: readonly string[] | null): Promise<void> {
     await this.#dhcp?.signal('TERM');
     await this.#dhcp?.exited;
-    const dhcp = options === null ? [] : ['--dhcp-range=10.44.0.100,10.44.0.150,12h', '--dhcp-option=3,10.44.0.254', ...options];
-    const server = await this.router.spawn(['dnsmasq', '-d', '--port=0', '--no-ping', '--dhcp-leasefile=/run/leases', '--dhcp-range=fd44::,ra-stateless', '--ra-param=eth0,0,0', ...dhcp]);
+    const dhcp =
+      options === null
+        ? []
+        : ['--dhcp-range=10.44.0.100,10.44.0.150,12h', '--dhcp-option=3,10.44.0.254', ...options];
+    const server = await this.router.spawn([
+      'dnsmasq',
+      '-d',
+      '--port=0',
+      '--no-ping',
+      '--dhcp-leasefile=/run/leases',
+      '--dhcp-range=fd44::,ra-stateless',
+      '--ra-param=eth0,0,0',
+      ...dhcp,
+    ]);
     this.#dhcp = server;
     await eventually(() => server.log().includes('started'), { withinMs: 30_000 });
   }
@@ -63,10 +78,18 @@ export class MetalLan {
 
   /** Defines the default system, with a root shell on the serial port. The script has Windows line endings. */
   async define(fields = '', script = ''): Promise<void> {
-    const lines = ['\uFEFF#!/bin/sh -e', 'systemctl mask serial-getty@ttyS0', 'systemctl add-wants multi-user.target trellis-shell@ttyS0', script];
+    const lines = [
+      '\uFEFF#!/bin/sh -e',
+      'systemctl mask serial-getty@ttyS0',
+      'systemctl add-wants multi-user.target trellis-shell@ttyS0',
+      script,
+    ];
     this.cluster.bed.host(0).writeFile('/root/prepare.sh', lines.join('\r\n'));
-    this.cluster.bed.host(0).writeFile('/root/systems.yaml', `apiVersion: trellis/v1
-systems: { default: { source: 'file://${await debianClone()}', kernel: linux-image-cloud-amd64, script: ./prepare.sh, ${fields} } }`);
+    this.cluster.bed.host(0).writeFile(
+      '/root/systems.yaml',
+      `apiVersion: trellis/v1
+systems: { default: { source: 'file://${await debianClone()}', kernel: linux-image-cloud-amd64, kernelOptions: [${emulationOptions.join()}], script: ./prepare.sh, ${fields} } }`,
+    );
     await this.trellis('apply -f /root/systems.yaml --yes');
   }
 
@@ -75,6 +98,9 @@ systems: { default: { source: 'file://${await debianClone()}', kernel: linux-ima
   }
 
   machine(mac: string, state: MachineRow['state']): Promise<MachineRow> {
-    return eventually(async () => (await this.machines()).find((one) => one.mac === mac && one.state === state), { withinMs: minutes(7), everyMs: 500, what: `${mac} is ${state}` });
+    return eventually(
+      async () => (await this.machines()).find((one) => one.mac === mac && one.state === state),
+      { withinMs: minutes(7), everyMs: 500, what: `${mac} is ${state}` },
+    );
   }
 }

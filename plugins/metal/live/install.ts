@@ -12,7 +12,7 @@ import {
 import type { MachineApproval, SystemVersion } from '../records.ts';
 import type { Provisioners } from './provisioners.ts';
 import { type SystemSlot, diskCommand, runSlow, writeSlot } from '../scripts/run.ts';
-import { kernelOptions, liveDir } from '../constants.ts';
+import { liveDir } from '../constants.ts';
 
 /**
  * The first thing that an installation writes, in the unused space after the partition table. With it, the next
@@ -91,7 +91,7 @@ export async function installSystem(
     await writeMark(disk, { ...mark, isWritten: true });
   }
   progress('installing the boot loader');
-  await diskCommand(mark.layout, 'loader', path, 'a', kernelOptions);
+  await diskCommand(mark.layout, 'loader', path, 'a');
   // The new host cannot verify the cluster's certificate if its clock is wrong.
   await runSlow('hwclock', '--systohc', '--utc', '--noadjfile').catch(() =>
     progress('could not set the hardware clock'),
@@ -112,7 +112,7 @@ export async function repairSystem(
         : 0;
     const slot = bootedMs('a') > bootedMs('b') ? 'b' : 'a';
     await write(provisioners, mark, slot, provisioners.config.version);
-    await diskCommand(mark.layout, 'loader', `/dev/${disk.name}`, slot, kernelOptions);
+    await diskCommand(mark.layout, 'loader', `/dev/${disk.name}`, slot);
   });
 }
 

@@ -54,7 +54,7 @@ dhcp-hostsfile=${dir}/hosts
 dhcp-no-override
 dhcp-userclass=set:ipxe,iPXE
 dhcp-match=set:bios,option:client-arch,0
-${[0, 7, 9].map((number) => `dhcp-vendorclass=set:boot,PXEClient:Arch:0000${number}`).join('\n')}
+${[0, 7, 9].map((number) => `dhcp-match=set:boot,option:client-arch,${number}`).join('\n')}
 dhcp-vendorclass=set:boot,trellis-live
 dhcp-ignore=tag:!boot
 dhcp-ignore=tag:ignored
@@ -76,15 +76,14 @@ export function chainScript(addresses: readonly string[]): string {
 }
 
 export function kernelScript(
-  { files }: SystemVersion,
+  { files, options }: SystemVersion,
   mac: string,
   addresses: readonly string[],
 ): string {
   const servers = addresses.map((one) => `${one}:${bootPort}`).join();
   return `#!ipxe
-imgfree vmlinuz ||
-kernel --timeout 10000 --name vmlinuz /files/${files.vmlinuz} initrd=initrd ${kernelOptions} systemd.unit=trellis-live.target trellis.image=${files['root.squashfs']} trellis.servers=${servers} trellis.mac=${mac} trellis.address=\${netX/ip} trellis.netmask=\${netX/netmask}
-initrd --timeout 10000 --name initrd /files/${files.initrd}
+kernel --timeout 10000 --name vmlinuz /files/${files.vmlinuz} initrd=initrd ${[kernelOptions, ...options].join(' ')} apparmor=0 systemd.mask=systemd-timesyncd systemd.mask=systemd-resolved systemd.unit=trellis-live.target trellis.image=${files['root.squashfs']} trellis.servers=${servers} trellis.mac=${mac} trellis.address=\${netX/ip} trellis.netmask=\${netX/netmask}
+initrd --timeout 10000 --name initrd /files/${files.initrd} || imgfree vmlinuz
 boot
 `;
 }

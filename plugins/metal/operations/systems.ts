@@ -178,6 +178,7 @@ export async function buildVersion(
     number: (older[0]?.number ?? 0) + 1,
     release: system.release,
     keep: [...(system.keep ?? [])],
+    options: [...(system.kernelOptions ?? [])],
     builder: node.self.host,
     builtMs: context.clock.wallMs(),
   };

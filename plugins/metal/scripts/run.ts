@@ -3,7 +3,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { launch } from '../../shared/launcher.ts';
 import type { SystemVersion } from '../records.ts';
-import { slotFiles } from '../constants.ts';
+import { slotFiles, kernelOptions } from '../constants.ts';
 import { writeFileAtomic } from '../../shared/atomic-file.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 
@@ -44,6 +44,6 @@ export async function writeSlot(
   await mkdir(join(data, slot), { recursive: true });
   await rm(join(data, slot, 'ready'), { force: true });
   await writeFileAtomic(record, 'null');
-  await diskCommand(layout, 'write', slot, ...files);
+  await diskCommand(layout, 'write', slot, [kernelOptions, ...version.options].join(' '), ...files);
   await writeFileAtomic(record, JSON.stringify(version));
 }

@@ -95,6 +95,8 @@ after_packages() {
     APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -qq install --download-only "$package"
   done
   add_units
+  # Docker needs only AppArmor's parser. Its hundred profiles for desktop programs would slow down the first boot.
+  for path in $(chroot "$root" dpkg -L apparmor | grep '^/etc/apparmor.d/[^/]*$'); do [ -d "$root$path" ] || rm "$root$path"; done
   write usr/share/trellis/keep <keep
   echo '{ "live-restore": true }' | write etc/docker/daemon.json
   if [ -e script ]; then
@@ -141,7 +143,7 @@ done
 mmdebstrap --mode=root --variant=apt --include="$packages" --skip=essential/unlink --dpkgopt=force-unsafe-io \
   --essential-hook='sh "$SELF" before_packages "$1"' --customize-hook='sh "$SELF" after_packages "$1"' "$release" root "$@"
 
-echo 'I: compressing the image'
+echo 'I: compressing the image' >&2
 root=root
 rm -f root/etc/ssh/ssh_host_* root/etc/hostname root/var/lib/dbus/machine-id root/var/lib/systemd/random-seed \
   root/etc/dpkg/dpkg.cfg.d/99mmdebstrap root/etc/apt/sources.list.d/*

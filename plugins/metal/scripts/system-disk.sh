@@ -28,13 +28,14 @@ END
   mkfs.ext4 -qF -E nodiscard -L trellis-data -U "${id}d" "${partitions}d"
 }
 
-# write SLOT, followed by NAME FILE HASH for each file: fills a system partition, and reads it back.
+# write SLOT KERNEL-OPTIONS, followed by NAME FILE HASH for each file: fills a system partition, and reads it back.
 write() {
-  slot=$1
-  shift
+  slot=$1 options=$2
+  shift 2
   # With a single -F, mke2fs refuses a mounted partition.
   mkfs.ext4 -qF -O ^has_journal -N 64 -m 0 -L "trellis-$slot" -U "$id$slot" "$partitions$slot"
   mount -t ext4 "$partitions$slot" $mounted
+  printf '# GRUB Environment Block\noptions=%s\n' "$options" >$mounted/options
   while [ $# -gt 0 ]; do
     cp "$2" "$mounted/$1"
     echo "$3  $1" >>$mounted/SHA256SUMS
@@ -52,7 +53,7 @@ choose() {
     dd of=$mounted/grub/grubenv bs=1024 count=1 iflag=fullblock conv=notrunc,fsync status=none
 }
 
-# loader DISK SLOT KERNEL-OPTIONS: installs GRUB for both UEFI and BIOS.
+# loader DISK SLOT: installs GRUB for both UEFI and BIOS.
 loader() {
   mkfs.vfat -F 32 "${partitions}e" >/dev/null
   mount -t vfat "${partitions}e" $mounted
@@ -72,7 +73,8 @@ if [ -n "\$try" ]; then
   fi
 fi
 search --no-floppy --fs-uuid --set=root $id\$slot
-if linux /vmlinuz $3 trellis.disk=$id trellis.slot=\$slot \$trial; then
+load_env -f /options options
+if linux /vmlinuz panic=5 \$options trellis.disk=$id trellis.slot=\$slot \$trial; then
   if initrd /initrd; then boot; fi
 fi
 echo "Trellis: cannot boot partition \$slot"

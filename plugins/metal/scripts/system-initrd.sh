@@ -1,17 +1,30 @@
 # The initramfs-tools boot script of a system. It mounts the image, from the network or from partition A or B, under a
 # writable overlay. `panic` reboots, because the kernel's command line has `panic=`.
 
-parameter() { tr ' ' '\n' </proc/cmdline | sed -n "s/^trellis\.$1=//p"; }
+parameter() {
+  read -r line </proc/cmdline
+  for word in $line; do
+    case $word in "trellis.$1="*) echo "${word#*=}" ;; esac
+  done
+}
+
+# The kernel prints this on every console.
+say() { echo "<2>Trellis: $*" >/dev/kmsg; }
+
+fail() {
+  say "$@"
+  panic
+}
 
 wait_for() {
   for _ in $(seq 600); do
     "$@" && return
     sleep 0.1
   done
-  panic "Trellis: timed out: $*"
+  fail "timed out: $*"
 }
 
-must() { "$@" || panic "Trellis: failed: $*"; }
+must() { "$@" || fail "failed: $*"; }
 
 # mount_overlay IMAGE DIRECTORY
 mount_overlay() {
@@ -27,7 +40,7 @@ find_link() { link=$(grep -lx "$mac" /sys/class/net/*/address | cut -d/ -f5 | he
 download() {
   for _ in $(seq 30); do
     for server in $(cat servers); do
-      echo "Trellis: downloading the system from $server"
+      say "downloading the system from $server"
       wget -q -c -T 10 -O "$1" "http://$server/files/$1" || continue
       [ "$(fast-sha256sum <"$1")" != "$1  -" ] || return 0
       rm "$1"
@@ -41,6 +54,8 @@ mount_live() {
   mac=$(parameter mac) image=$(parameter image)
   mkdir -p /run/trellis-live /run/udev/rules.d /run/systemd/network
   echo 'ACTION=="add", ENV{DEVTYPE}=="disk", KERNEL!="loop*", RUN+="/sbin/blockdev --setro $devnode"' >/run/udev/rules.d/01-read-only.rules
+  # Otherwise udev would remove and add all partitions after each write to the whole disk.
+  echo 'ENV{DEVTYPE}=="disk", OPTIONS:="nowatch"' >/run/udev/rules.d/99-no-watch.rules
   for rule in 64-md-raid-assembly 69-lvm 69-bcache; do ln -s /dev/null "/run/udev/rules.d/$rule.rules"; done
   mount -t tmpfs -o size=90%,mode=755 live /run/trellis-live
   cd /run/trellis-live
@@ -110,7 +125,7 @@ mount_installed() {
   cp /run/trellis-keep "$data/$slot/keep"
   while read -r path; do
     [ -d "$data/keep$path" ] || continue
-    mkdir -p "$rootmnt$path"
+    [ -d "$rootmnt$path" ] || mkdir -p "$rootmnt$path"
     must mount -o bind "$data/keep$path" "$rootmnt$path"
   done </run/trellis-keep
   mkdir -p "$rootmnt/.data"

@@ -11,6 +11,7 @@ export const sampleVersion = (number: number, builtMs = number): SystemVersion =
   builder: '',
   sizeBytes: 3e8,
   keep: [],
+  options: [],
   files: {
     vmlinuz: hash,
     initrd: hash,
