@@ -13,10 +13,8 @@ test('shows the boot timeline, erases a disk only after its ID is typed, and rol
   await page.getByRole('link', { name: 'Add machines' }).click();
   await button('Timeline').click();
   await page.getByText('Network boot started').waitFor();
-  await page.screenshot({ path: '/tmp/w/m1.png' });
   await button('Install').click();
   await page.getByLabel(/Erase S4EV1 .*<b>photos<\/b>/).check();
-  await page.screenshot({ path: '/tmp/w/m2.png' });
   await button('Show plan').click();
   await page.getByText('All data on S4EV1 is destroyed').waitFor();
   expect(await button('Erase and install').isDisabled()).toBe(true);

@@ -44,6 +44,8 @@ export const fullOnly: readonly string[] = [
   'test/property/template-cost.test.ts',
   'test/conformance/providers/providers.test.ts',
   'test/unit/capacity/scaling.test.ts',
+  'test/sim/system-updates.test.ts',
+  'test/page/machines.test.ts',
   'test/sim/failover.test.ts',
   'test/sim/lease/scenarios/schedules.test.ts',
   'test/sim/membership.test.ts',

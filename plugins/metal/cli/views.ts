@@ -52,7 +52,7 @@ export function machineView(row: MachineRow, { style }: ViewContext): string {
     recordTable(timeline, style),
   ]
     .filter(Boolean)
-    .join('\n\n');
+    .join('\n');
 }
 
 function hostCells({ name, running, partition, other, state, details }: SystemHostRow) {
@@ -83,12 +83,12 @@ export function systemsView(
     state === 'none' ? '' : summary,
   ]
     .filter(Boolean)
-    .join('\n\n');
+    .join('\n');
 }
 
 export function systemChangesView(host: SystemChanges, { style }: ViewContext): string {
   const lines = [...host.packages.map(formatPackageChange), ...host.files];
-  return `${recordTable([hostCells(host)], style)}\n\n${lines.length === 0 ? 'No local changes.' : ['Local changes, which the next update drops:', ...lines].join('\n  ')}`;
+  return `${recordTable([hostCells(host)], style)}\n${lines.length === 0 ? 'No local changes.' : ['Local changes, which the next update drops:', ...lines].join('\n  ')}`;
 }
 
 export const mirrorView = listView<MirrorRow>(

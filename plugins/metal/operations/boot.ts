@@ -6,7 +6,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import { selfHost, findHost, runOn } from '../../../daemon/operations/find-host.ts';
-import { until, waitForSpread } from '../../../daemon/operations/until.ts';
+import { until } from '../../../daemon/operations/until.ts';
 import { isoOf } from '../../../daemon/operations/format-time.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { readNetwork } from '../../../crdt/addresses/networks.ts';
@@ -217,7 +217,7 @@ async function open(
       `run \`trellis role add ${provisionerRole}\` on a host in the subnet`,
     );
   context.progress('looking for DHCP servers');
-  await waitForSpread(context, node.committedPlan()!.pointerHash, 30_000);
+  await untilPlanned(context);
   const plan = await Promise.all(
     online(node).map((place) => checkSegment(context, place, macs.length > 0)),
   );
@@ -235,6 +235,15 @@ async function open(
       `${listed(macs) || 'Unknown machines'} can boot from ${hosts} for ${formatDuration(given.forMs)}. Follow them with \`trellis hw ls\`.`,
     ],
   };
+}
+
+function untilPlanned(context: OperationContext): Promise<true> {
+  const node = nodeOf(context);
+  return until(context, {
+    timeoutMs: 60_000,
+    check: () => online(node).every(({ host }) => metalFactOf(node, host).provisioner) || null,
+    timedOut: () => ({ what: 'setting up the provisioners', todo: 'check `trellis status`' }),
+  });
 }
 
 /** Throws CONFLICT if answering would disturb another server or be of no use. Otherwise says who assigns addresses. */

@@ -114,15 +114,15 @@ mount_installed() {
   must mount -t ext4 "${partitions}d" $data
   [ -e "$data/$slot/ready" ] || rm -rf "$data/$slot/upper" "$data/$slot/work"
   mount_overlay /run/trellis-slot/root.squashfs "$data/$slot"
+  # A kept directory stays in use even under a version that does not list it, such as after a rollback.
+  cat $data/[ab]/keep /run/trellis-image/usr/share/trellis/keep 2>/dev/null | sed 's,/$,,' | sort -u >/run/trellis-keep
+  cp /run/trellis-keep $data/keep.new && mv $data/keep.new "$data/$slot/keep"
   if [ ! -e "$data/$slot/ready" ]; then
     carry_over
     sync
     must touch "$data/$slot/ready"
     sync
   fi
-  # A directory stays on the data partition even under a version that does not list it.
-  cat $data/[ab]/keep /run/trellis-image/usr/share/trellis/keep 2>/dev/null | sed 's,/$,,' | sort -u >/run/trellis-keep
-  cp /run/trellis-keep "$data/$slot/keep"
   while read -r path; do
     [ -d "$data/keep$path" ] || continue
     [ -d "$rootmnt$path" ] || mkdir -p "$rootmnt$path"

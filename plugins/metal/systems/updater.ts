@@ -116,7 +116,11 @@ export class Updater {
   async #followTrial({ updateMs, details }: UpdateStep): Promise<void> {
     const { partitions, readiness, clock, state } = this.#parts;
     const { slot, fromBoot, baseline } = state.now.trial!;
-    if (partitions.bootId === fromBoot) return await this.#set(updateMs, 'draining');
+    if (partitions.bootId === fromBoot) {
+      // Only the daemon has restarted. The update may be canceled now, so no trial may be left pending.
+      await partitions.commit();
+      return await this.#set(updateMs, 'draining');
+    }
     if (partitions.booted !== slot)
       return await this.#set(
         updateMs,
