@@ -8,8 +8,7 @@ import type { Hash } from '../../crdt/ids.ts';
 import { metalTopic } from './constants.ts';
 import { kernelOptionPattern } from './schema.ts';
 
-/** Created on first use, so that clusters without bare metal do not pay for them. */
-function createSchemas() {
+function fieldSchemas() {
   const text = z.string().transform((one) => one.slice(0, 300).replaceAll(/\p{C}/gu, '?'));
   const hash = z
     .string()
@@ -22,28 +21,11 @@ function createSchemas() {
     .min(0)
     .max(2 ** 47);
   const events = z.object({ atMs: time, text }).array().max(20);
-  const version = z.object({
-    system: label,
-    number: z.int(),
-    release: text,
-    builtMs: time,
-    builder: text,
-    sizeBytes: z.number(),
-    keep: text.array(),
-    options: z.string().regex(kernelOptionPattern).array(),
-    files: z.record(
-      z.enum([
-        'vmlinuz',
-        'initrd',
-        'root.squashfs',
-        'undionly.kpxe',
-        'snponly.efi',
-        'Packages',
-        'installed',
-      ]),
-      hash,
-    ),
-  });
+  return { text, hash, mac, label, time, events };
+}
+
+function machineSchemas() {
+  const { text, hash, mac, time, events } = fieldSchemas();
   const disk = z.object({
     name: text,
     id: text,
@@ -79,6 +61,33 @@ function createSchemas() {
     events,
     report: report.optional(),
   });
+  return { disk, report, sighting };
+}
+
+function systemSchemas() {
+  const { text, hash, label, time } = fieldSchemas();
+  const version = z.object({
+    system: label,
+    number: z.int(),
+    release: text,
+    builtMs: time,
+    builder: text,
+    sizeBytes: z.number(),
+    keep: text.array(),
+    options: z.string().regex(kernelOptionPattern).array(),
+    files: z.record(
+      z.enum([
+        'vmlinuz',
+        'initrd',
+        'root.squashfs',
+        'undionly.kpxe',
+        'snponly.efi',
+        'Packages',
+        'installed',
+      ]),
+      hash,
+    ),
+  });
   const step = z.object({
     updateMs: time,
     state: z.enum([
@@ -94,6 +103,14 @@ function createSchemas() {
     details: text,
   });
   const slot = version.pick({ system: true, number: true, builtMs: true });
+  return { version, step, slot };
+}
+
+/** Created on first use, so that clusters without bare metal do not pay for them. */
+function createSchemas() {
+  const { text, hash, mac, label, time } = fieldSchemas();
+  const { disk, report, sighting } = machineSchemas();
+  const { version, step, slot } = systemSchemas();
   return {
     version,
     report,

@@ -136,6 +136,8 @@ const fileFieldNames: Readonly<
   shmSize: ['shmSize', formatSize],
   logSize: ['logSize', formatSize],
   logSource: ['source'],
+  archive: ['source'],
+  maxAgeMs: ['maxAge', formatDuration],
   afterMs: ['after', formatDuration],
   repeatMs: ['repeat', formatDuration],
   withinMs: ['within', formatDuration],

@@ -118,7 +118,11 @@ export async function repairSystem(
 
 async function withData({ layout }: DiskMark, work: () => Promise<void>): Promise<void> {
   await runSlow('mount', '--mkdir', '-t', 'ext4', `/dev/disk/by-partuuid/${layout}d`, data);
-  await work().finally(() => runSlow('umount', data));
+  try {
+    await work();
+  } finally {
+    await runSlow('umount', data);
+  }
 }
 
 async function write(
@@ -128,9 +132,13 @@ async function write(
   version: SystemVersion,
 ): Promise<void> {
   const downloads = join(data, 'downloads');
-  await writeSlot({ layout, data, slot }, version, (hash) =>
-    provisioners.download(hash, downloads),
-  ).finally(() => rm(downloads, { recursive: true, force: true }));
+  try {
+    await writeSlot({ layout, data, slot }, version, (hash) =>
+      provisioners.download(hash, downloads),
+    );
+  } finally {
+    await rm(downloads, { recursive: true, force: true });
+  }
 }
 
 /** The first boot takes these files from the overlay of partition B, just as after an update. */

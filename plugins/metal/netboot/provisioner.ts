@@ -60,7 +60,7 @@ export class Provisioner {
   async step(): Promise<MetalFact['provisioner']> {
     const { member, clock } = this.#context;
     const place = this.#place();
-    if (place === undefined) return void (await this.remove());
+    if (place === undefined) return await this.remove().then(() => undefined);
     const { windows, rescues } = metalRecords(member.node.envView());
     const seen = [
       ...new Set([...windows.values(), ...rescues.values()].map(({ untilMs }) => untilMs)),

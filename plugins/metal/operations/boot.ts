@@ -54,26 +54,7 @@ export function bootOperations(tools: HostTools): readonly Operation[] {
       ]);
       return { plan: ['Network boot is closed. Approved machines finish their installation.'] };
     }),
-    handle(commands['hw ls'], (context) => {
-      const node = nodeOf(context);
-      const untilMs = Math.max(
-        ...metalRecords(node.envView())
-          .windows.values()
-          .map((one) => one.untilMs),
-      );
-      const machines = knownMachines(node).map((one) => rowWithJoin(tools, context, one));
-      return {
-        openUntil: untilMs > context.clock.wallMs() ? isoOf(untilMs) : null,
-        provisioners: online(node).map(({ host }) => host.name),
-        warnings: online(node).flatMap(({ host }) => {
-          const { error, warning } = metalFactOf(node, host).provisioner ?? {};
-          return error || warning ? `${host.name}: ${error || warning}` : [];
-        }),
-        machines: machines.toSorted(
-          (a, b) => a.name.localeCompare(b.name) || a.mac.localeCompare(b.mac),
-        ),
-      };
-    }),
+    machineList(tools),
     handle(commands['hw show'], (context, { id }) =>
       rowWithJoin(tools, context, findMachine(nodeOf(context), id)),
     ),
@@ -338,4 +319,27 @@ async function rescue(
       `Boot ${name} from the network within ${formatDuration(given.forMs)} to get a root shell on its console. \`trellis hw close\` ends the rescue.`,
     ],
   };
+}
+
+function machineList(tools: HostTools): Operation {
+  return handle(commands['hw ls'], (context) => {
+    const node = nodeOf(context);
+    const untilMs = Math.max(
+      ...metalRecords(node.envView())
+        .windows.values()
+        .map((one) => one.untilMs),
+    );
+    const machines = knownMachines(node).map((one) => rowWithJoin(tools, context, one));
+    return {
+      openUntil: untilMs > context.clock.wallMs() ? isoOf(untilMs) : null,
+      provisioners: online(node).map(({ host }) => host.name),
+      warnings: online(node).flatMap(({ host }) => {
+        const { error, warning } = metalFactOf(node, host).provisioner ?? {};
+        return error || warning ? `${host.name}: ${error || warning}` : [];
+      }),
+      machines: machines.toSorted(
+        (a, b) => a.name.localeCompare(b.name) || a.mac.localeCompare(b.mac),
+      ),
+    };
+  });
 }

@@ -139,18 +139,7 @@ async function prepare(
 ): Promise<Installation> {
   const node = nodeOf(context);
   const { id, mac, state, hardware, serial } = machineRow(machine, context.clock.wallMs());
-  if (state === 'member')
-    refuse(
-      `${id} is already the member ${machine.host?.name}`,
-      'to reinstall it, start with `trellis hw rescue`',
-    );
-  if (state === 'failed')
-    refuse(
-      `the installation of ${id} has failed`,
-      `resume it with \`trellis hw reboot ${id}\`, or start over with \`trellis hw forget ${id}\``,
-    );
-  if (state !== 'waiting')
-    refuse(`${id} is ${state}`, 'install it while `trellis hw ls` shows it as waiting');
+  assertWaiting(machine, state);
   const { key, macs, disks, memoryBytes } = machine.sighting!.report!;
   if (memoryBytes < 1.5 * 2 ** 30) refuse(`${id} has ${hardware}`, 'a host needs 2 GiB of memory');
   const former = membersByMac(node).get(mac);
@@ -338,4 +327,19 @@ function untilJoined(
       todo: 'it continues in the background; check `trellis hw ls`',
     }),
   });
+}
+
+function assertWaiting({ id, host }: KnownMachine, state: string): void {
+  if (state === 'member')
+    refuse(
+      `${id} is already the member ${host?.name}`,
+      'to reinstall it, start with `trellis hw rescue`',
+    );
+  if (state === 'failed')
+    refuse(
+      `the installation of ${id} has failed`,
+      `resume it with \`trellis hw reboot ${id}\`, or start over with \`trellis hw forget ${id}\``,
+    );
+  if (state !== 'waiting')
+    refuse(`${id} is ${state}`, 'install it while `trellis hw ls` shows it as waiting');
 }

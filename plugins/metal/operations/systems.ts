@@ -69,70 +69,8 @@ export function systemOperations(tools: HostTools): readonly Operation[] {
         await installedPackages(blobs, after),
       );
     }),
-    handle(commands['system rm'], async (context, { name, dryRun }) => {
-      const node = nodeOf(context);
-      const versions = metalRecords(node.envView())
-        .versions.filter(({ system }) => system === name)
-        .map(versionName);
-      const users = systemStatus(node).hosts.filter(({ running }) => versions.includes(running));
-      if (users.length > 0)
-        refuse(
-          `system ${name} runs on ${firstOf(users.map((one) => one.name))}`,
-          'move them with `trellis system update OTHER --host HOST`',
-        );
-      const isDefined = node.envView().systems.has(name) || versions.length === 0;
-      const puts = [
-        ...(isDefined ? removalPuts(node.envView(), 'system', name) : []),
-        ...versions.map((one) => recordPut('version', one, null)),
-      ];
-      await save(context, `remove system ${name}`, puts, dryRun);
-      return {
-        plan: [
-          `${dryRun ? 'remove' : 'Removed'} system ${name} with ${count(versions.length, 'version')}`,
-        ],
-      };
-    }),
-    handle(commands['mirror check'], async (context, { here }) => {
-      if (here)
-        return await completeMirror((await agentOf(tools)).context, {
-          isThorough: true,
-          signal: context.signal,
-        });
-      const node = nodeOf(context);
-      const { versions } = metalRecords(node.envView());
-      const hosts = new Map(
-        versions.flatMap((one) => mirrorHosts(node, one)).map((host) => [host.id, host]),
-      );
-      const rows: MirrorRow[] = [];
-      for (const host of hosts.values()) {
-        context.progress(
-          host.liveness === 'alive'
-            ? `checking ${host.name}`
-            : `skipping ${host.name}, which is not responding`,
-        );
-        if (host.liveness === 'alive')
-          rows.push(
-            ...((await runOn(context, host, {
-              group: 'mirror',
-              command: 'check',
-              params: { here: true },
-            })) as MirrorRow[]),
-          );
-      }
-      const lost = versions
-        .map(versionName)
-        .filter((version) => rows.every((row) => row.version !== version));
-      return [
-        ...rows,
-        ...lost.map((version) => ({
-          host: '',
-          version,
-          files: 0,
-          repaired: [],
-          missing: ['all files'],
-        })),
-      ];
-    }),
+    systemRemove,
+    mirrorCheck(tools),
   ];
 }
 
@@ -195,3 +133,71 @@ export async function buildVersion(
       : `Roll it out with \`trellis system update ${name}\`.`;
   return { plan: [`Built ${versionName(version)} (${formatBytes(built.sizeBytes)}). ${next}`] };
 }
+
+function mirrorCheck(tools: HostTools): Operation {
+  return handle(commands['mirror check'], async (context, { here }) => {
+    if (here)
+      return await completeMirror((await agentOf(tools)).context, {
+        isThorough: true,
+        signal: context.signal,
+      });
+    const node = nodeOf(context);
+    const { versions } = metalRecords(node.envView());
+    const hosts = new Map(
+      versions.flatMap((one) => mirrorHosts(node, one)).map((host) => [host.id, host]),
+    );
+    const rows: MirrorRow[] = [];
+    for (const host of hosts.values()) {
+      context.progress(
+        host.liveness === 'alive'
+          ? `checking ${host.name}`
+          : `skipping ${host.name}, which is not responding`,
+      );
+      if (host.liveness === 'alive')
+        rows.push(
+          ...((await runOn(context, host, {
+            group: 'mirror',
+            command: 'check',
+            params: { here: true },
+          })) as MirrorRow[]),
+        );
+    }
+    const lost = versions
+      .map(versionName)
+      .filter((version) => rows.every((row) => row.version !== version));
+    return [
+      ...rows,
+      ...lost.map((version) => ({
+        host: '',
+        version,
+        files: 0,
+        repaired: [],
+        missing: ['all files'],
+      })),
+    ];
+  });
+}
+
+const systemRemove: Operation = handle(commands['system rm'], async (context, { name, dryRun }) => {
+  const node = nodeOf(context);
+  const versions = metalRecords(node.envView())
+    .versions.filter(({ system }) => system === name)
+    .map(versionName);
+  const users = systemStatus(node).hosts.filter(({ running }) => versions.includes(running));
+  if (users.length > 0)
+    refuse(
+      `system ${name} runs on ${firstOf(users.map((one) => one.name))}`,
+      'move them with `trellis system update OTHER --host HOST`',
+    );
+  const isDefined = node.envView().systems.has(name) || versions.length === 0;
+  const puts = [
+    ...(isDefined ? removalPuts(node.envView(), 'system', name) : []),
+    ...versions.map((one) => recordPut('version', one, null)),
+  ];
+  await save(context, `remove system ${name}`, puts, dryRun);
+  return {
+    plan: [
+      `${dryRun ? 'remove' : 'Removed'} system ${name} with ${count(versions.length, 'version')}`,
+    ],
+  };
+});

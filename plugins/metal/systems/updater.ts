@@ -30,9 +30,9 @@ export interface UpdaterParts {
   >;
   readonly readiness: Pick<Readiness, keyof Readiness>;
   readonly state: Pick<JsonStateFile<UpdateProgress>, 'now' | 'save'>;
-  fetch(hash: Hash): Promise<string>;
+  readonly fetch: (hash: Hash) => Promise<string>;
   /** Publishes the step, and drains the host while the step requires it. */
-  report(step: UpdateStep | null): void;
+  readonly report: (step: UpdateStep | null) => void;
 }
 
 const healthyMs = 60_000;

@@ -38,17 +38,7 @@ export default function Machines() {
       <PageHead title="Machines" of={polled}>
         <div class="buttons">
           <AdminButton label="Open network boot" onClick={() => (dialog.value = 'open')} />
-          {openUntil && (
-            <AdminAction
-              word="Close network boot"
-              title="Close network boot"
-              call="hw/close"
-              params={{}}
-              hasNoPlan
-              about={['Waiting machines that have data on a disk reboot into their own system.']}
-              done="Network boot is closed"
-            />
-          )}
+          {openUntil && <CloseButton />}
           {empty.length > 1 && (
             <AdminButton
               label={`Install ${empty.length} empty machines`}
@@ -147,22 +137,6 @@ function Machine({ row, onInstall }: { readonly row: MachineRow; readonly onInst
       )}
     </div>
   );
-  const timeline = (
-    <>
-      <p>
-        {machineFacts(row)
-          .map(([key, value]) => `${capitalize(key)}: ${value}`)
-          .join(' · ')}
-      </p>
-      <ol aria-label={`Boot timeline of ${id}`}>
-        {row.timeline.map(({ at, text }) => (
-          <li key={at + text}>
-            <time dateTime={at}>{new Date(at).toLocaleTimeString('en-GB')}</time> {capitalize(text)}
-          </li>
-        ))}
-      </ol>
-    </>
-  );
   const details =
     capitalize(row.details) ||
     row.disks.map((disk) => <div key={disk.name}>{formatDisk(disk)}</div>);
@@ -175,7 +149,40 @@ function Machine({ row, onInstall }: { readonly row: MachineRow; readonly onInst
         details,
         actions,
       ]}
-      expanded={isOpen.value ? timeline : undefined}
+      expanded={isOpen.value ? <Timeline row={row} /> : undefined}
     />
+  );
+}
+
+function CloseButton() {
+  return (
+    <AdminAction
+      word="Close network boot"
+      title="Close network boot"
+      call="hw/close"
+      params={{}}
+      hasNoPlan
+      about={['Waiting machines that have data on a disk reboot into their own system.']}
+      done="Network boot is closed"
+    />
+  );
+}
+
+function Timeline({ row }: { readonly row: MachineRow }) {
+  return (
+    <>
+      <p>
+        {machineFacts(row)
+          .map(([key, value]) => `${capitalize(key)}: ${value}`)
+          .join(' · ')}
+      </p>
+      <ol aria-label={`Boot timeline of ${row.id}`}>
+        {row.timeline.map(({ at, text }) => (
+          <li key={at + text}>
+            <time dateTime={at}>{new Date(at).toLocaleTimeString('en-GB')}</time> {capitalize(text)}
+          </li>
+        ))}
+      </ol>
+    </>
   );
 }

@@ -64,33 +64,7 @@ export function Systems() {
           ))}
         </DataTable>
       )}
-      {hosts.length > 0 && (
-        <DataTable
-          label="Systems of hosts"
-          columns={['Host', 'Status', 'Running', 'Other partition', 'Details']}
-        >
-          {hosts.map((one) => {
-            const tone =
-              one.state === 'current'
-                ? 'ok'
-                : ['failed', 'rolled-back'].includes(one.state)
-                  ? 'bad'
-                  : 'warn';
-            return (
-              <Row
-                key={one.name}
-                cells={[
-                  one.name,
-                  <Badge tone={tone} label={capitalize(one.state.replace('-', ' '))} />,
-                  one.running,
-                  one.other,
-                  <MessageText text={capitalize(one.details)} />,
-                ]}
-              />
-            );
-          })}
-        </DataTable>
-      )}
+      {hosts.length > 0 && <HostSystems hosts={hosts} />}
     </section>
   );
 }
@@ -145,6 +119,36 @@ function Differences({ params }: { readonly params: object }) {
       {answer.value.map(({ name, from, to }) => (
         <Row key={name} cells={[name, from, to]} />
       ))}
+    </DataTable>
+  );
+}
+
+function HostSystems({ hosts }: Pick<SystemList, 'hosts'>) {
+  return (
+    <DataTable
+      label="Systems of hosts"
+      columns={['Host', 'Status', 'Running', 'Other partition', 'Details']}
+    >
+      {hosts.map((one) => {
+        const tone =
+          one.state === 'current'
+            ? 'ok'
+            : ['failed', 'rolled-back'].includes(one.state)
+              ? 'bad'
+              : 'warn';
+        return (
+          <Row
+            key={one.name}
+            cells={[
+              one.name,
+              <Badge tone={tone} label={capitalize(one.state.replace('-', ' '))} />,
+              one.running,
+              one.other,
+              <MessageText text={capitalize(one.details)} />,
+            ]}
+          />
+        );
+      })}
     </DataTable>
   );
 }

@@ -41,6 +41,8 @@ const internal = new Set([
   'network/routes',
   'host/depart',
   'capacity/quote',
+  'hw/probe',
+  'hw/release',
   'account/sessions',
   'machine/report',
   'operator/redeem',
