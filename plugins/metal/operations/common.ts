@@ -128,11 +128,9 @@ export async function probeFrom(
   { host }: ProvisionerPlace,
   addresses: readonly string[] = [],
 ): Promise<SegmentProbe> {
-  return (await runOn(context, host, {
-    group: 'hw',
-    command: 'probe',
-    params: { addresses },
-  })) as SegmentProbe;
+  const call = { group: 'hw', command: 'probe', params: { addresses } };
+  // A host closes its connections when its addresses change, and a probe is safe to repeat.
+  return (await runOn(context, host, call).catch(() => runOn(context, host, call))) as SegmentProbe;
 }
 
 /** Withdraws the invitation of a machine that has not joined. */
