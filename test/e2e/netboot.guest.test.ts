@@ -16,7 +16,7 @@ import { debianClone, MetalLan, minutes } from '../testbed/metal-lan.ts';
 import { sampleReport } from '../unit/metal/samples.ts';
 
 const [soon, slow] = [{ withinMs: 90_000, everyMs: 300 }, { timeout: minutes(15) }];
-const [mac, stranger, router, both] = [
+const [mac, unknownMac, router, both] = [
   '02:54:00:00:00:04',
   '02:00:00:00:00:99',
   ['10.44.0.3'],
@@ -114,10 +114,10 @@ describe('a system', slow, () => {
 describe('DHCP', slow, () => {
   test('answers named machines, then all but members, and assigns no address', async () => {
     expect(await offersTo(mac)).toEqual({ addressServers: router, bootServers: both });
-    expect((await offersTo(stranger)).bootServers).toEqual([]);
+    expect((await offersTo(unknownMac)).bootServers).toEqual([]);
     expect(await lan.router.mustExec('curl -sw %{http_code} 10.44.0.1:7443/start')).toBe('403');
     await lan.trellis('hw open');
-    expect(await offersTo(stranger)).toEqual({ addressServers: router, bootServers: both });
+    expect(await offersTo(unknownMac)).toEqual({ addressServers: router, bootServers: both });
     expect((await offersTo('02:54:00:00:00:02')).bootServers).toEqual([]);
   });
 
@@ -125,7 +125,7 @@ describe('DHCP', slow, () => {
     await lan.setRouter(['--dhcp-boot=pxelinux.0']);
     await refused('hw open', '10.44.0.3 already answers network boots');
     await eventually(
-      async () => (await offersTo(stranger)).bootServers.join() === router.join(),
+      async () => (await offersTo(unknownMac)).bootServers.join() === router.join(),
       soon,
     );
     expect((await offersTo(mac)).bootServers).toEqual([...both, ...router]);
@@ -154,11 +154,11 @@ describe('DHCP', slow, () => {
   test('leases a range only to booting machines, and only while there is no other server', async () => {
     await refused('hw open --range 10.45.0.200-249 --yes', 'is outside 10.44.0.0/24');
     await refused('hw open --range 10.44.0.200-249 --yes', '10.44.0.3 already assigns addresses');
-    expect((await offersTo(stranger)).addressServers).toEqual(router);
+    expect((await offersTo(unknownMac)).addressServers).toEqual(router);
     await lan.setRouter(null);
     await refused('hw open --range off --yes', '--range 10.44.0.200-10.44.0.249');
     await lan.trellis('hw open --range 10.44.0.200-249 --yes');
-    expect((await offersTo(stranger)).addressServers).toEqual(both);
+    expect((await offersTo(unknownMac)).addressServers).toEqual(both);
     const lease = async (vendor: string) =>
       (await client.exec(`busybox udhcpc -fqnB -t3 -T2 -s /bin/true -V ${vendor}`)).stderr;
     expect(await lease('trellis-live')).toMatch(/lease of 10\.44\.0\.2[0-3]\d/);
