@@ -204,6 +204,8 @@ export interface Storage {
   readonly driver: 'local' | 'sync';
   /** The absolute path of the directory on the hosts. */
   readonly path: string;
+  /** Whether the path must or should be on a persistent file system other than the root file system. */
+  readonly dataDisk?: 'required' | 'recommended';
   /** Set if all hosts see the same files at the path. By default each host has its own directory. */
   readonly isShared?: true;
   readonly begin?: StorageInit;

@@ -19,7 +19,9 @@ type ReplicationField = 'replication' | 'intervalMs' | 'keepHourly' | 'keepDaily
 export interface StorageSpec
   extends
     ObjectSpec,
-    Partial<Pick<Storage, 'driver' | 'isExclusive' | 'begin' | 'backup' | ReplicationField>> {
+    Partial<
+      Pick<Storage, 'driver' | 'isExclusive' | 'begin' | 'backup' | 'dataDisk' | ReplicationField>
+    > {
   readonly role: string;
   readonly path: string;
   readonly isShared?: boolean;
@@ -122,6 +124,16 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
         const what = 'sends a system directory to a repository';
         return backup === undefined ? [grant] : [grant, { what, item: backup.repository }];
       },
+    },
+    dataDisk: {
+      title: 'data disk requirement',
+      promotion: 'initial',
+      about:
+        'Checks that the path is on a data disk, and not on the root file system, tmpfs or an overlay. `required`: a host without one does not use the storage. `recommended`: such a host causes a warning.',
+      example: 'required',
+      form: oneOf(['required', 'recommended'] as const),
+      level: 7,
+      privilege: 'none',
     },
     isShared: {
       title: 'shared file system',
