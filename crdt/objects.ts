@@ -199,9 +199,12 @@ export interface Storage {
   readonly role: string;
   /**
    * `local`: each host has its own directory. `sync`: the active host's directory is replicated to the role's other
-   * hosts.
+   * hosts. `iscsi`: the active host mounts a volume that is mirrored over pools.
    */
-  readonly driver: 'local' | 'sync';
+  readonly driver: 'local' | 'sync' | 'iscsi';
+  /** The least size of an `iscsi` volume, and the number of its copies, which defaults to two. */
+  readonly sizeBytes?: number;
+  readonly copies?: number;
   /** The absolute path of the directory on the hosts. */
   readonly path: string;
   /** Whether the path must or should be on a persistent file system other than the root file system. */

@@ -30,7 +30,7 @@ import { PluginHost, type Started } from './reconcile/plugin-host.ts';
 import { Reconciler } from './reconcile/reconciler.ts';
 import { removeGates } from './exclusive/guard-process.ts';
 import { applyStorageReadiness, storageControl } from './exclusive/storage-readiness.ts';
-import { storageDriver, type StorageDriver } from '../plugins/storage-api.ts';
+import { storageDriver, type StorageDriver, volumeDriver } from '../plugins/storage-api.ts';
 import { daemonPlugins } from '../plugins/generated/daemon.ts';
 import type { HostPart, HostContext } from './plugin.ts';
 import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
@@ -205,7 +205,7 @@ export class Workload {
     this.#options.leases.attach({
       control: this.#docker?.exclusive ?? null,
       runtime: this.runtime,
-      storage: storage === null ? null : storageControl(storage),
+      storage: storage === null ? null : storageControl(storage, this.find(volumeDriver)!),
       requestReconcile: () => this.#reconciler?.request(dockerKey),
     });
   }

@@ -4,6 +4,7 @@ export const plugins: readonly string[] = [
   'sites', // Sites, load balancers and certificates
   'registry', // The image registry and the rendezvous under the cluster's own domain
   'storage', // Storage replication and snapshots
+  'block', // Pools and iSCSI volumes
   'files', // Configuration values and files
   'firewall', // Port filtering
   'network', // The private network between hosts

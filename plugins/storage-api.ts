@@ -5,6 +5,21 @@ import type { PluginKey } from './api.ts';
 
 export const storageDriver: PluginKey<StorageDriver> = 'storage';
 
+export const volumeDriver: PluginKey<VolumeDriver> = 'volumes';
+
+export const defaultPoolDirectory = '/var/lib/trellis-pool';
+
+/** What a lease needs from the storage that it protects. */
+export type LeasedStorage = Pick<
+  StorageDriver,
+  'activate' | 'settle' | 'ended' | 'problemOf' | 'fitness'
+>;
+
+/** Takes the place of `StorageDriver` for storage with `driver: iscsi`. */
+export interface VolumeDriver extends LeasedStorage {
+  has(id: ObjectId): boolean;
+}
+
 export interface StorageDriver {
   /**
    * Puts the newest local content at the storage's path. Must be awaited before services under its lease start.

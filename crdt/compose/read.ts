@@ -281,13 +281,16 @@ function desiredFile(
     readonly replication: Readonly<Record<string, unknown>>;
   },
 ): Record<string, unknown> {
-  const { name, named, copied, replication } = project;
+  const { name, named, copied } = project;
+  const { volume, ...replication } = project.replication;
   const secrets = [...project.secrets.keys()].toSorted().map((secret) => [secret, {}] as const);
   const storage = {
     role,
     path: `${projectsDir}/${name}`,
     ...(mayMove && copied ? { driver: 'sync' } : {}),
     ...(mayMove ? { exclusive: true } : {}),
+    ...(volume === undefined ? {} : { driver: 'iscsi', exclusive: true, size: volume }),
+    ...(volume === undefined || copied ? {} : { copies: 1 }),
     ...replication,
   };
   return {

@@ -11,6 +11,7 @@ import { extensionKey } from './parse-file.ts';
 
 /** Maps keys in the file to storage fields. */
 const fields = {
+  volume: 'sizeBytes',
   replication: 'replication',
   interval: 'intervalMs',
   keepHourly: 'keepHourly',

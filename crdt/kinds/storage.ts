@@ -1,5 +1,6 @@
 /** Declares storage: a directory on the hosts of a role that is active on one of them at a time. */
 import { needsAdmin } from '../privileges/host-paths.ts';
+import { formatSize, parseSize } from '../durations.ts';
 import { choice, scalarText, valueOf, reportInvalid } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
@@ -14,13 +15,17 @@ import { leaseForm, type LeaseSpec } from './lease.ts';
 import { placementDefault, placementForm, type PlacementSpec } from './placement.ts';
 
 type ReplicationField = 'replication' | 'intervalMs' | 'keepHourly' | 'keepDaily';
+type VolumeField = 'sizeBytes' | 'copies';
 
 /** A storage as the user defined it. A complete `Storage` is also a valid spec. */
 export interface StorageSpec
   extends
     ObjectSpec,
     Partial<
-      Pick<Storage, 'driver' | 'isExclusive' | 'begin' | 'backup' | 'dataDisk' | ReplicationField>
+      Pick<
+        Storage,
+        'driver' | 'isExclusive' | 'begin' | 'backup' | 'dataDisk' | ReplicationField | VolumeField
+      >
     > {
   readonly role: string;
   readonly path: string;
@@ -32,7 +37,25 @@ export interface StorageSpec
 /** The maximum number of storage objects per file and per environment. */
 export const storageMax = 1_000;
 
-const drivers = ['local', 'sync'] as const;
+export const volumeBytes = { min: 64 * 2 ** 20, max: 4 * 2 ** 40 } as const;
+
+const isVolumeSize = (bytes: unknown): bytes is number =>
+  isWhole(bytes) && bytes >= volumeBytes.min && bytes <= volumeBytes.max && bytes % 2 ** 20 === 0;
+
+const volumeSize = oneLeaf<number>({
+  type: 'a size from 64Mi to 4Ti',
+  schema: { type: ['string', 'integer'] },
+  read: (node, path, errors) => {
+    const bytes = Math.ceil((parseSize(valueOf(node)) ?? 0) / 2 ** 20) * 2 ** 20;
+    return isVolumeSize(bytes)
+      ? bytes
+      : reportInvalid(node, path, errors, "must be a size from 64Mi to 4Ti, such as '20Gi'");
+  },
+  isGood: isVolumeSize,
+  print: formatSize,
+});
+
+const drivers = ['local', 'sync', 'iscsi'] as const;
 
 const driver: Form<Storage['driver']> = {
   ...oneOf(drivers),
@@ -105,7 +128,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       title: 'driver',
       promotion: 'travels',
       about:
-        "Whether the files are replicated. `local`: the files stay on one host, and so do the services that follow the storage. `sync`: the role's other hosts keep replicas, and the most recent one takes over on failure; requires `exclusive: true`.",
+        "Whether the files are replicated. `local`: the files stay on one host, and so do the services that follow the storage. `sync`: the role's other hosts keep replicas, and the most recent one takes over on failure; requires `exclusive: true`. `iscsi`: every write goes to the pools of two hosts, so a failover loses none; requires `exclusive: true` and `size`.",
       example: 'sync',
       form: driver,
       default: 'local',
@@ -124,6 +147,25 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
         const what = 'sends a system directory to a repository';
         return backup === undefined ? [grant] : [grant, { what, item: backup.repository }];
       },
+    },
+    sizeBytes: {
+      title: 'volume size',
+      promotion: 'initial',
+      inFile: 'size',
+      about: 'The size of a volume with `driver: iscsi`. Raising it grows the volume.',
+      example: '20Gi',
+      form: volumeSize,
+      level: 7,
+      privilege: 'none',
+    },
+    copies: {
+      title: 'number of copies',
+      promotion: 'initial',
+      about: 'The number of copies of a new volume with `driver: iscsi`. Defaults to 2.',
+      example: '1',
+      form: whole({ min: 1, max: 2 }),
+      level: 7,
+      privilege: 'none',
     },
     dataDisk: {
       title: 'data disk requirement',
@@ -234,7 +276,9 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
     },
   },
   check: checkCombinations,
-  judge: ({ driver: by, isExclusive, isShared }, leaves) => {
+  judge: (storage, leaves) => {
+    const { driver: by, isExclusive, isShared } = storage;
+    for (const [, words] of volumeErrors(storage)) leaves.refuse(words);
     if (by === 'sync' && !isExclusive)
       leaves.refuse('/driver is sync, which requires /isExclusive');
     if (by === 'sync' && isShared === true)
@@ -251,6 +295,7 @@ function checkCombinations(
     if (entry !== undefined)
       errors.add(entry.value, join(path, field), `${path}.${field}: ${words}`);
   };
+  for (const [field, words] of volumeErrors(spec)) report(field, words);
   if (spec.driver === 'sync' && spec.isShared === true)
     report(
       'shared',
@@ -266,4 +311,28 @@ function checkCombinations(
     if (spec.isExclusive !== true && at !== undefined)
       errors.add(at, join(path, field), `${path}.${field} requires \`exclusive: true\``);
   }
+}
+
+/** Returns the fields that do not fit the choice of `driver: iscsi`, each with the reason. */
+function volumeErrors(spec: Partial<StorageSpec>): readonly (readonly [string, string])[] {
+  const { sizeBytes: size, copies, isShared: shared, backup, dataDisk, lease } = spec;
+  const given = (fields: object): string[] =>
+    Object.entries(fields).flatMap(([name, value]) => (value ? name : []));
+  if (spec.driver !== 'iscsi')
+    return given({ size, copies }).map((name) => [name, `${name} requires \`driver: iscsi\``]);
+  const { replication, intervalMs: interval, keepHourly, keepDaily } = spec;
+  const errors = given({
+    shared,
+    backup,
+    dataDisk,
+    replication,
+    interval,
+    keepHourly,
+    keepDaily,
+  }).map((name): [string, string] => [name, `${name} cannot be combined with \`driver: iscsi\``]);
+  if (size === undefined || spec.isExclusive !== true)
+    errors.push(['driver', 'an iSCSI volume needs a `size`, such as 20Gi, and `exclusive: true`']);
+  if ((lease?.onLoss ?? 'stop') !== 'stop')
+    errors.push(['lease', 'an iSCSI volume needs `onLoss: stop`']);
+  return errors;
 }

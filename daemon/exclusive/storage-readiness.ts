@@ -4,7 +4,7 @@
  * disks that are mounted late. For the others, the storage is checked when the lease is acquired.
  */
 import type { DesiredInstance, DesiredStorage, DesiredView } from '../../plugins/api.ts';
-import type { StorageDriver } from '../../plugins/storage-api.ts';
+import type { LeasedStorage, StorageDriver, VolumeDriver } from '../../plugins/storage-api.ts';
 import type { StorageControl } from './workload.ts';
 import type { LeaseName } from '../lease/model.ts';
 import { isAwaitingRestore } from '../../crdt/restored-storage.ts';
@@ -56,17 +56,19 @@ function storageOf(
   return all.find(({ path }) => mounts.some(({ source }) => `${source}/`.startsWith(`${path}/`)));
 }
 
-export function storageControl(storage: StorageDriver): StorageControl {
+export function storageControl(directories: StorageDriver, volumes: VolumeDriver): StorageControl {
+  const driverOf = (lease: LeaseName): LeasedStorage =>
+    volumes.has(storageIdOf(lease)) ? volumes : directories;
   return {
-    activate: (lease, epoch) => storage.activate(storageIdOf(lease), epoch),
-    ended: (lease) => storage.ended(storageIdOf(lease)),
-    problemOf: (lease) => storage.problemOf(storageIdOf(lease)),
+    activate: (lease, epoch) => driverOf(lease).activate(storageIdOf(lease), epoch),
+    ended: (lease) => driverOf(lease).ended(storageIdOf(lease)),
+    problemOf: (lease) => driverOf(lease).problemOf(storageIdOf(lease)),
     behindOf: (lease) => {
-      const { isFit, why } = storage.fitness(storageIdOf(lease));
+      const { isFit, why } = driverOf(lease).fitness(storageIdOf(lease));
       return isFit ? null : why;
     },
     settle: async (lease, from) => {
-      const { isFit, why } = await storage.settle(storageIdOf(lease), from as HostId);
+      const { isFit, why } = await driverOf(lease).settle(storageIdOf(lease), from as HostId);
       if (!isFit) throw new Error(why);
     },
   };

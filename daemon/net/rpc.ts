@@ -26,6 +26,7 @@ const streamProtocols = {
   secrets: 'secrets',
   boots: 'boots',
   logs: 'logs',
+  volumes: 'volumes',
 } as const;
 
 /**

@@ -34,6 +34,8 @@ export interface Listener {
   readonly kind: string;
   readonly name: string;
   readonly role: string;
+  /** Hosts that listen whether or not they have the role. */
+  readonly hosts?: readonly HostId[];
   readonly ports: readonly number[];
   /** Defaults to TCP. */
   readonly protocol?: 'tcp' | 'udp';

@@ -3,6 +3,7 @@ import names from '../names/commands.ts';
 import sites from '../sites/commands.ts';
 import registry from '../registry/commands.ts';
 import storage from '../storage/commands.ts';
+import block from '../block/commands.ts';
 import files from '../files/commands.ts';
 import firewall from '../firewall/commands.ts';
 import network from '../network/commands.ts';
@@ -31,6 +32,7 @@ export const pluginCommands = [
   sites,
   registry,
   storage,
+  block,
   files,
   firewall,
   network,

@@ -3,6 +3,7 @@ import names from '../names/daemon.ts';
 import sites from '../sites/daemon.ts';
 import registry from '../registry/daemon.ts';
 import storage from '../storage/daemon.ts';
+import block from '../block/daemon.ts';
 import files from '../files/daemon.ts';
 import firewall from '../firewall/daemon.ts';
 import network from '../network/daemon.ts';
@@ -31,6 +32,7 @@ export const daemonPlugins = [
   sites,
   registry,
   storage,
+  block,
   files,
   firewall,
   network,

@@ -2,6 +2,7 @@
 import names from '../names/hooks.ts';
 import sites from '../sites/hooks.ts';
 import storage from '../storage/hooks.ts';
+import block from '../block/hooks.ts';
 import files from '../files/hooks.ts';
 import firewall from '../firewall/hooks.ts';
 import network from '../network/hooks.ts';
@@ -25,6 +26,7 @@ export const operationHooks = [
   names,
   sites,
   storage,
+  block,
   files,
   firewall,
   network,

@@ -1,5 +1,6 @@
 /** Generated from `plugins/list.ts` by `npm run generate`. */
 import sites from '../sites/plan.ts';
+import block from '../block/plan.ts';
 import files from '../files/plan.ts';
 import firewall from '../firewall/plan.ts';
 import network from '../network/plan.ts';
@@ -16,6 +17,7 @@ import metal from '../metal/plan.ts';
 
 export const planHooks = [
   sites,
+  block,
   files,
   firewall,
   network,

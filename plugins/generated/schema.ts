@@ -1,5 +1,6 @@
 /** Generated from `plugins/list.ts` by `npm run generate`. */
 import sites from '../sites/schema.ts';
+import block from '../block/schema.ts';
 import firewall from '../firewall/schema.ts';
 import network from '../network/schema.ts';
 import servers from '../servers/schema.ts';
@@ -18,6 +19,7 @@ import promotion from '../promotion/schema.ts';
 
 export const pluginSchemas = [
   sites,
+  block,
   firewall,
   network,
   servers,

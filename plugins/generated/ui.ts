@@ -2,6 +2,7 @@
 import sites from '../sites/ui.ts';
 import registry from '../registry/ui.ts';
 import storage from '../storage/ui.ts';
+import block from '../block/ui.ts';
 import files from '../files/ui.ts';
 import firewall from '../firewall/ui.ts';
 import servers from '../servers/ui.ts';
@@ -23,6 +24,7 @@ export const pluginPages = [
   sites,
   registry,
   storage,
+  block,
   files,
   firewall,
   servers,

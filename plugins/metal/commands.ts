@@ -5,6 +5,7 @@ import {
   mutation,
   confirmDryRun,
   dryRunFlag,
+  hostArg,
   waitFlag,
   timeoutFlag,
 } from '../../daemon/cli/flags.ts';
@@ -71,6 +72,35 @@ const followFlags = [
   },
 ] as const;
 
+const newHostFlags = [
+  {
+    name: 'role',
+    kind: 'strings',
+    value: 'ROLE',
+    param: 'roles',
+    summary: 'Role of the new hosts (repeatable)',
+    complete: 'role',
+    isName: true,
+    countMax: 32,
+    default: [],
+  },
+  {
+    name: 'name',
+    kind: 'string',
+    value: 'NAME',
+    summary: 'Host name (default: ROLE-NNN)',
+    isName: true,
+  },
+  {
+    name: 'address',
+    kind: 'string',
+    value: 'IP',
+    summary: 'Static address (default: DHCP, or a free one if Trellis has a range)',
+    min: 1,
+    max: 40,
+  },
+] as const;
+
 export default section('hosts', {
   'hw open': command({
     summary: 'Let unknown machines boot from the network for a while',
@@ -103,6 +133,12 @@ export default section('hosts', {
         value: 'RANGE',
         summary: 'Addresses to lease if the subnet has no DHCP server, or off',
         max: 40,
+      },
+      {
+        name: 'private',
+        kind: 'boolean',
+        param: 'isPrivate',
+        summary: 'Declare that all machines in the subnet are trusted, which diskless hosts need',
       },
       dryRunFlag,
     ],
@@ -146,38 +182,13 @@ export default section('hosts', {
     answer: typed<InstallAnswer>(),
     positionals: [{ ...machineArg, param: 'ids', isMany: true, isOptional: true, countMax: 256 }],
     flags: [
-      {
-        name: 'role',
-        kind: 'strings',
-        value: 'ROLE',
-        param: 'roles',
-        summary: 'Role of the new hosts (repeatable)',
-        complete: 'role',
-        isName: true,
-        countMax: 32,
-        default: [],
-      },
-      {
-        name: 'name',
-        kind: 'string',
-        value: 'NAME',
-        summary: 'Host name (default: ROLE-NNN)',
-        isName: true,
-      },
+      ...newHostFlags,
       {
         name: 'system',
         kind: 'string',
         value: 'NAME',
         summary: 'System to install (default: default)',
         isName: true,
-      },
-      {
-        name: 'address',
-        kind: 'string',
-        value: 'IP',
-        summary: 'Static address (default: DHCP, or a free one if Trellis has a range)',
-        min: 1,
-        max: 40,
       },
       {
         name: 'disk',
@@ -201,6 +212,26 @@ export default section('hosts', {
         min: 1,
         max: 256,
       },
+      {
+        name: 'pools',
+        kind: 'boolean',
+        summary: 'Turn the other empty disks into pools for iSCSI volumes; implies --wait',
+      },
+      {
+        name: 'diskless',
+        kind: 'string',
+        value: 'SIZE',
+        summary: 'Install on an iSCSI volume of this size, such as 20Gi, instead of a disk',
+        max: 32,
+      },
+      {
+        name: 'clone',
+        kind: 'string',
+        value: 'HOST',
+        summary: 'Host to clone',
+        max: 64,
+        only: 'api',
+      },
       ...followFlags,
     ],
     examples: [
@@ -214,6 +245,17 @@ export default section('hosts', {
       // A MAC address could belong to another boot, with other disks, by the time that the user confirms.
       return { lines: plan, params: { ids: machines.map(({ id }) => id) } };
     },
+  }),
+  'hw clone': command({
+    summary: "Install a waiting machine as a diskless host that starts with another's files",
+    about:
+      'The clone gets its own name, address and keys, and no containers. The source may keep running if its pool is on btrfs or XFS.',
+    ...slow,
+    answer: typed<InstallAnswer>(),
+    positionals: [hostArg, machineArg],
+    flags: [...newHostFlags, ...followFlags],
+    examples: ['trellis hw clone web-001 k7m2-9xqa --role web --wait'],
+    confirm: confirmDryRun,
   }),
   'hw reboot': command({
     summary: 'Restart a machine that has booted from the network',

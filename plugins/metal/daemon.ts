@@ -4,7 +4,7 @@ import { mountKey, type Mount } from '../../daemon/api/mount.ts';
 import type { MetalAgent } from './agent.ts';
 import { metalTopic } from './constants.ts';
 import { bootOperations } from './operations/boot.ts';
-import { installOperation } from './operations/install.ts';
+import { installOperations } from './operations/install.ts';
 import { systemOperations } from './operations/systems.ts';
 import { updateOperations } from './operations/update.ts';
 import { systemBlobs } from './systems/mirror.ts';
@@ -12,7 +12,7 @@ import { systemBlobs } from './systems/mirror.ts';
 export default definePlugin({
   operations: (tools) => [
     ...bootOperations(tools),
-    installOperation(tools),
+    ...installOperations(tools),
     ...systemOperations(tools),
     ...updateOperations(tools),
   ],

@@ -129,6 +129,8 @@ function createSchemas() {
       hardware: text,
       serial: text,
       disk: disk.pick({ id: true, fingerprint: true }),
+      /** Set for a diskless machine, whose `disk` names its volume. */
+      volume: z.enum(['new', 'clone']).optional(),
       network: z
         .object({ address: z.cidrv4(), gateway: z.ipv4().optional(), dns: z.ipv4().array() })
         .optional(),

@@ -1,7 +1,7 @@
 /** Adds network boot and systems to the configuration. `records.ts` parses the settings. */
 import { defineSchema } from '../../crdt/plugin-schema.ts';
 import type { Kind, Named, ObjectSpec } from '../../crdt/kinds/field.ts';
-import { checkedText, nameOf, time, isText } from '../../crdt/kinds/forms.ts';
+import { checkedText, mark, nameOf, time, isText } from '../../crdt/kinds/forms.ts';
 import { listForm } from '../../crdt/kinds/lists.ts';
 import { readNetwork } from '../../crdt/addresses/networks.ts';
 import { prefixLengthOf } from '../../crdt/addresses/tunnel-address.ts';
@@ -19,6 +19,7 @@ export interface Netboot extends Named {
   readonly role: string;
   readonly range?: string;
   readonly gateway?: string;
+  readonly isPrivate?: true;
 }
 
 export interface SystemDefinition extends Named {
@@ -74,7 +75,7 @@ export function subnetError(text: string): string | null {
 }
 
 /** Returns why the range or the gateway does not fit the subnet, or null. */
-export function netbootError({ subnet, range, gateway }: Partial<Netboot>): string | null {
+export function netbootError({ subnet, range, gateway }: Partial<Omit<Netboot, 'isPrivate'>>): string | null {
   if (subnet === undefined) return null;
   if (gateway !== undefined && !isInSpan(subnetSpan(subnet), gateway))
     return `gateway ${gateway} is outside ${subnet}`;
@@ -88,7 +89,7 @@ export function netbootError({ subnet, range, gateway }: Partial<Netboot>): stri
     : `range ${range} is outside ${subnet}`;
 }
 
-const netboot: Kind<Netboot, SpecFor<Netboot>, 'netboot'> = {
+const netboot: Kind<Netboot, SpecFor<Omit<Netboot, 'isPrivate'>> & { readonly isPrivate?: boolean }, 'netboot'> = {
   section: 'netboot',
   about: 'Network segments on which hosts answer network boots after `trellis hw open`.',
   countMax: 32,
@@ -127,6 +128,15 @@ const netboot: Kind<Netboot, SpecFor<Netboot>, 'netboot'> = {
       form: checkedText('an IPv4 address', (text) =>
         addressNumber(text) > 0 ? null : 'must be an IPv4 address',
       ),
+    },
+    isPrivate: {
+      ...granting('lets machines on the segment read the volumes of diskless hosts'),
+      title: 'private segment',
+      inFile: 'private',
+      about:
+        "Declares that only trusted machines are on the segment. Diskless hosts need this, because a forged MAC address can read a stopped host's volume.",
+      example: 'true',
+      form: mark,
     },
   },
   check: (spec, { fields, path, errors }) => {

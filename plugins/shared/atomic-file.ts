@@ -32,6 +32,7 @@ export async function writeFileAtomic(
   try {
     const file = await open(temp, 'wx', mode);
     try {
+      await file.chmod(mode);
       await file.writeFile(text);
       await file.sync();
     } finally {

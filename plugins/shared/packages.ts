@@ -38,6 +38,10 @@ export function packageOf(program: string, manager: string | null): string {
   if (program === 'dnsmasq' && manager === 'apt-get') return 'dnsmasq-base';
   if (program === 'exim' && manager === 'apt-get') return 'exim4-daemon-light';
   if (program === 'mksquashfs') return 'squashfs-tools';
+  if (program === 'tgtd')
+    return manager === 'dnf' || manager === 'yum' ? 'scsi-target-utils' : 'tgt';
+  if (program === 'iscsiadm')
+    return manager === 'dnf' || manager === 'yum' ? 'iscsi-initiator-utils' : 'open-iscsi';
   if (program === 'wg') return 'wireguard-tools';
   if (program === 'btrfs') return 'btrfs-progs';
   if (program === 'dockerd') return engines[manager ?? ''] ?? 'docker';

@@ -36,7 +36,7 @@ export default defineHooks({
             hasFiles: state === 'replica' || hasFiles === true,
             isInSync: isInSync && isAlive,
           }));
-        const kind = shared ? 'shared' : driver === 'sync' ? 'copied' : 'local';
+        const kind = shared ? 'shared' : driver === 'local' ? 'local' : 'copied';
         return { name, role, kind, activeOn, others };
       }),
 });

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { defaultPoolDirectory as pool } from '../../plugins/storage/host/btrfs/pool.ts';
+import { defaultPoolDirectory as pool } from '../../plugins/storage-api.ts';
 import { eventually } from '../await.ts';
 import { DiskGuest } from '../testbed/disk-guest.ts';
 

@@ -134,6 +134,7 @@ export const views: readonly View[] = [
   { name: 'address-new', path: 'network', open: press('Set address') },
   { name: 'capacity', path: 'capacity' },
   { name: 'machines', path: 'machines' },
+  { name: 'pools', path: 'pools' },
   { name: 'checks', path: 'checks' },
   { name: 'task-new', path: 'tasks', open: press('Run task') },
   { name: 'packages', path: 'packages' },

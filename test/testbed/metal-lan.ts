@@ -100,7 +100,7 @@ systems: { default: { source: 'file://${await debianClone()}', kernel: linux-ima
   machine(mac: string, state: MachineRow['state']): Promise<MachineRow> {
     return eventually(
       async () => (await this.machines()).find((one) => one.mac === mac && one.state === state),
-      { withinMs: minutes(7), everyMs: 500, what: `${mac} is ${state}` },
+      { withinMs: minutes(15), everyMs: 500, what: `${mac} is ${state}` },
     );
   }
 }

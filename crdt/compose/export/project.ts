@@ -41,7 +41,7 @@ export function composeText(exported: Exported): string {
   const networks = [...context.networks].filter(([, fields]) => Object.keys(fields).length > 0);
   const others = [...context.networks].filter(([key]) => key !== 'default');
   const declared = new Map([...others, ...networks]);
-  const isCopied = storage === undefined || storage.driver === 'sync' || !storage.isExclusive;
+  const isCopied = storage?.copies !== 1 && (storage?.driver !== 'local' || !storage.isExclusive);
   const scopes = services.flatMap(({ pathScopes = {} }) => Object.entries(pathScopes));
   const own = withoutUndefined({
     copies: isCopied ? undefined : 0,

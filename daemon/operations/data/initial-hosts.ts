@@ -40,8 +40,8 @@ async function chooseInitialHosts(
 ): Promise<InitialHosts> {
   const found = new Map<string, HostId>();
   const fresh = [...views.after.storage.values()].filter(
-    ({ name, path, isShared }) =>
-      isShared !== true && views.before.storage.get(name)?.path !== path,
+    ({ name, path, isShared, driver }) =>
+      isShared !== true && driver !== 'iscsi' && views.before.storage.get(name)?.path !== path,
   );
   if (named !== undefined) {
     const host = findHost(node, named);

@@ -203,7 +203,9 @@ function withSwitchAdvice(error: unknown, { name, title }: LeaseSubject): unknow
 
 function replicasOfLease(world: LeaseWorld, subject: LeaseSubject): readonly HostReplica[] {
   const storage = storageOfLease(world.view, subject);
-  return storage === null || storage.isShared === true ? [] : replicasOf(world.node, storage);
+  return storage === null || storage.isShared === true || storage.driver === 'iscsi'
+    ? []
+    : replicasOf(world.node, storage);
 }
 
 /**

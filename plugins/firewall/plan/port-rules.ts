@@ -92,7 +92,7 @@ function othersPorts({ self, hosts, facts }: FirewallInputs): OthersPorts {
 function listenerRules({ inputs, self, listeners }: FirewallInputs): readonly DesiredRule[] {
   const roles = inputs.hosts.find(({ id }) => id === self)?.roles ?? [];
   const own = listeners
-    .filter(({ role }) => roles.includes(role))
+    .filter(({ role, hosts = [] }) => roles.includes(role) || hosts.includes(self))
     .flatMap((listener) =>
       listener.ports.map((port) => ({ protocol: 'tcp' as const, ...listener, port })),
     );

@@ -1,7 +1,7 @@
 /** Installs a system on the approved disk, and repairs an installed one. */
-import { randomBytes, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
-import { mkdir, open, rm, writeFile } from 'node:fs/promises';
+import { open, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   type BlockDevice,
@@ -11,7 +11,9 @@ import {
 } from '../../shared/block-devices.ts';
 import type { MachineApproval, SystemVersion } from '../records.ts';
 import type { Provisioners } from './provisioners.ts';
-import { type SystemSlot, diskCommand, runSlow, writeSlot } from '../scripts/run.ts';
+import { type SystemSlot, diskCommand, scriptPath, writeSlot } from '../scripts/run.ts';
+import { runSlow } from '../../shared/run-slow.ts';
+import { clearIdentity, writeIdentity } from './identity.ts';
 import { liveDir } from '../constants.ts';
 
 /**
@@ -70,28 +72,40 @@ export async function installSystem(
   code: string,
   progress: (text: string) => void,
 ): Promise<void> {
-  const script = await provisioners.call('/join');
-  const { disk, mark } = await approvedDisk(await listBlockDevices(), approval.disk, code);
+  const script = joinScript(
+    `code=${code} code_key=${approval.key}\n${await provisioners.call('/join')}`,
+  );
+  const { disk, mark } = approval.volume
+    ? await attachVolume(approval, code, progress)
+    : await approvedDisk(await listBlockDevices(), approval.disk, code);
   const path = `/dev/${disk.name}`;
   await runSlow('blockdev', '--setrw', path);
-  if (!mark.isWritten) {
+  let slot: SystemSlot = 'a';
+  if (approval.volume === 'clone') {
+    progress('replacing the identity of the clone');
+    await withData(mark, async () => {
+      slot = lastBooted();
+      await clearIdentity(data, slot);
+      await writeIdentity(approval, join(data, slot, 'upper'), join(data, 'keep'));
+      await writeFile(join(data, 'join.sh'), script, { mode: 0o600 });
+    });
+    await writeMark(disk, mark);
+  } else if (!mark.isWritten) {
     await writeMark(disk, mark);
     progress(`partitioning ${disk.id}`);
     await diskCommand(mark.layout, 'format', path);
     progress('writing the system');
     await withData(mark, async () => {
       await write(provisioners, mark, 'a', approval.version);
-      await writeIdentity(approval);
-      await writeFile(
-        join(data, 'join.sh'),
-        joinScript(`code=${code} code_key=${approval.key}\n${script}`),
-        { mode: 0o600 },
-      );
+      // The first boot takes these files from the overlay of partition B, just as after an update.
+      await writeIdentity(approval, join(data, 'b/upper'));
+      await writeFile(join(data, 'join.sh'), script, { mode: 0o600 });
     });
     await writeMark(disk, { ...mark, isWritten: true });
   }
   progress('installing the boot loader');
-  await diskCommand(mark.layout, 'loader', path, 'a');
+  await diskCommand(mark.layout, ...(approval.volume ? ['reset'] : ['loader', path]), slot);
+  if (approval.volume) await runSlow('sh', '-c', 'udevadm settle; mdadm --stop "$0" || sync', path);
   // The new host cannot verify the cluster's certificate if its clock is wrong.
   await runSlow('hwclock', '--systohc', '--utc', '--noadjfile').catch(() =>
     progress('could not set the hardware clock'),
@@ -106,14 +120,37 @@ export async function repairSystem(
 ): Promise<void> {
   await runSlow('blockdev', '--setrw', `/dev/${disk.name}`);
   await withData(mark, async () => {
-    const bootedMs = (slot: SystemSlot): number =>
-      existsSync(join(data, slot, 'ready'))
-        ? (statSync(join(data, slot, 'keep'), { throwIfNoEntry: false })?.mtimeMs ?? 0)
-        : 0;
-    const slot = bootedMs('a') > bootedMs('b') ? 'b' : 'a';
+    const slot = lastBooted() === 'a' ? 'b' : 'a';
     await write(provisioners, mark, slot, provisioners.config.version);
     await diskCommand(mark.layout, 'loader', `/dev/${disk.name}`, slot);
   });
+}
+
+function lastBooted(): SystemSlot {
+  const bootedMs = (slot: SystemSlot): number =>
+    existsSync(join(data, slot, 'ready'))
+      ? (statSync(join(data, slot, 'keep'), { throwIfNoEntry: false })?.mtimeMs ?? 0)
+      : 0;
+  return bootedMs('a') > bootedMs('b') ? 'a' : 'b';
+}
+
+/** Attaches the volume of a diskless machine as its initrd will, and returns it as a disk. */
+async function attachVolume(
+  { volume, disk: { id } }: MachineApproval,
+  code: string,
+  progress: (text: string) => void,
+): Promise<{ disk: BlockDevice; mark: DiskMark }> {
+  progress(`attaching volume ${id}`);
+  const script = `. "$0"; fail() { echo "$*" >&2; exit 1; }
+    attach_volume yes curl -fsm 30; udevadm settle; realpath "$array"`;
+  const [device] = await listBlockDevices([
+    (await runSlow('sh', '-c', script, scriptPath('initrd'))).trim(),
+  ]);
+  const disk = await inspectDisk({ ...device!, id });
+  const found = await readMark(disk);
+  if (volume === 'clone' ? !found?.isWritten : !disk.isEmpty)
+    throw new Error(`volume ${id} does not hold what was approved; nothing was written`);
+  return { disk, mark: { layout: randomUUID().slice(0, -1), isWritten: false, ...found, code } };
 }
 
 async function withData({ layout }: DiskMark, work: () => Promise<void>): Promise<void> {
@@ -139,43 +176,6 @@ async function write(
   } finally {
     await rm(downloads, { recursive: true, force: true });
   }
-}
-
-/** The first boot takes these files from the overlay of partition B, just as after an update. */
-async function writeIdentity({ name, mac, network }: MachineApproval): Promise<void> {
-  const etc = join(data, 'b/upper/etc');
-  const settings = network
-    ? [
-        `Address=${network.address}`,
-        ...(network.gateway ? [`Gateway=${network.gateway}`] : []),
-        ...network.dns.map((one) => `DNS=${one}`),
-      ]
-    : ['DHCP=ipv4', '[DHCPv4]', 'ClientIdentifier=mac'];
-  const files = {
-    hostname: [name],
-    hosts: ['127.0.0.1 localhost', '::1 localhost', `127.0.1.1 ${name}`],
-    'machine-id': [randomBytes(16).toString('hex')],
-    'systemd/network/50-trellis.network': [
-      '[Match]',
-      `PermanentMACAddress=${mac}`,
-      '[Network]',
-      ...settings,
-    ],
-  };
-  for (const dir of ['systemd/network', 'ssh']) await mkdir(join(etc, dir), { recursive: true });
-  for (const [path, lines] of Object.entries(files))
-    await writeFile(join(etc, path), `${lines.join('\n')}\n`);
-  await runSlow(
-    'ssh-keygen',
-    '-qt',
-    'ed25519',
-    '-N',
-    '',
-    '-C',
-    name,
-    '-f',
-    join(etc, 'ssh/ssh_host_ed25519_key'),
-  );
 }
 
 /** Wraps the cluster's join script, so that it can be repeated after a power cut and is deleted when it has worked. */

@@ -17,7 +17,7 @@ import { reasonOf } from '../../shared/reason.ts';
 import { liveDir } from '../constants.ts';
 import { machineIdOf } from '../machine-id.ts';
 import type { Instruction, MachineReport, MachineApproval } from '../records.ts';
-import { runSlow } from '../scripts/run.ts';
+import { runSlow } from '../../shared/run-slow.ts';
 import { installSystem, readMark, repairSystem } from './install.ts';
 import { Provisioners, type LiveConfig } from './provisioners.ts';
 import type { Hash } from '../../../crdt/ids.ts';

@@ -9,7 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { ClusterId } from '../../../crdt/ids.ts';
 import type { SystemVersion } from '../records.ts';
 import { bootPort, liveDir } from '../constants.ts';
-import { runSlow } from '../scripts/run.ts';
+import { runSlow } from '../../shared/run-slow.ts';
 
 export interface LiveConfig {
   readonly clusterId: ClusterId;

@@ -6,6 +6,9 @@ import { bootPort, kernelOptions, liveDir } from '../constants.ts';
 import type { SystemVersion } from '../records.ts';
 import type { LiveConfig } from '../live/provisioners.ts';
 
+const netmaskOf = (network: string): string =>
+  addressText(2 ** 32 - 2 ** (32 - prefixLengthOf(network)));
+
 /** `options` has the addresses for DHCP options by their numbers, and is null unless this provisioner leases addresses. */
 export function netbootConfig(
   { netboot, link, index }: ProvisionerPlace,
@@ -19,7 +22,7 @@ export function netbootConfig(
     readonly options: Readonly<Record<number, readonly string[]>> | null;
   },
 ): string {
-  const netmask = addressText(2 ** 32 - 2 ** (32 - prefixLengthOf(netboot.subnet)));
+  const netmask = netmaskOf(netboot.subnet);
   const [first, last] = rangeSpan(netboot.range ?? '');
   const third = (number: number): number => first + Math.floor(((last - first + 1) * number) / 3);
   const loaders = { x86PC: 'undionly.kpxe', 'X86-64_EFI': 'snponly.efi', BC_EFI: 'snponly.efi' };
@@ -75,14 +78,19 @@ export function chainScript(addresses: readonly string[]): string {
   return `#!ipxe\n${lines.join('').repeat(3)}exit 1\n`;
 }
 
+/** Boots the live system or, given the static address of a diskless host with its prefix length, that host's volume. */
 export function kernelScript(
   { files, options }: SystemVersion,
   mac: string,
   addresses: readonly string[],
+  diskless?: string,
 ): string {
   const servers = addresses.map((one) => `${one}:${bootPort}`).join();
+  const own = diskless
+    ? `trellis.volume=1 trellis.address=${diskless.split('/')[0]} trellis.netmask=${netmaskOf(diskless)}`
+    : `apparmor=0 systemd.mask=systemd-timesyncd systemd.mask=systemd-resolved systemd.unit=trellis-live.target trellis.image=${files['root.squashfs']} trellis.address=\${netX/ip} trellis.netmask=\${netX/netmask}`;
   return `#!ipxe
-kernel --timeout 10000 --name vmlinuz /files/${files.vmlinuz} initrd=initrd ${[kernelOptions, ...options].join(' ')} apparmor=0 systemd.mask=systemd-timesyncd systemd.mask=systemd-resolved systemd.unit=trellis-live.target trellis.image=${files['root.squashfs']} trellis.servers=${servers} trellis.mac=${mac} trellis.address=\${netX/ip} trellis.netmask=\${netX/netmask}
+kernel --timeout 10000 --name vmlinuz /files/${files.vmlinuz} initrd=initrd ${[kernelOptions, ...options].join(' ')} trellis.servers=${servers} trellis.mac=${mac} ${own}
 initrd --timeout 10000 --name initrd /files/${files.initrd} || imgfree vmlinuz
 boot
 `;

@@ -5,7 +5,15 @@ import type { HostContext } from '../../../daemon/plugin.ts';
 import type { Exchange } from '../../../daemon/api/mount.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { hostFactOf } from '../../../daemon/operations/hosts/host-rows.ts';
-import { type Admission, type ProvisionerPlace, liveVersion, membersByMac } from './machines.ts';
+import { openRootVolume } from '../../block/service.ts';
+import { reasonOf } from '../../shared/reason.ts';
+import {
+  type Admission,
+  type KnownMachine,
+  type ProvisionerPlace,
+  liveVersion,
+  membersByMac,
+} from './machines.ts';
 import {
   type Sighting,
   type Instruction,
@@ -30,7 +38,7 @@ const stages = {
 };
 
 export class BootServer {
-  admission: Admission = { isOpen: false, macs: new Map(), pending: [] };
+  admission: Admission = { isOpen: false, macs: new Map(), pending: [], diskless: new Map() };
   /** The provisioners of the segment, this one first. */
   places: readonly ProvisionerPlace[] = [];
   readonly #context: HostContext;
@@ -65,61 +73,67 @@ export class BootServer {
 
   /** Serves the boot loader and the initrd. */
   async respond(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
-    const { blobs, member, clock } = this.#context;
+    const { blobs, member } = this.#context;
     const client = this.#client(request);
     const version = client && this.#versionFor(client.mac);
     if (!client || !version || !this.#isAdmitted(client.mac))
       return request.url === '/boot'
         ? response.end('#!ipxe\necho Trellis has nothing for this machine to boot.\n')
         : response.writeHead(403).end();
+    const diskless = this.admission.diskless.get(client.mac);
+    if (request.url === '/volume' && diskless)
+      return response.end(await this.#openVolume(diskless));
+    const isInstalled = diskless?.isInstalled && this.admission.macs.get(client.mac) !== 'rescue';
     if (request.url === '/boot') {
+      const servers = this.places.map(({ address }) => address);
       if (!slotFiles.every((name) => blobs.has(version.files[name])))
         return response.end(
           `#!ipxe\necho This provisioner is still fetching ${versionName(version)}.\nsleep 10\nexit 1\n`,
         );
+      if (isInstalled)
+        return response.end(
+          kernelScript(version, client.mac, servers, diskless.approval!.network!.address),
+        );
       this.#machines.delete(client.mac);
       const started = this.#note(client, 'network boot started');
       started.bootMs = started.changedMs;
-      return response.end(
-        kernelScript(
-          version,
-          client.mac,
-          this.places.map(({ address }) => address),
-        ),
-      );
+      return response.end(kernelScript(version, client.mac, servers));
     }
-    const { node, caPem: ca } = member;
-    if (request.url === '/start') {
-      this.#note(client, 'starting the hardware audit');
-      const servers = this.places.map(({ host, address }) => ({
-        host: address,
-        port: Number(hostFactOf(node, host)?.apiPort),
-      }));
-      return response.end(
-        startScript(
-          {
-            clusterId: node.clusterId,
-            servername: `${node.clusterName}.trellis.internal`,
-            ca,
-            servers,
-            version,
-          },
-          clock.wallMs(),
-        ),
-      );
-    }
+    if (request.url === '/start') return response.end(this.#startAudit(client, version));
+    const { node } = member;
     const hash = request.url?.slice('/files/'.length) as Hash;
     const name = slotFiles.find((one) =>
       metalRecords(node.envView()).versions.some(({ files }) => files[one] === hash),
     );
     if (name === undefined) return response.writeHead(404).end();
     const isLive = request.headers['user-agent']?.startsWith('curl/') === true;
-    if (!isLive)
+    if (!isLive && !isInstalled)
       this.#note(
         client,
         `${request.headers.range ? 'resumed ' : ''}${stages[name]} from ${this.places[0]?.host.name}`,
       );
     return await sendFile(await blobs.fetch(hash, {}), request, response);
+  }
+
+  #startAudit(client: Pick<Sighting, 'mac' | 'address'>, version: SystemVersion): string {
+    const { node, caPem: ca } = this.#context.member;
+    this.#note(client, 'starting the hardware audit');
+    const servers = this.places.map(({ host, address }) => ({
+      host: address,
+      port: Number(hostFactOf(node, host)?.apiPort),
+    }));
+    const servername = `${node.clusterName}.trellis.internal`;
+    const config = { clusterId: node.clusterId, servername, ca, servers, version };
+    return startScript(config, this.#context.clock.wallMs());
+  }
+
+  /** Opening a volume disconnects its previous user, so a running host keeps it. */
+  async #openVolume({ id, host }: KnownMachine): Promise<string> {
+    if (!this.places[0]?.netboot.isPrivate) return 'wait the segment is not declared private\n';
+    if (host?.liveness === 'alive') return `wait ${host.name} is still running\n`;
+    return await openRootVolume(this.#context, id).catch(
+      (error: unknown) => `wait ${reasonOf(error)}\n`,
+    );
   }
 
   /** Receives the report of a live system over HTTPS. */

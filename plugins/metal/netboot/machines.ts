@@ -45,7 +45,10 @@ export function provisionersOf(node: NodeApi): readonly ProvisionerPlace[] {
   for (const netboot of (plan?.isAccepted && plan.inputs.netboot) || []) {
     if (netbootError(netboot) !== null) continue;
     const hosts = envMembers(node).filter(
-      ({ id, roles }) => roles.includes(netboot.role) && found.every(({ host }) => host.id !== id),
+      ({ id, roles, meta }) =>
+        roles.includes(netboot.role) &&
+        found.every(({ host }) => host.id !== id) &&
+        metalRecords(node.envView()).machines.get(meta['machine'] ?? '')?.volume === undefined,
     );
     const attached = hosts
       .toSorted((a, b) => a.name.localeCompare(b.name))
@@ -141,6 +144,8 @@ export interface Admission {
   readonly macs: ReadonlyMap<string, 'named' | 'rescue' | 'ignored'>;
   /** The approvals of machines that have not joined yet. */
   readonly pending: readonly MachineApproval[];
+  /** The diskless machines by MAC address. Until one is installed, it boots the live system. */
+  readonly diskless: ReadonlyMap<string, KnownMachine & { readonly isInstalled: boolean }>;
 }
 
 export function admissionOf(node: NodeApi, nowMs: number): Admission {
@@ -161,10 +166,20 @@ export function admissionOf(node: NodeApi, nowMs: number): Admission {
     for (const mac of one.macs) macs.set(mac, 'ignored');
     macs.set(one.mac, isWrittenSince(one.atMs, one.mac) ? 'ignored' : 'named');
   }
+  const diskless = new Map(
+    knownMachines(node).flatMap((one) => {
+      const { approval, host, mac } = one;
+      if (!approval?.volume || !(host ?? pending.includes(approval))) return [];
+      macs.set(mac, 'named');
+      return [
+        [mac, { ...one, isInstalled: !!host || isWrittenSince(approval.atMs, mac) }] as const,
+      ];
+    }),
+  );
   for (const one of rescues.values())
     if (one.untilMs > nowMs && !one.macs.some((mac) => isWrittenSince(one.atMs, mac)))
       for (const mac of one.macs) macs.set(mac, 'rescue');
-  return { isOpen: open.includes('all'), macs, pending };
+  return { isOpen: open.includes('all'), macs, pending, diskless };
 }
 
 /** Returns the version that unknown machines boot: the latest of `default`, or else of another system. */
@@ -183,7 +198,11 @@ function stateOf(
   if (report?.state === 'failed') return { state: 'failed', details };
   if (approval !== undefined && nowMs > approval.atMs + approvalMs)
     return { state: 'failed', details: 'the approval has expired' };
-  if (report?.state === 'installed') return { state: 'joining', details: 'booting from its disk' };
+  if (report?.state === 'installed')
+    return {
+      state: 'joining',
+      details: `booting from its ${approval?.volume ? 'volume' : 'disk'}`,
+    };
   if (sighting?.isOnline !== true) return { state: 'offline', details };
   if (report === undefined) return { state: 'booting', details };
   return approval === undefined

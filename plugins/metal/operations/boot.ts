@@ -126,11 +126,18 @@ function setupOf(
   const subnet =
     given.subnet ?? known?.subnet ?? readNetwork(`${own?.address}/${own?.prefixBits}`) ?? '';
   const range = given.range === 'off' ? undefined : (given.range ?? known?.range);
-  const spec = { name: 'lan', subnet, ...(range !== undefined && { range }) };
+  const isPrivate = given.isPrivate || (subnet === known?.subnet && known.isPrivate) || undefined;
+  const spec = {
+    name: 'lan',
+    subnet,
+    ...(range !== undefined && { range }),
+    ...(isPrivate && { isPrivate }),
+  };
   const reason =
     subnetError(subnet) === null ? netbootError(spec) : `--subnet ${subnetError(subnet)}`;
   if (reason !== null) throw new ClusterError('INVALID', { reason });
-  const isChanged = subnet !== known?.subnet || range !== known.range;
+  const isChanged =
+    subnet !== known?.subnet || range !== known.range || isPrivate !== known.isPrivate;
   if (isChanged && known && (all.length > 1 || known.source !== commandSource))
     refuse(
       'a file defines the network boot',
@@ -140,10 +147,16 @@ function setupOf(
     ? [
         { object: known.id, pointer: '/subnet', value: subnet },
         { object: known.id, pointer: '/range', value: range ?? null },
+        { object: known.id, pointer: '/isPrivate', value: isPrivate ?? null },
       ]
     : creationPuts(context, 'netboot', spec);
   const setup = isChanged
-    ? { lines: [`answer network boots in ${subnet}${range ? `, and lease ${range}` : ''}`], puts }
+    ? {
+        lines: [
+          `answer network boots in ${subnet}${isPrivate ? ', trusting all its machines' : ''}${range ? `, and lease ${range}` : ''}`,
+        ],
+        puts,
+      }
     : { lines: [], puts: [] };
   if (subnet === known?.subnet && provisionersOf(node).length > 0) return setup;
   const role = known?.role ?? provisionerRole;

@@ -1,7 +1,8 @@
 /** `trellis hw install`: approves machines by signing an invitation for the key that each has generated. */
 import commands from '../commands.ts';
-import { isDefaultDisk, chooseDisk } from './choose-disk.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { isDefaultDisk } from './choose-disk.ts';
+import { chooseTarget, type InstallParams, type Target } from './choose-target.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
@@ -12,8 +13,7 @@ import { unhex } from '../../../crdt/ids.ts';
 import { rolesToGive, unknownRoles } from '../../../daemon/operations/cluster/invite.ts';
 import { hostState } from '../../../daemon/operations/hosts/host-rows.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
-import { prefixLengthOf } from '../../../crdt/addresses/tunnel-address.ts';
-import { listed, count } from '../../../crdt/listed.ts';
+import { count } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import {
   metalKey,
@@ -21,23 +21,15 @@ import {
   save,
   findMachine,
   findVersion,
-  probeFrom,
   revokeApproval,
   rowWithJoin,
 } from './common.ts';
-import {
-  type KnownMachine,
-  knownMachines,
-  machineRow,
-  membersByMac,
-  provisionersOf,
-} from '../netboot/machines.ts';
+import { type KnownMachine, knownMachines, machineRow, membersByMac } from '../netboot/machines.ts';
 import { type MachineApproval, metalRecords, recordPut, versionName } from '../records.ts';
 import { approvalMs } from '../constants.ts';
-import { addressText, isInSpan, rangeSpan, subnetSpan } from '../schema/addresses.ts';
+import { networkFor } from './choose-address.ts';
+import { addPool } from '../../block/service.ts';
 import type { InstallAnswer } from '../answers.ts';
-
-type InstallParams = ParamsOf<(typeof commands)['hw install']>;
 
 interface Installation {
   readonly machine: KnownMachine;
@@ -46,58 +38,73 @@ interface Installation {
   /** The member that this machine was until now. */
   readonly former: HostView | undefined;
   readonly lines: readonly string[];
+  readonly target: Target;
 }
 
-export function installOperation(tools: HostTools): Operation {
-  return handle(commands['hw install'], async (context, given): Promise<InstallAnswer> => {
-    const { ids = [], next } = given;
-    const invalid = (reason: string): ClusterError =>
-      new ClusterError('USAGE', { reason, command: 'hw install' });
-    if (ids.length > 0 === (next !== undefined))
-      throw invalid('give either machine IDs from `trellis hw ls` or --next');
-    if (
-      ids.length !== 1 &&
-      (given.name ?? given.address ?? given.disk ?? given.erase) !== undefined
-    )
-      throw invalid('--name, --address, --disk and --erase need exactly one machine');
-    const node = nodeOf(context);
-    if (next !== undefined && given.dryRun)
-      return {
-        machines: [],
-        plan: [
-          `The next ${count(next, 'machine')} with only empty disks will get ${versionName(findVersion(node, given.system ?? 'default'))} and join, without further confirmation.`,
-        ],
-      };
-    const all: Installation[] = [];
-    for (const machine of new Map(
-      ids.map((id) => findMachine(node, id)).map((one) => [one.id, one]),
-    ).values())
-      all.push(await prepare(context, given, machine, all));
-    if (!given.dryRun) for (const one of all) await approve(tools, context, one);
-    while (all.length < (next ?? 0)) {
-      context.progress(`waiting for machine ${all.length + 1} of ${next}`);
-      const one = await prepare(context, given, await nextEmpty(context, given, all.length), all);
-      await approve(tools, context, one);
-      context.progress(one.lines.join(' '));
-      all.push(one);
-    }
-    const machines = all.map(({ machine, approval }) => ({
-      id: machine.id,
-      name: approval.name,
-      disk: approval.disk.id,
-    }));
-    const plan = [...all.flatMap(({ lines }) => lines), ...unknownRoles(node, given.roles)];
-    if (given.dryRun) return { machines, plan };
-    if (!given.wait)
-      return { machines, plan: [...plan, 'Follow the installation with `trellis hw ls`.'] };
-    await untilJoined(tools, context, machines, given.timeoutMs);
-    return { machines, plan: machines.map(({ name }) => `${name} is ready`) };
-  });
+export function installOperations(tools: HostTools): readonly Operation[] {
+  return [
+    handle(commands['hw install'], (context, given) => install(tools, context, given)),
+    handle(commands['hw clone'], (context, { host, id, ...given }) =>
+      install(tools, context, { ...given, ids: [id], clone: host, pools: false } as InstallParams),
+    ),
+  ];
+}
+
+async function install(
+  tools: HostTools,
+  context: OperationContext,
+  given: InstallParams,
+): Promise<InstallAnswer> {
+  const { ids = [], next } = given;
+  const invalid = (reason: string): ClusterError =>
+    new ClusterError('USAGE', { reason, command: 'hw install' });
+  if (ids.length > 0 === (next !== undefined))
+    throw invalid('give either machine IDs from `trellis hw ls` or --next');
+  if (ids.length !== 1 && (given.name ?? given.address ?? given.disk ?? given.erase) !== undefined)
+    throw invalid('--name, --address, --disk and --erase need exactly one machine');
+  const node = nodeOf(context);
+  if (next !== undefined && given.dryRun)
+    return {
+      machines: [],
+      plan: [
+        `The next ${count(next, 'machine')} with only empty disks will get ${versionName(findVersion(node, given.system ?? 'default'))} and join, without further confirmation.`,
+      ],
+    };
+  const all: Installation[] = [];
+  const batch = { tools, all, planned: new Map<string, number>() };
+  for (const machine of new Map(
+    ids.map((id) => findMachine(node, id)).map((one) => [one.id, one]),
+  ).values())
+    all.push(await prepare(context, given, machine, batch));
+  if (!given.dryRun) for (const one of all) await approve(tools, context, one);
+  while (all.length < (next ?? 0)) {
+    context.progress(`waiting for machine ${all.length + 1} of ${next}`);
+    const one = await prepare(context, given, await nextEmpty(context, given, all.length), batch);
+    await approve(tools, context, one);
+    batch.planned.clear();
+    context.progress(one.lines.join(' '));
+    all.push(one);
+  }
+  const machines = all.map(({ machine, approval }) => ({
+    id: machine.id,
+    name: approval.name,
+    disk: approval.disk.id,
+  }));
+  const plan = [...all.flatMap(({ lines }) => lines), ...unknownRoles(node, given.roles)];
+  if (given.dryRun) return { machines, plan };
+  if (!given.wait && !given.pools)
+    return { machines, plan: [...plan, 'Follow the installation with `trellis hw ls`.'] };
+  await untilJoined(tools, context, machines, given.timeoutMs);
+  const done = machines.map(({ name }) => `${name} is ready`);
+  for (const { approval, target } of all)
+    for (const disk of target.pools)
+      done.push(...(await addPool(context, { host: approval.name, disk })).plan);
+  return { machines, plan: done };
 }
 
 function nextEmpty(
   context: OperationContext,
-  { timeoutMs }: InstallParams,
+  { timeoutMs, diskless }: InstallParams,
   done: number,
 ): Promise<KnownMachine> {
   const node = nodeOf(context);
@@ -110,7 +117,7 @@ function nextEmpty(
         state === 'waiting' &&
         !members.has(one.mac) &&
         disks.every(({ isEmpty }) => isEmpty) &&
-        disks.some(isDefaultDisk)
+        (diskless !== undefined || disks.some(isDefaultDisk))
       );
     });
     const isOpen = metalRecords(node.envView())
@@ -135,12 +142,12 @@ async function prepare(
   context: OperationContext,
   given: InstallParams,
   machine: KnownMachine,
-  batch: readonly Installation[],
+  batch: { tools: HostTools; all: readonly Installation[]; planned: Map<string, number> },
 ): Promise<Installation> {
   const node = nodeOf(context);
   const { id, mac, state, hardware, serial } = machineRow(machine, context.clock.wallMs());
   assertWaiting(machine, state);
-  const { key, macs, disks, memoryBytes } = machine.sighting!.report!;
+  const { key, macs, memoryBytes } = machine.sighting!.report!;
   if (memoryBytes < 1.5 * 2 ** 30) refuse(`${id} has ${hardware}`, 'a host needs 2 GiB of memory');
   const former = membersByMac(node).get(mac);
   if (former && (former.liveness !== 'dead' || former.env !== node.env))
@@ -152,7 +159,7 @@ async function prepare(
   const earlier = records.find((one) => one.mac === mac);
   const others = [
     ...records.filter((one) => one !== earlier),
-    ...batch.map(({ approval }) => approval),
+    ...batch.all.map(({ approval }) => approval),
   ];
   const roles = (given.roles.length === 0 && former?.roles) || rolesToGive(node, given.roles);
   const taken = new Set(
@@ -166,14 +173,15 @@ async function prepare(
     given.name ?? former?.name ?? earlier?.name ?? numbered.find((one) => !taken.has(one))!;
   if (taken.has(name)) refuse(`the name ${name} is taken`, 'choose another with --name');
   const version = findVersion(node, given.system ?? earlier?.version.system ?? 'default');
-  const disk = chooseDisk(id, disks, given);
+  const target = chooseTarget(context, given, { ...batch, machine, name });
   const network =
     (given.address === undefined && earlier?.network) ||
     (await networkFor(context, machine, given.address, others));
-  const kept = disks.flatMap((one) => (one === disk ? [] : one.id));
+  if (target.volume && !network)
+    refuse('a diskless host needs a static address', 'choose an unused one with --address');
   const lines = [
-    `${name} (${id}) gets ${versionName(version)} on ${disk.id}${network ? `, with address ${network.address}` : ''}.${kept.length > 0 ? ` Not touched: ${listed(kept)}.` : ''}`,
-    ...(disk.isEmpty ? [] : [`All data on ${disk.id} is destroyed: ${disk.contents}.`]),
+    `${name} (${id}) gets ${given.clone ? '' : `${versionName(version)} on `}${target.text}${network ? `, with address ${network.address}` : ''}.${target.untouched}`,
+    ...target.notes,
     ...(former ? [`The host ${former.name} is removed, and its key revoked.`] : []),
   ];
   return {
@@ -181,6 +189,7 @@ async function prepare(
     roles,
     former,
     lines,
+    target,
     approval: {
       key,
       mac,
@@ -190,64 +199,16 @@ async function prepare(
       hardware,
       serial,
       network,
-      disk: { id: disk.id, fingerprint: disk.fingerprint },
+      disk: target.disk,
+      volume: target.volume && (given.clone ? 'clone' : 'new'),
     },
   };
-}
-
-/** Returns a static address that nothing else uses, or undefined if the host is to use DHCP. */
-async function networkFor(
-  context: OperationContext,
-  { sighting }: KnownMachine,
-  wanted: string | undefined,
-  others: readonly Installation['approval'][],
-): Promise<MachineApproval['network']> {
-  const node = nodeOf(context);
-  const place =
-    provisionersOf(node).find(
-      ({ netboot, host }) =>
-        host.liveness === 'alive' && isInSpan(subnetSpan(netboot.subnet), sighting!.address),
-    ) ?? refuse('no provisioner is online', 'check `trellis host ls`');
-  const { subnet, range } = place.netboot;
-  if (wanted === undefined && range === undefined) return undefined;
-  const [span, suffix] = [subnetSpan(subnet), `/${prefixLengthOf(subnet)}`];
-  const taken = new Set([
-    ...node.allHosts().map(({ address }) => address),
-    ...provisionersOf(node).map(({ address }) => address),
-    ...[...node.envView().roles.values()].map(({ address }) => address),
-    ...others.map(({ network }) => network?.address.split('/')[0]),
-  ]);
-  // The first address is left to a router.
-  const all = wanted
-    ? [wanted.replace(suffix, '')]
-    : Array.from({ length: Math.min(4_096, span[1] - span[0]) }, (_, index) =>
-        addressText(span[0] + 1 + index),
-      );
-  const free = all.filter(
-    (one) => isInSpan(span, one) && !isInSpan(rangeSpan(range ?? ''), one) && !taken.has(one),
-  );
-  while (free.length > 0) {
-    const some = free.splice(0, 32);
-    const {
-      used,
-      gateways: [gateway],
-      dns,
-    } = await probeFrom(context, place, some);
-    const address = some.find(
-      (one) => one !== gateway && (!used.includes(one) || one === sighting?.address),
-    );
-    if (address !== undefined) return { address: address + suffix, gateway, dns: [...dns] };
-  }
-  return refuse(
-    `${wanted ? `${wanted} is not a` : 'there is no'} free address in ${subnet}${range ? ` outside ${range}` : ''}`,
-    'choose an unused one with --address',
-  );
 }
 
 async function approve(
   tools: HostTools,
   context: OperationContext,
-  { machine, approval, roles, former }: Installation,
+  { machine, approval, roles, former, target: { volume } }: Installation,
 ): Promise<void> {
   const { member } = tools.plugin(metalKey);
   const [{ node }, atMs, session] = [
@@ -273,7 +234,8 @@ async function approve(
     ttlMs: approvalMs,
     nowWallMs: atMs,
     hostName: approval.name,
-    meta: { ...former?.meta, machine: machine.id },
+    // A voter that needs other hosts to boot could keep the cluster from starting.
+    meta: { ...former?.meta, machine: machine.id, ...(volume && { voter: 'never' }) },
     isProven: true,
     codeKey: unhex(approval.key)!,
   });
@@ -283,9 +245,11 @@ async function approve(
       ...(former ? [recordPut('rescue', former.id, null)] : []),
       ...replaced.map(({ id }) => recordPut('machine', id, null)),
       recordPut('machine', machine.id, { ...approval, atMs, invite: invite.id }),
+      ...(volume ? [volume.put] : []),
     ],
   ];
   await save(context, message, puts, true);
+  await volume?.reserve();
   await member.keep(invite.record);
   await save(context, message, puts);
 }

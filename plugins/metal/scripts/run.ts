@@ -1,7 +1,7 @@
 /** Runs the shell scripts in this folder, which a bundle has next to its programs. */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { launch } from '../../shared/launcher.ts';
+import { runSlow } from '../../shared/run-slow.ts';
 import type { SystemVersion } from '../records.ts';
 import { slotFiles, kernelOptions } from '../constants.ts';
 import { writeFileAtomic } from '../../shared/atomic-file.ts';
@@ -9,18 +9,8 @@ import type { Hash } from '../../../crdt/ids.ts';
 
 export type SystemSlot = 'a' | 'b';
 
-export function scriptPath(name: 'build' | 'disk'): string {
+export function scriptPath(name: 'build' | 'disk' | 'initrd'): string {
   return join(import.meta.dirname, `system-${name}.sh`);
-}
-
-/** Runs a program that may take minutes, and returns its output. */
-export async function runSlow(program: string, ...args: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await launch(program, args, {
-    timeoutMs: 1_800_000,
-    charsMax: 16 << 20,
-  });
-  if (code === 0) return stdout;
-  throw new Error(stderr.trim().split('\n').at(-1) || `${program} exited with code ${code}`);
 }
 
 export function diskCommand(layout: string, ...args: readonly string[]): Promise<string> {

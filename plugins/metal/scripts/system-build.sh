@@ -35,11 +35,12 @@ END
 #!/bin/sh -e
 [ "${1-}" != prereqs ] || exit 0
 . /usr/share/initramfs-tools/hook-functions
-manual_add_modules squashfs overlay loop ext4 softdog crc32c
+manual_add_modules squashfs overlay loop ext4 softdog crc32c iscsi_tcp sd_mod raid1 vfat nls_cp437 nls_ascii nls_utf8
 copy_exec /sbin/e2fsck
+copy_exec /sbin/kexec
 copy_exec /usr/bin/sha256sum /usr/bin/fast-sha256sum
 # Assembling an array or a volume group writes to its disks.
-rm -f "$DESTDIR"/lib/udev/rules.d/*md-raid* "$DESTDIR"/lib/udev/rules.d/*lvm* "$DESTDIR"/lib/udev/rules.d/*bcache*
+rm -f "$DESTDIR"/lib/udev/rules.d/*md-raid-assembly* "$DESTDIR"/lib/udev/rules.d/*lvm* "$DESTDIR"/lib/udev/rules.d/*bcache*
 END
 }
 
@@ -85,7 +86,9 @@ RestartSec=20
 WantedBy=multi-user.target
 END
   chroot "$root" systemctl --quiet enable trellis-join systemd-networkd
-  chroot "$root" systemctl --quiet disable haproxy
+  chroot "$root" systemctl --quiet disable haproxy open-iscsi iscsid mdadm-shutdown
+  # Assembling an array would write to disks that no operator has named.
+  echo 'AUTO -all' | write etc/mdadm/mdadm.conf
   chroot "$root" systemctl --quiet mask apt-daily.timer apt-daily-upgrade.timer systemd-firstboot.service
 }
 

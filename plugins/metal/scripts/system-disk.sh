@@ -53,11 +53,17 @@ choose() {
     dd of=$mounted/grub/grubenv bs=1024 count=1 iflag=fullblock conv=notrunc,fsync status=none
 }
 
-# loader DISK SLOT: installs GRUB for both UEFI and BIOS.
-loader() {
+# reset SLOT: empties the EFI partition, and commits a slot. This is all that the initrd of a diskless host needs.
+reset() {
   mkfs.vfat -F 32 "${partitions}e" >/dev/null
   mount -t vfat "${partitions}e" $mounted
   mkdir $mounted/grub
+  choose "$1"
+}
+
+# loader DISK SLOT: installs GRUB for both UEFI and BIOS.
+loader() {
+  reset "$2"
   cat >$mounted/grub/grub.cfg <<END
 insmod part_gpt
 insmod ext2
@@ -81,7 +87,6 @@ echo "Trellis: cannot boot partition \$slot"
 sleep 5
 reboot
 END
-  choose "$2"
   modules='normal part_gpt fat ext2 loadenv test search linux boot echo sleep reboot'
   options="--boot-directory=$mounted --locales= --fonts= --themes="
   grub-install $options --install-modules="$modules efi_gop" --target=x86_64-efi --efi-directory=$mounted --removable --no-nvram --no-uefi-secure-boot

@@ -1,5 +1,5 @@
-# The initramfs-tools boot script of a system. It mounts the image, from the network or from partition A or B, under a
-# writable overlay. `panic` reboots, because the kernel's command line has `panic=`.
+# The initramfs-tools boot script of a system. It mounts the image, from the network or from partition A or B of a disk or
+# volume, under a writable overlay. `panic` reboots, because the kernel's command line has `panic=`.
 
 parameter() {
   read -r line </proc/cmdline
@@ -37,6 +37,12 @@ mount_overlay() {
 
 find_link() { link=$(grep -lx "$mac" /sys/class/net/*/address | cut -d/ -f5 | head -n 1) && [ -n "$link" ]; }
 
+start_network() {
+  mac=$(parameter mac)
+  wait_for find_link
+  ifconfig "$link" "$(parameter address)" netmask "$(parameter netmask)" up
+}
+
 download() {
   for _ in $(seq 30); do
     for server in $(cat servers); do
@@ -51,22 +57,89 @@ download() {
 }
 
 mount_live() {
-  mac=$(parameter mac) image=$(parameter image)
+  image=$(parameter image)
   mkdir -p /run/trellis-live /run/udev/rules.d /run/systemd/network
-  echo 'ACTION=="add", ENV{DEVTYPE}=="disk", KERNEL!="loop*", RUN+="/sbin/blockdev --setro $devnode"' >/run/udev/rules.d/01-read-only.rules
+  echo 'ACTION=="add", ENV{DEVTYPE}=="disk", KERNEL!="loop*|md*", RUN+="/sbin/blockdev --setro $devnode"' >/run/udev/rules.d/01-read-only.rules
   # Otherwise udev would remove and add all partitions after each write to the whole disk.
   echo 'ENV{DEVTYPE}=="disk", OPTIONS:="nowatch"' >/run/udev/rules.d/99-no-watch.rules
   for rule in 64-md-raid-assembly 69-lvm 69-bcache; do ln -s /dev/null "/run/udev/rules.d/$rule.rules"; done
   mount -t tmpfs -o size=90%,mode=755 live /run/trellis-live
   cd /run/trellis-live
   parameter servers | tr , ' ' >servers
-  wait_for find_link
-  ifconfig "$link" "$(parameter address)" netmask "$(parameter netmask)" up
+  start_network
   must download "$image"
   ip address flush dev "$link"
   printf '[Match]\nMACAddress=%s\n[Network]\nDHCP=ipv4\n[DHCPv4]\nClientIdentifier=mac\nVendorClassIdentifier=trellis-live\n' \
     "$mac" >/run/systemd/network/00-live.network
   mount_overlay "$image" /run/trellis-live
+}
+
+# ---- a diskless host ---------------------------------------------------------------------------------------------
+
+# Asks the provisioners until one opens the volume. The installer uses this too, with curl instead of wget.
+open_volume() {
+  while :; do
+    for server in $(parameter servers | tr , ' '); do
+      "$@" "http://$server/volume" >access || continue
+      read -r first rest <access
+      [ "$first" = wait ] || return 0
+      say "waiting for the volume: $rest"
+    done
+    sleep 3
+  done
+}
+
+# attach_volume MAY-CREATE DOWNLOADER...: starts the array, and sets $array.
+attach_volume() {
+  may_create=$1
+  shift
+  mkdir -p -m 700 /run/trellis-volume
+  cd /run/trellis-volume
+  open_volume "$@"
+  must modprobe -a iscsi_tcp sd_mod raid1
+  disks=
+  {
+    read -r state && echo "$state" >state.json
+    read -r array create
+    while read -r address port target initiator user password; do
+      iscsistart -i "$initiator" -t "$target" -g 1 -a "$address" -p "$port" -u "$user" -w "$password" \
+        -P node.session.timeo.replacement_timeout=15 >/dev/null 2>&1 </dev/null || fail "cannot log in to $address:$port"
+      disks="$disks /dev/disk/by-path/ip-$address:$port-iscsi-$target-lun-1"
+      wait_for test -e "${disks##* }"
+    done
+  } <access
+  rm access
+  udevadm settle
+  must blockdev --setrw $disks
+  if [ -z "$create" ]; then
+    must mdadm --assemble "$array" --quiet --run $disks
+  else
+    [ "$may_create" = yes ] || fail 'the volume has not been installed'
+    must mdadm --create "$array" --quiet $create $disks
+  fi
+  wait_for test -e "$array"
+}
+
+# Does what GRUB does on a disk: clears a pending trial, and starts the kernel of the chosen partition.
+load_from_volume() {
+  wait_for test -e "${array}p5"
+  id=$(blkid -s PARTUUID -o value "${array}p5")
+  id=${id%d}
+  mkdir /run/loader /run/slot
+  must mount -t vfat "${array}p2" /run/loader
+  eval "$(grep -E '^(committed|try|seconds)=[a-z0-9]*$' /run/loader/grub/grubenv)"
+  slot=${try:-$committed}
+  if [ -n "$try" ]; then
+    sed 's/^try=.$/try=/; $s/$/#/' /run/loader/grub/grubenv | must dd of=/run/loader/grub/grubenv bs=1024 count=1 iflag=fullblock conv=notrunc,fsync status=none
+  fi
+  must umount /run/loader
+  must mount -t ext4 -o ro "/dev/disk/by-partuuid/$id$slot" /run/slot
+  line="$(sed -n 's/^options=//p' /run/slot/options) systemd.wants=iscsid.service trellis.disk=$id trellis.slot=$slot ${try:+trellis.trial=$seconds}"
+  for name in volume mac address netmask servers; do line="$line trellis.$name=$(parameter $name)"; done
+  must kexec -l /run/slot/vmlinuz --initrd=/run/slot/initrd --command-line="$line"
+  umount /run/slot
+  mdadm --stop --quiet "$array"
+  must kexec -e
 }
 
 # ---- an installed system -----------------------------------------------------------------------------------------
@@ -111,7 +184,8 @@ mount_installed() {
   mkdir -p /run/trellis-slot $data
   e2fsck -p "${partitions}d" >/dev/null
   must mount -t ext4 -o ro "$partitions$slot" /run/trellis-slot
-  must mount -t ext4 "${partitions}d" $data
+  # A diskless host that has lost its volume can only recover by booting again.
+  must mount -t ext4 ${array:+-o errors=panic} "${partitions}d" $data
   [ -e "$data/$slot/ready" ] || rm -rf "$data/$slot/upper" "$data/$slot/work"
   mount_overlay /run/trellis-slot/root.squashfs "$data/$slot"
   # A kept directory stays in use even under a version that does not list it, such as after a rollback.
@@ -139,6 +213,11 @@ mountroot() {
     echo >"/dev/$(ls /sys/devices/virtual/watchdog)"
   fi
   modprobe -a loop squashfs overlay ext4
+  if [ -n "$(parameter volume)" ]; then
+    start_network
+    attach_volume no wget -q -T 30 -O -
+    [ -n "$(parameter slot)" ] || load_from_volume
+  fi
   if [ -n "$(parameter image)" ]; then mount_live; else mount_installed; fi
   cd /
 }

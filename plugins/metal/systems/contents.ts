@@ -6,11 +6,11 @@ export const basePackages = words(`
   initramfs-tools busybox zstd systemd-sysv systemd-resolved systemd-timesyncd udev dbus kmod procps login
   ca-certificates curl openssl openssh-server sudo docker.io docker-cli apparmor iptables iproute2 nftables conntrack
   rsync btrfs-progs wireguard-tools haproxy e2fsprogs dosfstools fdisk util-linux-extra efibootmgr grub2-common
-  grub-pc-bin grub-efi-amd64-bin ipxe`);
+  grub-pc-bin grub-efi-amd64-bin ipxe open-iscsi mdadm kexec-tools`);
 
 /** The daemon installs these when a host first needs them. */
 export const onDemandPackages = words(
-  'dnsmasq-base chrony keepalived exim4-daemon-light restic mmdebstrap squashfs-tools',
+  'dnsmasq-base chrony keepalived exim4-daemon-light restic tgt mmdebstrap squashfs-tools',
 );
 
 /** Shell patterns. A directory with a trailing slash is created if the image does not have it. */

@@ -1,6 +1,7 @@
 /** Decides whether this host may go down for an update, and whether it is healthy afterward. */
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { type Baseline, healthReport, quorumBlocker, baselineOf } from '../../upgrade/service.ts';
+import { soleCopyBlocker } from '../../block/service.ts';
 import { selfHost } from '../../../daemon/operations/find-host.ts';
 import {
   remainingInstances,
@@ -53,8 +54,9 @@ export class Readiness {
       ? null
       : formatNextWindow({}, this.#context.member.node.envView(), this.#time());
     if (opens !== null) return `the maintenance window opens ${opens}`;
+    const { node } = this.#context.member;
     return baselineOf(this.#context).hasQuorum
-      ? quorumBlocker(this.#context, Infinity)
+      ? (soleCopyBlocker(node, selfHost(node)) ?? quorumBlocker(this.#context, Infinity))
       : 'no quorum';
   }
 
@@ -75,8 +77,9 @@ export class Readiness {
     const bound = [...services.values()].flatMap(({ hostPaths = {} }) =>
       Object.values(hostPaths).map((one) => one.split(':')[0]!),
     );
+    const directories = [...storage.values()].filter(({ driver }) => driver !== 'iscsi');
     // Monitoring agents mount whole system directories.
-    return [...[...storage.values()].map(({ path }) => path), ...bound].filter(
+    return [...directories.map(({ path }) => path), ...bound].filter(
       (one) => !/^\/(etc|usr|var|var\/lib|tmp)?\/?$/.test(one),
     );
   }

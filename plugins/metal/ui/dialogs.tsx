@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { ActionForm } from '../../../daemon/ui/parts/action-form.tsx';
-import { Field } from '../../../daemon/ui/add/field.tsx';
+import { Check, Field } from '../../../daemon/ui/add/field.tsx';
 import type { MachineRow } from '../answers.ts';
 import { formatDisk } from '../format.ts';
 
@@ -10,10 +10,15 @@ const wordsOf = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean)
 
 export function OpenDialog({ onClose }: { readonly onClose: () => void }) {
   const [macs, range] = [useSignal(''), useSignal('')];
+  const isPrivate = useSignal(false);
   const action: Action = {
     title: 'Open network boot',
     call: 'hw/open',
-    params: { macs: wordsOf(macs.value), range: range.value.trim() || undefined },
+    params: {
+      macs: wordsOf(macs.value),
+      range: range.value.trim() || undefined,
+      isPrivate: isPrivate.value,
+    },
     about: ['For one hour, machines that boot from the network are audited and listed here.'],
     word: 'Open',
     done: 'Network boot is open',
@@ -26,6 +31,11 @@ export function OpenDialog({ onClose }: { readonly onClose: () => void }) {
         text={range}
         hint="Only if the subnet has no DHCP server, such as 192.168.1.200-249"
       />
+      <Check
+        word="All machines in the subnet are trusted, which diskless hosts need"
+        isOn={isPrivate.value}
+        onChange={(isOn) => (isPrivate.value = isOn)}
+      />
     </ActionForm>
   );
 }
@@ -37,7 +47,9 @@ export function InstallDialog({
   readonly machines: readonly MachineRow[];
   readonly onClose: () => void;
 }) {
-  const [roles, system, name, address, chosen] = [
+  const [roles, system, name, address, chosen, diskless, clone] = [
+    useSignal(''),
+    useSignal(''),
     useSignal(''),
     useSignal(''),
     useSignal(''),
@@ -46,10 +58,9 @@ export function InstallDialog({
   ];
   const single = machines.length === 1 ? machines[0] : undefined;
   const disk = single?.disks.find(({ id }) => id === chosen.value);
-  const texts = Object.entries({ system, name, address }).map(([key, { value }]) => [
-    key,
-    value.trim() || undefined,
-  ]);
+  const texts = Object.entries({ system, name, address, diskless, clone }).map(
+    ([key, { value }]) => [key, value.trim() || undefined],
+  );
   const subject = single?.id ?? `${machines.length} machines`;
   const action: Action = {
     title: `Install ${subject}`,
@@ -75,8 +86,14 @@ export function InstallDialog({
     <ActionForm action={action} onClose={onClose}>
       <Field label="Roles" text={roles} />
       <Field label="System" text={system} placeholder="default" />
+      <Field
+        label="Diskless"
+        text={diskless}
+        hint="The size of a volume to use instead of a disk, such as 20Gi"
+      />
       {single && (
         <>
+          <Field label="Clone of" text={clone} hint="A diskless host whose files to start with" />
           <Field label="Host name" text={name} hint="By default, the role and a number" />
           <Field label="Static address" text={address} hint="Optional" />
           <fieldset>

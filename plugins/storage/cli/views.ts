@@ -26,7 +26,12 @@ export function storageTable(rows: readonly StorageRow[], { style }: ViewContext
           return [copy.host, style.warn('quarantined'), '', '', many, `${name}, since ${when(at)}`];
         }),
       ])
-      .map((line, index) => [...(index === 0 ? [row.name, row.method ?? ''] : ['', '']), ...line]),
+      .map((line, index) => [
+        ...(index === 0
+          ? [row.name, row.method ?? (row.driver === 'iscsi' ? 'iscsi' : '')]
+          : ['', '']),
+        ...line,
+      ]),
   );
   const head = ['STORAGE', 'METHOD', 'HOST', 'STATE', 'EPOCH', 'LAG', 'SIZE', ''];
   const left = rows.find(({ hosts }) => hosts.some(({ isLeft }) => isLeft === true));

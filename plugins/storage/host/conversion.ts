@@ -4,7 +4,7 @@
  */
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { deleteSubvolumes, syncFileSystem } from './btrfs/commands.ts';
-import { setFstabEntry } from './btrfs/fstab.ts';
+import { setFstabEntry } from '../../shared/fstab.ts';
 import { copyFirstPass, copyVerified, prepareImport } from './btrfs/import.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { processUsing } from './disks.ts';

@@ -2,28 +2,12 @@
  * Checks the free disk space next to a storage. Replicas share a file system with other data, so a transfer is aborted
  * before the disk fills up, and its partial data is removed.
  */
-import { statfs } from 'node:fs/promises';
+import { diskSpaceAt } from '../../shared/disk-usage.ts';
 import { CopyError } from './copy-error.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 
-/** The share of the disk that transfers leave free, for services that keep writing and for everything else on the host. */
-const floorShare = 0.05;
-const floorBytesMax = 1 << 30;
 /** How often free space is checked during a transfer. A fast disk writes a few hundred megabytes in this time. */
 const pollMs = 200;
-
-export interface DiskSpace {
-  readonly freeBytes: number;
-  /** The reserved free space, which transfers must not use. */
-  readonly floorBytes: number;
-  readonly totalBytes: number;
-}
-
-export async function diskSpaceAt(path: string): Promise<DiskSpace> {
-  const { bavail, blocks, bsize } = await statfs(path);
-  const floorBytes = Math.min(floorBytesMax, blocks * bsize * floorShare);
-  return { freeBytes: bavail * bsize, floorBytes, totalBytes: blocks * bsize };
-}
 
 /** Rejects with a CopyError if a replica of this size does not fit on the file system of `path`. */
 export async function assertFreeSpace(path: string, neededBytes: number): Promise<void> {

@@ -28,17 +28,6 @@ export function workDirectory(path: string): string {
   return join(dirname(path), `.${basename(path)}.trellis`);
 }
 
-/** Returns a function that runs tasks one after another. */
-export function oneAtATime(): <T>(work: () => Promise<T>) => Promise<T> {
-  let last: Promise<unknown> = Promise.resolve();
-  return (work) => {
-    const done = last.then(work);
-    // The caller handles the failure. The queue only needs to continue.
-    last = done.catch(() => undefined);
-    return done;
-  };
-}
-
 /** Removes a directory, unless it is missing or not empty. */
 export async function removeIfEmpty(path: string): Promise<void> {
   await orNull(rmdir(path), ['ENOENT', 'ENOTEMPTY']);

@@ -24,11 +24,11 @@ import {
   hasEntries,
   exists,
   makeMovable,
-  oneAtATime,
   orNull,
   workDirectory,
   writeFileAtomic,
 } from './files.ts';
+import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { hasReplacedRoot, rootsOf, withoutRoot, type Roots } from './roots.ts';
 import type { Basis } from './rsync/copy.ts';
 import { scanTree } from './rsync/scan.ts';

@@ -14,7 +14,7 @@ import { ImageRecord } from './btrfs/images.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { CopyError } from './copy-error.ts';
-import { oneAtATime } from './files.ts';
+import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { Layout } from './layout.ts';
 import { Methods, openSubvolumes } from './methods.ts';
 import { replaceData, swapDirectory, type Replacement } from './replace-data.ts';

@@ -18,13 +18,12 @@ import type {
 } from '../../api.ts';
 import type { StorageView } from './backup-view.ts';
 import { Changes } from './btrfs/changes.ts';
-import { defaultPoolDirectory } from './btrfs/pool.ts';
 import type { ListedSnapshot } from './btrfs/replicator.ts';
 import type { Snapshot } from './btrfs/snapshots.ts';
 import { SnapshotSupport } from './btrfs/support.ts';
 import { CopyRequests } from './copy-requests.ts';
 import { ReplicationScheduler } from './replication-scheduler.ts';
-import { oneAtATime } from './files.ts';
+import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { StoragePaths } from './storage-paths.ts';
 import { VersionTracker } from './version-tracker.ts';
 import { Layout } from './layout.ts';
@@ -37,7 +36,12 @@ import { writeRelay } from './rsync/copy.ts';
 import type { RunningStorage } from './running-storage.ts';
 import { pollIntervalMs, StorageStatus, type StorageRow } from './storage-status.ts';
 import { reasonOf } from '../../shared/reason.ts';
-import { storageDriver, type BackingDiskState, type Eligibility } from '../../storage-api.ts';
+import {
+  storageDriver,
+  type BackingDiskState,
+  type Eligibility,
+  defaultPoolDirectory,
+} from '../../storage-api.ts';
 
 const publishEveryMs = 500;
 /**

@@ -11,6 +11,7 @@ import { storageFactOf, storageTopic } from '../../../daemon/exclusive/storage-f
 import { isoOf } from '../../../daemon/operations/format-time.ts';
 import type { LeaseWorld } from '../../../daemon/operations/leases/lease-view.ts';
 import { holderOf, hostName } from '../../../daemon/operations/leases/lease-view.ts';
+import { volumeRows } from '../../block/service.ts';
 import { lostWrites } from './lost-writes.ts';
 import { methodIn, reportsOn, servicesOn } from '../../../daemon/operations/data/replicas.ts';
 import type { AsideRow, StorageCopyRow, StorageRow } from './storage-answers.ts';
@@ -38,7 +39,10 @@ function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
   const { id, name, driver, role, path } = storage;
   const lease = world.subjects.find((subject) => subject.storage === name);
   const holder = lease === undefined ? null : holderOf(world, lease.name);
-  const hosts = hostsOf(world).flatMap((host) => copyRow(world, host, storage) ?? []);
+  const hosts =
+    driver === 'iscsi'
+      ? volumeHosts(world, name)
+      : hostsOf(world).flatMap((host) => copyRow(world, host, storage) ?? []);
   const method = driver === 'sync' ? methodIn(reportsOn(world.node, storage)) : null;
   const lost = lostWrites(world.node, storage);
   return {
@@ -67,6 +71,28 @@ function withUse(hosts: readonly StorageCopyRow[]): readonly StorageCopyRow[] {
   return hosts.map((copy) => {
     const isUsed = copy.state === 'absent' && copy.use === newest;
     return isUsed ? { ...copy, state: 'active' } : copy;
+  });
+}
+
+/** Lists the host that uses an iSCSI volume, and the hosts of its copies. */
+function volumeHosts(world: LeaseWorld, name: string): readonly StorageCopyRow[] {
+  const volume = volumeRows(world.node).find((one) => one.name === name);
+  if (volume === undefined) return [];
+  return hostsOf(world).flatMap((host) => {
+    const copy = volume.copies.find((one) => one.host === host.name && one.state !== 'left');
+    const isUser = host.name === volume.host;
+    if (copy === undefined && !isUser) return [];
+    const isInSync = copy?.state === 'complete';
+    const problem = isUser
+      ? volume.state !== 'in sync' && `the volume is ${volume.state}`
+      : !isInSync && `the copy is ${copy?.state}`;
+    const state = isUser ? 'active' : 'replica';
+    const own = { state, isInSync, lagMs: isInSync ? 0 : null, bytes: volume.sizeBytes };
+    return {
+      ...copyOf(world.node, host, ''),
+      ...own,
+      reason: problem ? `${problem}; see \`trellis pool ls\`` : null,
+    };
   });
 }
 

@@ -29,6 +29,7 @@ import { storageKey } from '../host/running-storage.ts';
 import type { StorageParams } from './storage-plugin.ts';
 import { inspectPath } from '../host/files.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { acceptCopy } from '../../block/service.ts';
 import { assertMayInitialize } from '../service.ts';
 
 export function storageOperations(tools: HostTools): readonly Operation[] {
@@ -62,6 +63,12 @@ async function initialize(
   const node = nodeOf(context, given);
   const storage = findStorage(node, given.name);
   const host = findHost(node, given.on);
+  if (storage.driver === 'iscsi')
+    return {
+      hash: null,
+      changed: 0,
+      plan: await acceptCopy(context, storage.name, host, given.dryRun),
+    };
   assertMayInitialize(node, storage, host);
   const actions = initializationPlan(node, storage, host);
   const isHere = host.id === node.self.host;

@@ -128,6 +128,11 @@ function StorageActions({ row }: { readonly row: StorageRow }) {
           View lease
         </a>
       )}
+      {row.driver === 'iscsi' && (
+        <a class="button" href={at(['pools'])}>
+          View pools
+        </a>
+      )}
       {row.method !== undefined && <Convert name={name} method={row.method} />}
       {not === undefined && hosts.length > 0 ? (
         <Menu

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { withFstabEntry } from '../../../plugins/storage/host/btrfs/fstab.ts';
+import { withFstabEntry } from '../../../plugins/shared/fstab.ts';
 import {
   createSnapshot,
   parseSnapshot,

@@ -1,7 +1,7 @@
 /** Tracks this host's snapshots of one storage, and deletes them when they expire. */
 import type { HostId } from '../../../../crdt/ids.ts';
 import type { StorageParts } from '../replicator.ts';
-import { diskSpaceAt } from '../disk-space.ts';
+import { diskSpaceAt } from '../../../shared/disk-usage.ts';
 import { retain, sortSnapshots, type KeepReason, type Snapshot } from './snapshots.ts';
 import type { Subvolumes } from './subvolumes.ts';
 

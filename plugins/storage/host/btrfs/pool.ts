@@ -10,13 +10,14 @@
 import { mkdir, readFile, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { formatBytes } from '../../../shared/sizes.ts';
+import { defaultPoolDirectory } from '../../../storage-api.ts';
 import { Disks, mountAt } from '../disks.ts';
-import { exists, oneAtATime } from '../files.ts';
-import { NoRoomError, diskSpaceAt } from '../disk-space.ts';
+import { exists, orNull } from '../files.ts';
+import { oneAtATime } from '../../../shared/one-at-a-time.ts';
+import { NoRoomError } from '../disk-space.ts';
+import { diskSpaceAt } from '../../../shared/disk-usage.ts';
 import { run, runScript } from './commands.ts';
-import { setFstabEntry } from './fstab.ts';
-
-export const defaultPoolDirectory = '/var/lib/trellis-pool';
+import { setFstabEntry } from '../../../shared/fstab.ts';
 
 const mebibyte = 1 << 20;
 /**
@@ -120,8 +121,9 @@ export class Pool {
       this.#device = null;
       if ((await mountAt(this.mountPoint)) !== null) await run(['umount', '-l', this.mountPoint]);
       await rm(this.#image, { force: true });
+      // The directory may also hold iSCSI volumes.
       for (const directory of [this.mountPoint, this.#directory])
-        if (await exists(directory)) await rmdir(directory);
+        await orNull(rmdir(directory), ['ENOENT', 'ENOTEMPTY']);
     });
   }
 

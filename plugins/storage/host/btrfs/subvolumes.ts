@@ -19,7 +19,7 @@ import { mountAt } from '../disks.ts';
 import { hasEntries, exists, removeIfEmpty, workDirectory, orNull } from '../files.ts';
 import { assertFreeSpace } from '../disk-space.ts';
 import { deleteSubvolumes, isSubvolume, run, snapshot, snapshotsDiffer } from './commands.ts';
-import { setFstabEntry } from './fstab.ts';
+import { setFstabEntry } from '../../../shared/fstab.ts';
 import { Pool } from './pool.ts';
 import { parseSnapshot, type Snapshot } from './snapshots.ts';
 import { locate } from './support.ts';

@@ -1,12 +1,9 @@
-/**
- * Manages the /etc/fstab entries for btrfs image files and storage paths, so that they are mounted at boot without the
- * daemon.
- */
+/** Manages the /etc/fstab entries of pools and storage paths, so that they are mounted at boot without the daemon. */
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
-import { readText } from '../../../shared/atomic-file.ts';
-import { exists, oneAtATime, writeFileAtomic } from '../files.ts';
-import { run } from './commands.ts';
+import { readText, writeFileAtomic } from './atomic-file.ts';
+import { oneAtATime } from './one-at-a-time.ts';
+import { runSlow } from './run-slow.ts';
 
 interface FstabEntry {
   readonly source: string;
@@ -32,13 +29,13 @@ function fstabPath(): string {
 /** Sets the fstab entry for a mount point, or removes it if `entry` is null. Other lines are unchanged. */
 export async function setFstabEntry(point: string, entry: FstabEntry | null): Promise<void> {
   await serialized(async () => {
-    const file = (await exists(fstabPath())) ? await realpath(fstabPath()) : fstabPath();
+    const file = existsSync(fstabPath()) ? await realpath(fstabPath()) : fstabPath();
     const before = (await readText(file)) ?? '';
     const after = withFstabEntry(before, point, entry);
     if (after === before) return;
     await writeFileAtomic(file, after, 0o644);
     // Reload systemd, or a stale mount unit would mount a removed entry again.
-    if (existsSync('/run/systemd/system')) await run(['systemctl', 'daemon-reload']);
+    if (existsSync('/run/systemd/system')) await runSlow('systemctl', 'daemon-reload');
   });
 }
 

@@ -1,0 +1,121 @@
+/** Makes volumes part of `apply`, and reports the problems of pools and volumes. */
+import { listed } from '../../crdt/listed.ts';
+import type { HostView } from '../../crdt/model.ts';
+import { type Symptom, objectRefs } from '../../daemon/health/problem.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
+import type { IscsiVolumeRow } from './answers.ts';
+import { refuse } from './offers.ts';
+import { prepareApply } from './operations/volumes.ts';
+import { poolRows, volumeRows } from './status.ts';
+
+function volumesOn(node: NodeApi, { name }: HostView): readonly string[] {
+  return volumeRows(node).flatMap((row) =>
+    row.copies.some(({ host, state }) => host === name && state !== 'left') ? row.name : [],
+  );
+}
+
+function volumeProblems(
+  isWanted: (row: IscsiVolumeRow, node: NodeApi) => boolean,
+  text: (row: IscsiVolumeRow) => string,
+  todo: (name: string) => string,
+): (node: NodeApi) => readonly Symptom[] {
+  return (node) =>
+    volumeRows(node)
+      .filter((row) => isWanted(row, node))
+      .map((row) => ({
+        subject: `volume ${row.name}`,
+        text: `volume ${row.name} ${text(row)}${row.details && `: ${row.details}`}`,
+        todo: todo(row.name),
+      }));
+}
+
+function lacksCopy({ name, state, copies }: IscsiVolumeRow, node: NodeApi): boolean {
+  const wanted = node.envView().storage.get(name)?.copies ?? 2;
+  const complete = copies.filter((one) => one.state === 'complete');
+  return state === 'degraded' || (state === 'in sync' && complete.length < wanted);
+}
+
+export default defineHooks({
+  prepareApply,
+  // The data does not go back with an undo, so the list of its copies must not either.
+  beforeEdit: ({ editing }, edit) => {
+    if (editing?.call !== 'history/undo') return edit;
+    const puts = edit.puts.filter(
+      ({ object, pointer }) => object !== 'settings' || !/^\/(volumes|pools)\//.test(pointer),
+    );
+    if (puts.length === 0 && edit.puts.length > 0)
+      refuse('a change of a pool or volume cannot be undone', 'see `trellis help pool`');
+    return { ...edit, puts };
+  },
+  checks: [
+    {
+      code: 'volume-waiting',
+      severity: 'alarm',
+      holdMs: 30_000,
+      find: volumeProblems(
+        ({ state, details }) => state === 'waiting' && details !== '',
+        () => 'cannot start',
+        (name) =>
+          `start its pool hosts, or accept a possible loss with \`trellis storage init ${name} --on HOST\``,
+      ),
+    },
+    {
+      code: 'volume-degraded',
+      severity: 'warn',
+      holdMs: 30_000,
+      find: volumeProblems(
+        lacksCopy,
+        () => 'is missing a copy',
+        (name) => `bring its pool back, or run \`trellis storage repair ${name}\``,
+      ),
+    },
+    {
+      code: 'volume-unused',
+      severity: 'notice',
+      holdMs: 60_000,
+      isAdvisory: true,
+      find: volumeProblems(
+        ({ state, copies }) => state === 'unused' || copies.some((one) => one.state === 'left'),
+        () => 'has unused copies',
+        (name) => `free their space with \`trellis pool discard ${name}\``,
+      ),
+    },
+    {
+      code: 'pool-failed',
+      severity: 'warn',
+      holdMs: 60_000,
+      find: (node) =>
+        poolRows(node)
+          .filter(({ problem }) => problem !== '' && !problem.endsWith('offline'))
+          .map(({ name, host, problem }) => ({
+            subject: `pool ${name}`,
+            objects: objectRefs('host', host ? [host] : []),
+            text: `pool ${name} is unusable: ${problem}`,
+            todo: `remove the cause, or run \`trellis pool rm ${name}\``,
+          })),
+    },
+  ],
+  backgroundWork: (node) =>
+    volumeRows(node)
+      .filter(({ state }) => state === 'rebuilding')
+      .map(({ name, details }) => ({
+        kind: 'storage',
+        name,
+        summary: `a copy of volume ${name} is being rebuilt`,
+        details,
+      })),
+  beforeHostRemoval: ({ node }, host) => ({
+    puts: [],
+    warnings: volumesOn(node!, host).map(
+      (name) =>
+        `volume ${name} loses its copy on ${host.name}; replace it with \`trellis storage repair ${name}\``,
+    ),
+  }),
+  beforeLeave: (node) => {
+    const self = node.hosts().find(({ id }) => id === node.self.host);
+    const names = self ? volumesOn(node, self) : [];
+    if (names.length > 0)
+      refuse(`this host has copies of ${listed(names)}`, 'move them first with `trellis pool rm`');
+  },
+});

@@ -1,0 +1,50 @@
+/** Installs and checks what a host needs to use volumes. */
+import type { PluginContext } from '../../api.ts';
+import { mountProblem } from '../../shared/container.ts';
+import { programPath } from '../../shared/install-package.ts';
+import { Installation } from '../../shared/installation.ts';
+import { reasonOf } from '../../shared/reason.ts';
+import { runTool } from '../../shared/tools.ts';
+
+const recheckMs = 30_000;
+
+export class InitiatorSupport {
+  /** Why this host cannot use volumes, or null if it can. */
+  problem: string | null = 'checking whether this host can use iSCSI';
+  readonly #context: PluginContext;
+  readonly #installations: ReadonlyMap<string, Installation>;
+  #checkedMs = -Infinity;
+
+  constructor(context: PluginContext) {
+    this.#context = context;
+    // open-iscsi's own unit would log out at shutdown while services are still writing.
+    const programs = { iscsiadm: ['open-iscsi.service'], mdadm: [] };
+    this.#installations = new Map(
+      Object.entries(programs).map(([program, units]) => [
+        program,
+        new Installation(context, { program, units, purpose: 'use iSCSI volumes' }),
+      ]),
+    );
+  }
+
+  async check(): Promise<void> {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (this.problem === null || nowMs < this.#checkedMs + recheckMs) return;
+    this.problem = await this.#find().catch(reasonOf);
+    if (!this.problem?.startsWith('installing')) this.#checkedMs = nowMs;
+  }
+
+  async #find(): Promise<string | null> {
+    const hidden = mountProblem();
+    if (hidden !== null) return `volumes cannot be mounted, because ${hidden}`;
+    for (const name of ['iscsi_tcp', 'sd_mod', 'raid1'])
+      if ((await runTool('modprobe', [name])).code !== 0)
+        return `the kernel has no module ${name}, which iSCSI volumes need`;
+    for (const [program, installation] of this.#installations) {
+      if (!installation.isInProgress && programPath(program) !== undefined) continue;
+      installation.begin();
+      return `installing ${program}`;
+    }
+    return null;
+  }
+}

@@ -1,0 +1,143 @@
+/** The records that operators write, the status that hosts publish and the messages between hosts, with their validation. */
+import { z } from 'zod';
+import type { LeafPut } from '../../crdt/document/leaves.ts';
+import { volumeBytes } from '../../crdt/kinds/storage.ts';
+import { memoized } from '../../crdt/memoized.ts';
+import type { EnvView, HostView } from '../../crdt/model.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+
+export const blockTopic = 'block';
+export const copiesPerPoolMax = 256;
+
+/** Created on first use, so that clusters without pools do not pay for them. */
+function createSchemas() {
+  const id = z.string().regex(/^[0-9a-f]{12}$/);
+  const name = z.string().regex(/^[a-z0-9][a-z0-9._-]{0,79}$/);
+  const text = z.string().transform((one) => one.slice(0, 300).replaceAll(/\p{C}/gu, '?'));
+  const iqn = z.string().regex(/^iqn\.[a-z0-9.:-]{1,219}$/);
+  const sizeBytes = z.int().min(volumeBytes.min).max(volumeBytes.max);
+  /** The copies that were in the array at one time. The highest generation is the latest. */
+  const history = z.object({ generation: z.int().min(0), attached: id.array().max(4) });
+  return {
+    pools: z.object({ host: text, path: z.string().startsWith('/'), sizeBytes: z.int() }),
+    volumes: z.object({
+      id,
+      sizeBytes,
+      copies: z.object({ id, pool: name }).array().min(1).max(3),
+      /** The ID of the diskless machine that boots from the volume. */
+      machine: z
+        .string()
+        .regex(/^[a-z0-9-]{1,20}$/)
+        .optional(),
+    }),
+    request: z.object({
+      copy: id,
+      /** The ID of the storage or machine, which scopes the epoch. */
+      owner: text,
+      epoch: z.int().min(1),
+      history: history.optional(),
+      /** Vouches that the copy has every write until `forMs` after the reply with this ticket. */
+      confirm: z.object({ ticket: z.number(), forMs: z.int().max(60_000) }).optional(),
+      /** Erases the RAID superblock, so that the copy is rebuilt in full. */
+      wipe: z.boolean().optional(),
+    }),
+    reply: history.extend({
+      target: iqn,
+      initiator: iqn,
+      password: z.string().regex(/^[0-9a-f]+$/),
+      ticket: z.number(),
+      sizeBytes,
+      /** Set for the first copies of a volume until it has been formatted. */
+      isFresh: z.boolean(),
+      hasSuperblock: z.boolean(),
+      /** Whether the copy had every write when the previous holder lost its lease. */
+      isConfirmed: z.boolean(),
+      /** Whether the copy has been in the array under the current epoch. */
+      wasAttached: z.boolean(),
+    }),
+    fact: z.object({
+      pools: z.object({ name, freeBytes: z.number(), error: text }).array(),
+      copies: history
+        .extend({ id, volume: name, pool: name, sizeBytes, epoch: z.int(), isFresh: z.boolean() })
+        .array(),
+      /** The volumes that this host uses. `percent` is the progress of a rebuild. */
+      volumes: z
+        .object({
+          name,
+          epoch: z.int(),
+          sizeBytes: z.number(),
+          complete: id.array(),
+          rebuilding: id.array(),
+          percent: z.number(),
+          isMounted: z.boolean(),
+          problem: text,
+        })
+        .array(),
+    }),
+  };
+}
+
+type Schemas = ReturnType<typeof createSchemas>;
+type Parsed<Name extends keyof Schemas> = z.output<Schemas[Name]>;
+export type PoolRecord = Parsed<'pools'>;
+export type Volume = Parsed<'volumes'>;
+export type VolumeCopy = Volume['copies'][number];
+export type CopyRequest = Parsed<'request'>;
+export type CopyReply = Parsed<'reply'>;
+export type History = Pick<CopyReply, 'generation' | 'attached'>;
+export type BlockFact = Parsed<'fact'>;
+export type VolumeReport = BlockFact['volumes'][number];
+
+let schemas: Schemas | undefined;
+
+export function blockSchemas(): Schemas {
+  return (schemas ??= createSchemas());
+}
+
+/** Validates a record's JSON text. Returns null if it is invalid. */
+export function parseRecord<Kind extends 'pools' | 'volumes'>(
+  kind: Kind,
+  text: string,
+): Parsed<Kind> | null {
+  try {
+    return blockSchemas()[kind].parse(JSON.parse(text)) as Parsed<Kind>;
+  } catch {
+    return null;
+  }
+}
+
+export const blockRecords = memoized(({ block = {} }: EnvView) => {
+  const read = <Kind extends 'pools' | 'volumes'>(kind: Kind): ReadonlyMap<string, Parsed<Kind>> =>
+    new Map(
+      Object.keys(block)
+        .toSorted()
+        .flatMap((path) => {
+          const record = path.startsWith(`/${kind}/`) ? parseRecord(kind, block[path]!) : null;
+          return record === null ? [] : [[path.slice(kind.length + 2), record] as const];
+        }),
+    );
+  return { pools: read('pools'), volumes: read('volumes') };
+});
+
+export function blockPut<Kind extends 'pools' | 'volumes'>(
+  kind: Kind,
+  name: string,
+  record: Parsed<Kind> | null,
+): LeafPut {
+  const value = record && JSON.stringify(record);
+  return { object: 'settings', pointer: `/${kind}/${name}`, value };
+}
+
+const noFact: BlockFact = { pools: [], copies: [], volumes: [] };
+const factIn = memoized((value: object) => blockSchemas().fact.safeParse(value).data ?? noFact);
+
+export function blockFactOf(node: NodeApi, host: HostView | undefined): BlockFact {
+  const value = host && node.fact(blockTopic, host.node)?.value;
+  return typeof value === 'object' && value !== null ? factIn(value) : noFact;
+}
+
+/** Returns the member that has a pool. */
+export function poolHost(node: NodeApi, pool: string): HostView | undefined {
+  const host = blockRecords(node.envView()).pools.get(pool)?.host;
+  return node.hosts().find(({ id, liveness }) => id === host && liveness !== 'left');
+}

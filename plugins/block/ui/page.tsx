@@ -1,0 +1,140 @@
+/** The Pools view: the space that hosts offer, and the iSCSI volumes with the state of each copy. */
+import { useSignal } from '@preact/signals';
+import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
+import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
+import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
+import { Reason } from '../../../daemon/ui/parts/reason.tsx';
+import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
+import type { PoolList, PoolRow, IscsiVolumeRow } from '../answers.ts';
+import { formatCopy, formatSize } from '../format.ts';
+import { AddPoolDialog, GrowDialog } from './dialogs.tsx';
+
+const tones = {
+  'in sync': 'ok',
+  degraded: 'warn',
+  rebuilding: 'warn',
+  waiting: 'bad',
+  detached: 'idle',
+  unused: 'idle',
+} as const;
+
+export default function Pools() {
+  const polled = usePolled<PoolList>('pool/ls', {}, 3_000, notice.value?.text ?? '');
+  const [isAdding, growing] = [useSignal(false), useSignal('')];
+  const { pools = [], volumes = [] } = polled.data ?? {};
+  return (
+    <>
+      <PageHead title="Pools" of={polled}>
+        <AdminButton label="Add pool" onClick={() => (isAdding.value = true)} />
+      </PageHead>
+      {polled.data && pools.length === 0 && (
+        <section class="card empty">
+          <h2>No pools yet</h2>
+          <p>
+            A pool is disk space that a host offers for iSCSI volumes. With pools on two hosts, a
+            database can fail over without losing a write.
+          </p>
+        </section>
+      )}
+      {pools.length > 0 && (
+        <section class="card">
+          <DataTable
+            label="Pools"
+            columns={['Pool', 'Status', 'Directory', 'Size', 'Reserved', 'Free', 'Actions']}
+          >
+            {pools.map((one) => (
+              <Pool key={one.name} row={one} />
+            ))}
+          </DataTable>
+        </section>
+      )}
+      {volumes.length > 0 && (
+        <section class="card">
+          <h2>Volumes</h2>
+          <DataTable
+            label="Volumes"
+            columns={['Volume', 'Status', 'Size', 'Used by', 'Copies', 'Actions']}
+          >
+            {volumes.map((one) => (
+              <Volume key={one.name} row={one} onGrow={() => (growing.value = one.name)} />
+            ))}
+          </DataTable>
+        </section>
+      )}
+      {isAdding.value && <AddPoolDialog onClose={() => (isAdding.value = false)} />}
+      {growing.value && <GrowDialog name={growing.value} onClose={() => (growing.value = '')} />}
+    </>
+  );
+}
+
+function Pool({ row }: { readonly row: PoolRow }) {
+  const { name, path, problem, sizeBytes, reservedBytes, freeBytes } = row;
+  const remove = {
+    title: `Move the copies out of pool ${name}, and remove it`,
+    call: 'pool/rm',
+    params: { pool: name },
+    word: `Remove ${name}`,
+    done: `Removed pool ${name}`,
+  };
+  return (
+    <Row
+      cells={[
+        name,
+        <>
+          <Badge tone={problem ? 'warn' : 'ok'} label={problem ? 'Unavailable' : 'Ready'} />
+          <Reason text={problem} />
+        </>,
+        <code>{path}</code>,
+        ...[sizeBytes, reservedBytes, freeBytes].map(formatSize),
+        <AdminButton label="Remove" onClick={() => confirmAction(remove)} />,
+      ]}
+    />
+  );
+}
+
+function Volume({ row, onGrow }: { readonly row: IscsiVolumeRow; readonly onGrow: () => void }) {
+  const { name, state, details, sizeBytes, host, copies } = row;
+  const params = { name };
+  const repair = {
+    title: `Replace the lost copy of ${name}`,
+    call: 'storage/repair',
+    params,
+    word: 'Repair',
+    done: `Repairing ${name}`,
+  };
+  const discard = {
+    title: `Permanently delete the unused copies of ${name}`,
+    call: 'pool/discard',
+    params,
+    word: 'Discard',
+    typed: name,
+    done: `Deleted the unused copies of ${name}`,
+  };
+  return (
+    <Row
+      cells={[
+        name,
+        <>
+          <Badge tone={tones[state]} label={capitalize(state)} />
+          <Reason text={details} />
+        </>,
+        formatSize(sizeBytes),
+        host,
+        copies.map(formatCopy).join(', '),
+        <div class="buttons">
+          {state === 'in sync' && <OperatorButton onClick={onGrow}>Grow</OperatorButton>}
+          {(state === 'degraded' || (state === 'in sync' && copies.length === 1)) && (
+            <ActionButton of={repair} />
+          )}
+          {(state === 'unused' || copies.some((one) => one.state === 'left')) && (
+            <ActionButton of={discard} />
+          )}
+        </div>,
+      ]}
+    />
+  );
+}

@@ -1,0 +1,181 @@
+/** Keeps one volume attached and mounted on this host for as long as the host holds its lease. */
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, readFile, realpath, rm, rmdir } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { readJson } from '../shared/atomic-file.ts';
+import { reasonOf } from '../shared/reason.ts';
+import { runSlow } from '../shared/run-slow.ts';
+import { JsonStateFile } from '../shared/state-file.ts';
+import { Attachment, type AttachmentParts } from './attachment.ts';
+import type { RaidArray } from './host/raid-array.ts';
+import type { History, VolumeReport } from './records.ts';
+
+export interface VolumeUse extends Omit<AttachmentParts, 'array' | 'history'> {
+  readonly name: string;
+  readonly owner: string;
+  readonly epoch: number;
+  readonly array: RaidArray;
+  /** The mount point, or null for the volume that this host has booted from. */
+  readonly path: string | null;
+  /** A file in the run directory, for the state that a restarted daemon needs. */
+  readonly file: string;
+  /** Stops the services while `work` runs. */
+  whileStopped(work: () => Promise<void>): Promise<void>;
+}
+
+type Saved = History & Pick<VolumeUse, 'owner' | 'epoch'>;
+
+const stepMs = 1_000;
+
+export class VolumeUser {
+  readonly use: VolumeUse;
+  /** Resolves when the volume is mounted. Rejects if it is stopped before that. */
+  readonly ready: Promise<void>;
+  readonly #saved: JsonStateFile<Saved>;
+  readonly #stopping = new AbortController();
+  readonly #running: Promise<unknown>;
+  #attachment: Attachment;
+  #isMounted = false;
+  #problem = '';
+  #fileSystemBytes = 0;
+
+  /** `previous` resolves when an earlier use of the volume on this host has ended. */
+  constructor(use: VolumeUse, previous: Promise<unknown>) {
+    const { owner, epoch, file } = use;
+    const empty = { owner, epoch, generation: 0, attached: [] };
+    const found = readJson(file) as Saved | null;
+    const isOwn = found?.owner === owner && found.epoch === epoch;
+    this.use = use;
+    this.#saved = new JsonStateFile<Saved>(file, empty, isOwn ? found : empty);
+    this.#attachment = new Attachment({ ...use, history: this.#saved });
+    this.ready = previous.then(() => this.#attach());
+    const reporting = this.#repeat(() => this.#attachment.report());
+    const repairing = this.#repeat(() => this.#repair());
+    this.#running = Promise.allSettled([this.ready, reporting, repairing]);
+  }
+
+  report(): VolumeReport {
+    const { members = [], percent = 0 } = this.#attachment.status ?? {};
+    const inState = (wanted: string): string[] =>
+      members.flatMap(({ id, state }) => (state === wanted ? id : []));
+    return {
+      name: this.use.name,
+      epoch: this.use.epoch,
+      sizeBytes: this.#fileSystemBytes,
+      complete: inState('complete'),
+      rebuilding: inState('rebuilding'),
+      percent: inState('rebuilding').length > 0 ? percent : 0,
+      isMounted: this.#isMounted,
+      problem: this.#problem,
+    };
+  }
+
+  /** Ends the work, and leaves the volume as it is. */
+  async stop(): Promise<void> {
+    this.#stopping.abort(new Error('this host no longer uses the volume'));
+    await this.#running;
+  }
+
+  /** Writes cached data to the copies. */
+  async flush(): Promise<void> {
+    if (this.#isMounted) await runSlow('sync', '-f', this.use.path ?? '/.data');
+  }
+
+  async #attach(): Promise<void> {
+    const { array, path, file } = this.use;
+    await mkdir(dirname(file), { recursive: true, mode: 0o700 });
+    for (let isClosed = false; !this.#isMounted;) {
+      this.#stopping.signal.throwIfAborted();
+      try {
+        if (this.#saved.now.generation === 0) {
+          if (!isClosed) await detach(array, file);
+          isClosed = true;
+          await this.#attachment.start();
+        }
+        if (path !== null) await mount(array, path);
+        [this.#isMounted, this.#problem] = [true, ''];
+      } catch (error) {
+        this.#problem = reasonOf(error);
+        await pause(stepMs / 2);
+      }
+    }
+  }
+
+  async #repair(): Promise<void> {
+    const { array, path } = this.use;
+    const status = await array.status();
+    // After I/O errors, only a new mount makes the file system usable again.
+    if (path !== null && (status?.isBroken !== false || !(await isWritable(array))))
+      return await this.use.whileStopped(async () => {
+        [this.#isMounted, this.#fileSystemBytes] = [false, 0];
+        await this.#saved.remove();
+        this.#attachment = new Attachment({ ...this.use, history: this.#saved });
+        await this.#attach();
+      });
+    if (status !== null && status.sizeBytes !== this.#fileSystemBytes) {
+      await (path === null ? growLastPartition(array) : runSlow('resize2fs', array.device));
+      this.#fileSystemBytes = status.sizeBytes;
+    }
+    await this.#attachment.repair();
+    this.#problem = '';
+  }
+
+  async #repeat(work: () => Promise<void>): Promise<void> {
+    await this.ready;
+    while (!this.#stopping.signal.aborted) {
+      if (this.#isMounted)
+        await work().catch((error: unknown) => (this.#problem = reasonOf(error)));
+      await pause(stepMs, null, { signal: this.#stopping.signal });
+    }
+  }
+}
+
+/** Unmounts a volume wherever it is mounted, and disconnects it. */
+export async function detach(array: RaidArray, file: string): Promise<void> {
+  if ((await mountOptions(array)) !== null) await runSlow('umount', '--all-targets', array.device);
+  await array.close();
+  await rm(file, { force: true });
+}
+
+async function mount(array: RaidArray, path: string): Promise<void> {
+  if ((await mountOptions(array)) !== null) return;
+  await mkdir(path, { recursive: true });
+  if ((await readdir(path)).length > 0) throw new Error(`${path} is not empty`);
+  // A container may have kept the file system mounted. Exit code 1 means that e2fsck has corrected something.
+  const check = '[ -e "/sys/fs/ext4/${0##*/}" ] || e2fsck -p "$0" >&2 || [ $? = 1 ]';
+  await runSlow('sh', '-c', check, await realpath(array.device)).catch((error: unknown) => {
+    throw new Error(`the file system check of ${array.device} failed: ${reasonOf(error)}`);
+  });
+  await runSlow(
+    'mount',
+    '-t',
+    'ext4',
+    '-o',
+    'noatime,errors=remount-ro,_netdev',
+    array.device,
+    path,
+  );
+  // Databases refuse to initialize a directory that is not empty.
+  const found = `${path}/lost+found`;
+  if (existsSync(found) && (await readdir(found)).length === 0) await rmdir(found);
+}
+
+async function mountOptions({ device }: RaidArray): Promise<string | null> {
+  if (!existsSync(device)) return null;
+  const source = `${await realpath(device)} `;
+  const mounts = (await readFile('/proc/self/mounts', 'utf8')).split('\n');
+  return mounts.find((line) => line.startsWith(source))?.split(' ')[3] ?? null;
+}
+
+async function isWritable(array: RaidArray): Promise<boolean> {
+  return !/^ro\b|emergency_ro|shutdown/.test((await mountOptions(array)) ?? 'ro');
+}
+
+async function growLastPartition({ device }: RaidArray): Promise<void> {
+  const script = `sfdisk -q --relocate gpt-bak-std "$0"
+    echo ,+ | sfdisk -q --no-reread --no-tell-kernel -N 5 "$0"
+    partx -u -n 5 "$0"
+    resize2fs "$0"p5`;
+  await runSlow('sh', '-ec', script, await realpath(device));
+}

@@ -1,0 +1,81 @@
+/** Decides what a machine is installed on: one of its disks, or a volume. */
+import { listed } from '../../../crdt/listed.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import { findHost } from '../../../daemon/operations/find-host.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { planRootVolume, type RootVolumePlan } from '../../block/service.ts';
+import type commands from '../commands.ts';
+import type { KnownMachine } from '../netboot/machines.ts';
+import type { MachineApproval } from '../records.ts';
+import { isInSpan, subnetSpan } from '../schema/addresses.ts';
+import { provisionerOf } from './choose-address.ts';
+import { chooseDisk } from './choose-disk.ts';
+import { refuse } from './common.ts';
+
+export type InstallParams = ParamsOf<(typeof commands)['hw install']>;
+
+export interface Target {
+  readonly disk: MachineApproval['disk'];
+  readonly volume?: RootVolumePlan;
+  /** The further disks that become pools. */
+  readonly pools: readonly string[];
+  /** For the confirmation: the target, a sentence about the disks that stay as they are, and further lines. */
+  readonly text: string;
+  readonly untouched: string;
+  readonly notes: readonly string[];
+}
+
+export function chooseTarget(
+  context: OperationContext,
+  given: InstallParams,
+  parts: { tools: HostTools; machine: KnownMachine; name: string; planned: Map<string, number> },
+): Target {
+  const { tools, machine, name, planned } = parts;
+  const { disks } = machine.sighting!.report!;
+  const untouched = (used: readonly string[]): string => {
+    const kept = disks.flatMap(({ id }) => (used.includes(id) ? [] : id));
+    return kept.length > 0 ? ` Not touched: ${listed(kept)}.` : '';
+  };
+  const node = nodeOf(context);
+  const from = given.clone === undefined ? given.diskless : findHost(node, given.clone);
+  if (from === undefined) {
+    const { id, fingerprint, isEmpty, contents } = chooseDisk(machine.id, disks, given);
+    const pools = disks.flatMap((one) =>
+      given.pools && one.isEmpty && !one.isRemovable && one.id !== id ? one.id : [],
+    );
+    const notes = [
+      ...(isEmpty ? [] : [`All data on ${id} is destroyed: ${contents}.`]),
+      ...pools.map((one) => `The empty disk ${one} becomes a pool.`),
+    ];
+    return {
+      disk: { id, fingerprint },
+      pools,
+      text: id,
+      untouched: untouched([id, ...pools]),
+      notes,
+    };
+  }
+  if (given.pools || (given.disk ?? given.erase) !== undefined)
+    throw new ClusterError('USAGE', {
+      reason: 'a diskless host takes none of --disk, --erase and --pools',
+      command: 'hw install',
+    });
+  const { subnet, isPrivate } = provisionerOf(node, machine).netboot;
+  if (!isPrivate)
+    refuse(
+      `any machine in ${subnet} could read the volume of a diskless host that is switched off`,
+      'if you trust them all, run `trellis hw open --private`',
+    );
+  const volume = planRootVolume(tools, context, {
+    host: name,
+    machine: machine.id,
+    from,
+    planned,
+    isNear: ({ address }) => isInSpan(subnetSpan(subnet), address ?? ''),
+  });
+  const disk = { id: volume.name, fingerprint: '' };
+  return { disk, volume, pools: [], text: volume.text, untouched: untouched([]), notes: [] };
+}
