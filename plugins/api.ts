@@ -328,6 +328,8 @@ export interface DesiredInstance extends InstanceFiles {
    * recreated when it changes.
    */
   readonly spec: string;
+  /** The path of the instance's storage, while the data disk that it requires is missing. No container is created. */
+  readonly awaitedDisk?: string;
 }
 
 export interface DesiredJobRun {
@@ -422,6 +424,8 @@ export interface DesiredStorage {
     readonly daily?: number | undefined;
   };
   readonly path: string;
+  /** Whether the path must or should be on a persistent file system other than the root file system. */
+  readonly dataDisk?: 'required' | 'recommended';
   /**
    * The name of the lease that a host must hold to be the storage's primary. Null if the storage needs no lease or this
    * host cannot currently become the primary.

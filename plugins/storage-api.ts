@@ -48,6 +48,8 @@ export interface PathContents {
   readonly hasFiles: boolean;
   /** The non-empty subdirectories. */
   readonly full?: readonly string[];
+  /** Why the path is not on a data disk, such as 'is on tmpfs'. Omitted if it is on one. */
+  readonly diskProblem?: string;
 }
 
 export interface Eligibility {

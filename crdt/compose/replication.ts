@@ -15,6 +15,7 @@ const fields = {
   interval: 'intervalMs',
   keepHourly: 'keepHourly',
   keepDaily: 'keepDaily',
+  dataDisk: 'dataDisk',
   backup: 'backup',
 } as const;
 

@@ -47,11 +47,12 @@ function isRow(value: unknown): value is Row {
 /** Drops malformed optional fields from a storage entry and keeps the rest. */
 function withoutInvalidFields(row: Row): Row {
   const { past, inherited, use, hasFiles, since, ...others } = row;
-  const { method, snapshotProblem, progress, failover, ...rest } = others;
+  const { method, snapshotProblem, diskProblem, progress, failover, ...rest } = others;
   return {
     ...rest,
     ...((method === 'snapshots' || method === 'rsync') && { method }),
     ...(typeof snapshotProblem === 'string' && { snapshotProblem }),
+    ...(typeof diskProblem === 'string' && { diskProblem }),
     ...(typeof progress === 'string' && { progress }),
     ...(isFailover(failover) && { failover }),
     ...(Number.isSafeInteger(since) && { since }),
@@ -184,6 +185,8 @@ export interface StorageFact {
     readonly method?: ReplicationMethod;
     /** Why this host does not use snapshots for this storage although the environment allows them. */
     readonly snapshotProblem?: string;
+    /** Why the path is not on the data disk that the storage asks for, such as 'is on tmpfs'. */
+    readonly diskProblem?: string;
     /** The progress of a long-running transfer, such as 'initial copy: 1.2 GB of about 3 GB'. */
     readonly progress?: string;
     /** Set on a primary that took over without a final transfer from the previous primary. */

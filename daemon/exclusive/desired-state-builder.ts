@@ -29,7 +29,7 @@ export interface DesiredStateBuilderParts {
   readonly member: LocalMember;
   readonly clock: Clock;
   readonly link: Pick<LeaseLink, 'status' | 'push'>;
-  readonly workload: Pick<LeaseWorkload, 'isNearlyReady' | 'unpreparedReason'>;
+  readonly workload: Pick<LeaseWorkload, 'isNearlyReady' | 'storageProblem' | 'unpreparedReason'>;
   readonly founding: Founding;
   readonly starts: StartWatch;
   readonly probes: Pick<LeaseProbes, 'failing'>;
@@ -114,6 +114,7 @@ export class DesiredStateBuilder {
     const input: LeaseDesiredInput = {
       ...known,
       unready: new Map([...this.#unready(outlooks), ...unheard, ...awaited]),
+      storageProblem: (lease) => this.#parts.workload.storageProblem(lease),
       isNearlyReady: (lease, others) => !awaited.has(lease) && known.isNearlyReady(lease, others),
     };
     const isEarly = clock.monotonicMs() < this.#startedAtMs + firstPushMsMax;

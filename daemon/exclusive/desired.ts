@@ -61,6 +61,8 @@ export interface LeaseDesiredInput extends FilesInput {
   readonly startFailures: ReadonlyMap<LeaseName, string>;
   /** The leases whose containers could not start immediately, with the reason, such as an image pull or an engine error. */
   readonly unready: ReadonlyMap<LeaseName, string>;
+  /** Returns why the lease's storage is unusable on this host, or null if it is usable. */
+  storageProblem?(lease: LeaseName): string | null;
   /**
    * Whether this host could run the lease's workload if the containers that cannot be created were left out. `others`
    * lists the other hosts that could hold the lease.
@@ -273,7 +275,8 @@ function ineligibleReason(
   if (input.isLeaving) return `this host: ${leavingReason}`;
   const passed = [...passedOver, ...(leaving === null ? [] : [leaving])];
   const reason = passed.find(({ host }) => host === self)?.reason;
-  if (reason !== undefined) return `this host ${reason}`;
+  // A host with an unusable path is passed over because it reports no data, so name the cause.
+  if (reason !== undefined) return input.storageProblem?.(subject.lease) ?? `this host ${reason}`;
   if (!hosts.slice(0, leaseLimits.candidatesMax).includes(self)) return 'this host is no candidate';
   const { services, storage } = subject;
   if (storage === null && services.every(({ isEnabled }) => !isEnabled))

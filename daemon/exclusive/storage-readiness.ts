@@ -21,9 +21,12 @@ export function applyStorageReadiness(
   if (view.storage === undefined || storage === null) return view;
   const all = view.storage;
   const keep: string[] = [];
-  const instances = view.instances.flatMap((instance): readonly DesiredInstance[] => {
-    const followed = isUnderItsLease(instance) ? undefined : storageOf(instance, all);
-    if (followed === undefined) return [instance];
+  const instances = view.instances.flatMap((given): readonly DesiredInstance[] => {
+    const followed = storageOf(given, all);
+    const lacksDisk =
+      followed?.dataDisk === 'required' && storage.groundOf(followed.id) === 'wrong';
+    const instance = lacksDisk ? { ...given, awaitedDisk: followed.path } : given;
+    if (followed === undefined || isUnderItsLease(instance)) return [instance];
     // The planner holds back all services but those that run on every host.
     if (isAwaitingRestore(followed)) return [];
     switch (storage.groundOf(followed.id)) {

@@ -112,7 +112,7 @@ export class LeaseWorkload {
   }
 
   unpreparedReason(lease: LeaseName): string | null {
-    const problem = this.#storageProblem(lease);
+    const problem = this.storageProblem(lease);
     if (problem !== null) return problem;
     return this.#control === null
       ? 'the container engine is not connected yet'
@@ -124,7 +124,7 @@ export class LeaseWorkload {
    * `ExclusiveControl.isReadyButForFaults`.
    */
   isNearlyReady(lease: LeaseName, isSharedFault: boolean): boolean {
-    if (this.#storageProblem(lease) !== null) return false;
+    if (this.storageProblem(lease) !== null) return false;
     return this.#control?.isReadyButForFaults(lease, isSharedFault) === true;
   }
 
@@ -132,7 +132,7 @@ export class LeaseWorkload {
    * Returns why the lease's storage is unusable on this host, or null. Checking before the lease is acquired avoids a
    * failed start and its backoff, so that the lease is acquired as soon as, for example, a missing directory appears.
    */
-  #storageProblem(lease: LeaseName): string | null {
+  storageProblem(lease: LeaseName): string | null {
     return isStorage(lease) ? (this.#storage?.problemOf(lease) ?? null) : null;
   }
 

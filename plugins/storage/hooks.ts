@@ -1,5 +1,6 @@
 /** Makes storage appear in `status`, `findings`, the alerts and the map. */
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
+import { dataDiskProblems } from './operations/data-disk-problems.ts';
 import { lostWriteProblems } from './operations/lost-writes.ts';
 import { quarantineProblems } from './operations/quarantined-data.ts';
 import {
@@ -20,6 +21,7 @@ export default defineHooks({
       find: (node) => replicaProblems(storageReplicas(node)),
     },
     { code: 'lost-writes', severity: 'notice', find: lostWriteProblems },
+    { code: 'no-data-disk', severity: 'notice', find: dataDiskProblems },
     { code: 'set-aside', severity: 'notice', find: quarantineProblems },
   ],
   backgroundWork: storageProgress,

@@ -129,6 +129,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
     'power-cut.guest',
     'real-databases',
     'storage-snapshots',
+    'storage-disks',
     'storage-local',
     'systemd',
     ...journeys,

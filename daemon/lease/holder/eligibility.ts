@@ -45,7 +45,8 @@ export class Eligibility {
     const shared = this.#shared;
     if (!desired) return 'the lease is not configured on this host';
     if (shared.desired?.isWitness) return 'this host is a witness';
-    if (!desired.candidates.includes(shared.self)) return 'this host is no candidate';
+    if (!desired.candidates.includes(shared.self))
+      return desired.why || 'this host is no candidate';
     if (!desired.mayAcquire) return desired.why === '' ? 'this host is not eligible' : desired.why;
     if (this.isFrozen) return 'frozen';
     if (this.#isUseless(desired)) return 'its daemon is not running';

@@ -12,6 +12,7 @@ import type { DiffAnswer } from './desired-answers.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
 import { findHost } from '../find-host.ts';
+import { dataDiskWarnings } from '../data/data-disk-warnings.ts';
 import { replicationNotes, withSpaceWarnings } from '../data/replication-notes.ts';
 import { pullPoliciesParam } from '../images/apply-images.ts';
 import type { Operation, OperationContext } from '../operation.ts';
@@ -111,13 +112,15 @@ export const applyOperations: readonly Operation[] = [
         throw new ClusterError('USAGE', { reason, command: 'plan' });
       }
       if (text === undefined) {
-        // Only this call is asynchronous, so that the steps and the changes to approve describe the same state.
+        // Await nothing between this call and `approval`, so that the steps and the changes describe the same state.
         const subjects = awaitsApproval(node) ? await subjectsOf(node) : null;
         const storage = [...node.envView().storage.values()];
         const plan = withSpaceWarnings(node, storage, presentPlan(node, context.clock.wallMs()));
         const approval =
           subjects && describePending(context, subjects, pendingOf(node, node.planInputs()));
-        return { ...plan, ...replicationNotes(node, storage), ...(approval && { approval }) };
+        const notes = { ...replicationNotes(node, storage), ...(approval && { approval }) };
+        const disks = await dataDiskWarnings(context, node, storage);
+        return { ...plan, ...notes, warnings: [...plan.warnings, ...disks] };
       }
       return await planFile(context, { ...given, text });
     },

@@ -55,6 +55,7 @@ import {
   existingStorageNotes,
   type StorageInitialization,
 } from '../data/initial-hosts.ts';
+import { dataDiskWarnings } from '../data/data-disk-warnings.ts';
 import { replicationNotes, withSpaceWarnings } from '../data/replication-notes.ts';
 import type { ApplyValues } from '../operation-hooks.ts';
 
@@ -124,7 +125,8 @@ export async function applyParsed(
     names: namesIn(file),
     isDone: !given.dryRun,
   });
-  const filterPlan = relevantPlanFilter(node, file, bound);
+  const disks = await dataDiskWarnings(context, node, storageIn(file, views.after));
+  const filterPlan = relevantPlanFilter(node, file, [...bound, ...disks]);
   const proposed = given.noPlan ? null : filterPlan(proposal.answer);
   const preview = previewAnswer(node, given, { file, compared, found, images, proposed });
   const answer = { ...preview, ...report };
@@ -215,7 +217,8 @@ export async function planFile(
     names: namesIn(file),
     isDone: false,
   });
-  const answer = relevantPlanFilter(node, file, bound)(proposal.answer);
+  const disks = await dataDiskWarnings(context, node, storageIn(file, views.after));
+  const answer = relevantPlanFilter(node, file, [...bound, ...disks])(proposal.answer);
   const notes = notesOn(node, file, result, { images, beginOn: given.beginOn });
   return {
     ...withSpaceWarnings(node, storageIn(file, viewAfter(node, puts)), answer),

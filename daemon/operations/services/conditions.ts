@@ -370,8 +370,10 @@ const startFailures: Readonly<Record<string, Omit<StartFailure, 'words'>>> = {
   // Do not treat a missing directory or device as permanent yet, because it may be attached shortly.
   PART_MISSING: {
     isLasting: 'perhaps',
-    todo: () =>
-      "provide the missing directory or device on an eligible host, or remove it from the service's file",
+    todo: ({ reason }) =>
+      reason?.endsWith(' on a data disk') === true
+        ? 'mount a data disk there, or remove `dataDisk: required` from the storage'
+        : "provide the missing directory or device on an eligible host, or remove it from the service's file",
   },
   SECRET_UNUSABLE: {
     isLasting: true,

@@ -149,7 +149,7 @@ function activeOnly(input: RenderInput): (instance: LiveInstance) => boolean {
 function renderStorage(input: RenderInput): readonly DesiredStorage[] {
   return input.storage
     .toSorted((a, b) => compareText(a.name, b.name))
-    .map(({ id, name, driver, path, isExclusive, role, begin, ...more }) => {
+    .map(({ id, name, driver, path, isExclusive, role, begin, dataDisk, ...more }) => {
       const hosts = input.inputs.hosts
         .filter((host) => host.roles.includes(role))
         .map((host) => host.id)
@@ -163,9 +163,9 @@ function renderStorage(input: RenderInput): readonly DesiredStorage[] {
           ? null
           : { host: reported.host, ...reach, epoch: reported.epoch };
       const epoch = lease === null ? null : (input.held.get(lease) ?? null);
-      const named = begin === undefined ? {} : { begin };
+      const optional = { ...(begin && { begin }), ...(dataDisk && { dataDisk }) };
       const replication = replicationOf(more, input);
-      return { id, name, driver, path, lease, epoch, ...named, hosts, active, ...replication };
+      return { id, name, driver, path, lease, epoch, ...optional, hosts, active, ...replication };
     });
 }
 

@@ -63,6 +63,9 @@ export class ContainerResources {
 
   /** Returns the instance with its complete mount list, including image volumes kept in storage and deployed files. */
   async complete(instance: DesiredInstance, imageId: string): Promise<DesiredInstance> {
+    const { awaitedDisk } = instance;
+    if (awaitedDisk !== undefined)
+      throw missingResourceError(`${this.networks.hostName} has no ${awaitedDisk} on a data disk`);
     if (!this.#hasManagedMounts(instance)) return instance;
     const mounts = [...(instance.mounts ?? [])];
     for (const source of this.#sources) mounts.push(...(await source.provide(instance, imageId)));

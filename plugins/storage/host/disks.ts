@@ -21,22 +21,28 @@ export interface PathLocation {
   readonly disk: Disk;
   /** A mount point below the path, or null if there is none. */
   readonly below: string | null;
+  /** Why the path is not on a data disk, as a phrase that completes 'path …', or null if it is on one. */
+  readonly diskProblem: string | null;
 }
+
+/** File systems whose contents may not survive a reboot. */
+const volatileTypes = ['tmpfs', 'ramfs', 'overlay'];
 
 const identifiers = '/dev/disk/by-uuid';
 
 export class Disks {
   /** The mounts in order. A later mount hides an earlier one at the same mount point. */
-  readonly #mounts: readonly Disk[];
+  readonly #mounts: readonly Mount[];
+  readonly #uuids: ReadonlyMap<string, string>;
 
-  private constructor(mounts: readonly Disk[]) {
+  private constructor(mounts: readonly Mount[], uuids: ReadonlyMap<string, string>) {
     this.#mounts = mounts;
+    this.#uuids = uuids;
   }
 
   /** Reads the current mounts. */
   static async look(): Promise<Disks> {
-    const uuids = await uuidsByDevice();
-    return new Disks((await mountsOf('self')).map((mount) => diskOf(mount, uuids)));
+    return new Disks(await mountsOf('self'), await uuidsByDevice());
   }
 
   /** Locates a path. If it cannot be resolved, rejects with a message that completes 'path …'. */
@@ -48,14 +54,22 @@ export class Disks {
       ({ point }) => isBelow(real, point) && !(isOwn && point === real),
     );
     const longest = Math.max(...on.map(({ point }) => point.length));
-    const disk = on.findLast(({ point }) => point.length === longest) ?? { point: '/', id: '' };
+    const mount = on.findLast(({ point }) => point.length === longest);
     const below = this.#mounts.find(({ point }) => point.startsWith(slashed(real)));
     return {
       path: real,
       isThere: isOwn || (await exists(real)),
-      disk,
+      disk: mount === undefined ? { point: '/', id: '' } : diskOf(mount, this.#uuids),
       below: below?.point ?? null,
+      diskProblem: this.#diskProblem(mount),
     };
+  }
+
+  #diskProblem(mount: Mount | undefined): string | null {
+    // Compare devices, because a bind mount or a btrfs subvolume of the root file system has its own mount point.
+    const root = this.#mounts.findLast(({ point }) => point === '/');
+    if (mount === undefined || mount.device === root?.device) return 'is on the root file system';
+    return volatileTypes.includes(mount.type) ? `is on ${mount.type}` : null;
   }
 
   /** Describes how a path's disk has changed, as a phrase that completes 'path …'. Returns null if it is the same disk. */

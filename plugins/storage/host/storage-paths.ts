@@ -36,10 +36,12 @@ interface PathCheck {
   readonly problem: string | null;
   /** True if the path is the mount point of a subvolume, or will be when this host is the primary. */
   readonly usesSnapshots?: boolean;
+  /** Why the path is not on a data disk. Set only if the storage requires or recommends one. */
+  readonly diskProblem?: string | null;
 }
 
 /** The fields of a storage's published status that describe the files at its path. */
-export type FilesRow = Pick<StorageFact['storage'][number], 'use' | 'hasFiles'>;
+export type FilesRow = Pick<StorageFact['storage'][number], 'use' | 'hasFiles' | 'diskProblem'>;
 
 /** The maximum number of quarantined directories in this host's published status. The newest are listed. */
 const asidesMax = 256;
@@ -117,7 +119,7 @@ export class StoragePaths {
   }
 
   async #check(one: DesiredStorage, disks: Disks): Promise<PathCheck> {
-    const { id, path, driver } = one;
+    const { id, path, driver, dataDisk } = one;
     const { reserved } = this.#options.ports;
     const wrong = storagePathProblem(path, reserved);
     if (wrong !== null) return { path, disk: null, problem: wrong };
@@ -130,15 +132,19 @@ export class StoragePaths {
       const before = this.#places.ground(place.path, id);
       const isGone = !place.isThere && ((await this.#isMissed(one, place.path)) ?? before.isUsed);
       const isEscape = place.path !== path && (await escapesThroughLink(path, resolveLinks));
+      const diskProblem = dataDisk === undefined ? null : place.diskProblem;
       const problem =
         reservedPathProblem(place.path, reserved) ??
         (isEscape
           ? `resolves to the system directory ${place.path} through a symbolic link`
           : null) ??
         (before.disk === undefined ? null : disks.differenceFrom(before.disk, place.disk)) ??
+        (dataDisk === 'required' && diskProblem !== null
+          ? `${diskProblem}: mount a data disk there, or remove \`dataDisk: required\``
+          : null) ??
         (isGone ? missingDirectoryMessage(place.path, replicatedName(one)) : null) ??
         (driver === 'sync' ? mountProblem(place) : null);
-      return { path: place.path, disk: place.disk, problem, usesSnapshots };
+      return { path: place.path, disk: place.disk, problem, usesSnapshots, diskProblem };
     } catch (error) {
       return { path, disk: null, problem: reasonOf(error) };
     }
@@ -239,7 +245,8 @@ export class StoragePaths {
   }
 
   rowOf(id: string): FilesRow {
-    return this.#rows.get(id) ?? {};
+    const { diskProblem = null } = this.#checks.get(id) ?? {};
+    return { ...this.#rows.get(id), ...(diskProblem !== null && { diskProblem }) };
   }
 
   /** Records the wall-clock time at which the last service stopped using a storage that this host no longer has. */
@@ -343,6 +350,14 @@ export class StoragePaths {
       );
     return null;
   }
+}
+
+/** Returns why a path is not on a data disk, or null if it is on one. A link that cannot be resolved is on none. */
+export async function diskProblemAt(path: string): Promise<string | null> {
+  const disks = await Disks.look();
+  return await disks
+    .find(path, async (real) => (await Subvolumes.find(real)) !== null)
+    .then(({ diskProblem }) => diskProblem, reasonOf);
 }
 
 /**

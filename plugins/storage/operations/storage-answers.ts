@@ -59,6 +59,8 @@ export interface StorageRow {
   readonly driver: string;
   readonly role: string;
   readonly path: string;
+  /** 'required' or 'recommended' if the path must or should be on a data disk. */
+  readonly dataDisk?: string;
   /** Whether all hosts see the same directory. */
   readonly shared: boolean;
   /** The display name of the storage's lease, such as 'storage dbdata'. Null if the storage is not exclusive. */

@@ -35,7 +35,7 @@ export function storageRows(world: LeaseWorld): StorageRow[] {
 }
 
 function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
-  const { id, name, driver, role, path } = storage;
+  const { id, name, driver, role, path, dataDisk } = storage;
   const lease = world.subjects.find((subject) => subject.storage === name);
   const holder = lease === undefined ? null : holderOf(world, lease.name);
   const hosts = hostsOf(world).flatMap((host) => copyRow(world, host, storage) ?? []);
@@ -53,6 +53,7 @@ function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
     epoch: holder?.epoch ?? 0,
     services: servicesOn(world.node, storage),
     hosts: storage.isExclusive ? hosts : withUse(hosts),
+    ...(dataDisk !== undefined && { dataDisk }),
     ...(method !== null && { method }),
     ...(lost !== null && { lostWrites: lost }),
   };

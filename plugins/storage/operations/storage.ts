@@ -27,6 +27,7 @@ import { handle } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import type { StorageParams } from './storage-plugin.ts';
+import { diskProblemAt } from '../host/storage-paths.ts';
 import { inspectPath } from '../host/files.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { assertMayInitialize } from '../service.ts';
@@ -36,12 +37,13 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
     handle(commands['storage ls'], (context, given) => storageRows(leaseWorld(context, given))),
     handle(commands['storage look'], {
       privilege: ({ path }) => (needsAdmin(path) ? `list the system directory ${path}` : null),
-      run: (_context, { path }) => {
+      run: async (_context, { path }) => {
         const problem = storagePathProblem(path);
         if (problem !== null)
           throw new ClusterError('INVALID', { reason: `path ${path} ${problem}` });
         // Read the path directly, because other hosts need the answer even while this host's plugins are starting.
-        return inspectPath(path);
+        const diskProblem = await diskProblemAt(path);
+        return { ...(await inspectPath(path)), ...(diskProblem !== null && { diskProblem }) };
       },
     }),
     handle(commands['storage init'], (context, given) => initialize(context, tools, given)),

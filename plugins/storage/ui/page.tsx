@@ -76,7 +76,7 @@ function None() {
 }
 
 function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: string }) {
-  const { name, id, path, role, services, hosts, method, lostWrites } = row;
+  const { name, id, path, role, services, hosts, method, dataDisk, lostWrites } = row;
   const isWanted = id !== '';
   const heading = `storage-${id === '' ? path : id}`;
   return (
@@ -88,6 +88,7 @@ function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: st
             <>
               <code>{path}</code> · Role: {role}
               {method !== undefined && ` · Replicated with ${method}`}
+              {dataDisk !== undefined && ` · Data disk ${dataDisk}`}
             </>
           ) : (
             'No longer in the configuration'

@@ -107,10 +107,11 @@ test('applies, exports and validates replication settings', () => {
   const compose = (settings: string): string =>
     `x-trellis: { ${settings} }\nservices: { app: { image: x } }`;
   const { file, before, after } = exported(
-    compose('replication: rsync, interval: 10s, keepHourly: 0, keepDaily: 30'),
+    compose('replication: rsync, interval: 10s, keepHourly: 0, keepDaily: 30, dataDisk: required'),
   );
   expect(after).toBe(before);
   expect(file).toContain('replication: rsync\n  interval: 10s\n  keepHourly: 0\n  keepDaily: 30');
+  expect(file).toContain('dataDisk: required');
   expect(JSON.stringify(read(compose('keepDaily: 900')).errors)).toContain('x-trellis.keepDaily');
 });
 

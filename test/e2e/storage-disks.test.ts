@@ -1,0 +1,76 @@
+/**
+ * Tests where storage keeps its files on real hosts. Like the hosts that Trellis installs, they have an overlay root
+ * and get their data disk as a bind mount.
+ */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { eventually } from '../await.ts';
+import { TestCluster } from '../testbed/cluster.ts';
+import { makeImage } from '../testbed/image.ts';
+
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.create({ hosts: 2, roles: [['data'], ['data']] });
+  const command = ['sh', '-c', 'trap exit TERM; exec >>/data/log; while date; do sleep 0.2; done'];
+  await makeImage(cluster.bed.host(0), 'demo/writer:1', { command });
+}, 300_000);
+
+afterAll(() => cluster?.destroy());
+
+const replicated = 'driver: sync, exclusive: true';
+
+/** Writes a file with a service and its storage, and returns the command that applies it. */
+function applyOf(name: string, path: string, settings: string): string {
+  const count = settings.includes('exclusive') ? '' : 'count: 1,';
+  cluster.bed.host(0).writeFile(
+    `/root/${name}.yaml`,
+    `apiVersion: trellis/v1
+storage: { ${name}: { role: data, path: ${path}, ${settings} } }
+services:
+  ${name}: { role: data, image: 'demo/writer:1', ${count} follows: ${name}, mounts: { /data: data } }`,
+  );
+  return `apply -f /root/${name}.yaml --yes`;
+}
+
+async function output(command: string): Promise<string> {
+  const { stdout, stderr } = await cluster.trellis(0, command.split(' '));
+  return stdout + stderr;
+}
+
+async function untilShown(command: string, expected: RegExp): Promise<void> {
+  const isShown = async (): Promise<boolean> => {
+    expect(await output(command)).toMatch(expected);
+    return true;
+  };
+  await eventually(isShown, { withinMs: 60_000, everyMs: 500 });
+}
+
+test('services wait for a required data disk with the reason, and start once it is mounted', async () => {
+  await cluster.mustApply(0, 'apiVersion: trellis/v1\nroles: { data: {} }', []);
+  const all = [
+    ['single', 'dataDisk: required'],
+    ['copied', `dataDisk: required, ${replicated}`],
+  ] as const;
+  for (const [name, settings] of all)
+    expect(await output(applyOf(name, `/mnt/disk/${name}`, settings))).toContain(
+      `storage ${name} requires a data disk, but /mnt/disk/${name} on h2 is on the root file system`,
+    );
+  expect(await output('plan')).toContain('storage single requires a data disk');
+  expect(await output('plan -f /root/copied.yaml')).toContain('copied requires a data disk');
+  await untilShown('findings', /single-0 .* has no \S+ on a data disk.* mount a data disk there/);
+  await untilShown('findings', /copied +is down .* mount a data disk there/);
+  for (const host of cluster.bed.hosts)
+    await host.mustExec(
+      'mkdir -p /mnt/disk /var/lib/docker/d; mount -B /var/lib/docker/d /mnt/disk',
+    );
+  for (const [name] of all) await untilShown('ps', new RegExp(`${name}-0 +h\\d +running`));
+  expect(await output('plan')).not.toContain('data disk');
+}, 240_000);
+
+test('storage that lacks a recommended data disk runs and has a finding', async () => {
+  const apply = applyOf('cache', '/srv/cache', 'dataDisk: recommended');
+  expect(await output(`${apply} --wait`)).toContain('cache should be on a data disk');
+  await untilShown('ps', /cache-0 +h\d +running/);
+  await untilShown('findings', /cache should be on a data disk, but \/srv\/cache on h\d is on the/);
+  expect(await output('storage ls --json')).toMatch(/"dataDisk": ?"recommended"/);
+}, 120_000);
