@@ -16,6 +16,7 @@ const fields = {
   interval: 'intervalMs',
   keepHourly: 'keepHourly',
   keepDaily: 'keepDaily',
+  dataDisk: 'dataDisk',
   backup: 'backup',
 } as const;
 

@@ -150,7 +150,7 @@ function renderStorage(input: RenderInput): readonly DesiredStorage[] {
   return input.storage
     .filter((one): one is Storage & Pick<DesiredStorage, 'driver'> => one.driver !== 'iscsi')
     .toSorted((a, b) => compareText(a.name, b.name))
-    .map(({ id, name, driver, path, isExclusive, role, begin, ...more }) => {
+    .map(({ id, name, driver, path, isExclusive, role, begin, dataDisk, ...more }) => {
       const hosts = input.inputs.hosts
         .filter((host) => host.roles.includes(role))
         .map((host) => host.id)
@@ -164,9 +164,9 @@ function renderStorage(input: RenderInput): readonly DesiredStorage[] {
           ? null
           : { host: reported.host, ...reach, epoch: reported.epoch };
       const epoch = lease === null ? null : (input.held.get(lease) ?? null);
-      const named = begin === undefined ? {} : { begin };
+      const optional = { ...(begin && { begin }), ...(dataDisk && { dataDisk }) };
       const replication = replicationOf(more, input);
-      return { id, name, driver, path, lease, epoch, ...named, hosts, active, ...replication };
+      return { id, name, driver, path, lease, epoch, ...optional, hosts, active, ...replication };
     });
 }
 

@@ -36,7 +36,7 @@ export function storageRows(world: LeaseWorld): StorageRow[] {
 }
 
 function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
-  const { id, name, driver, role, path } = storage;
+  const { id, name, driver, role, path, dataDisk } = storage;
   const lease = world.subjects.find((subject) => subject.storage === name);
   const holder = lease === undefined ? null : holderOf(world, lease.name);
   const hosts =
@@ -57,6 +57,7 @@ function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
     epoch: holder?.epoch ?? 0,
     services: servicesOn(world.node, storage),
     hosts: storage.isExclusive ? hosts : withUse(hosts),
+    ...(dataDisk !== undefined && { dataDisk }),
     ...(method !== null && { method }),
     ...(lost !== null && { lostWrites: lost }),
   };
