@@ -70,6 +70,13 @@ export const guestPackages = [
   { name: 'e2fsprogs', has: () => onPath('mke2fs') },
   { name: 'squashfs-tools', has: () => onPath('mksquashfs') },
   { name: 'dnsmasq-base', has: () => onPath('dnsmasq') },
+  // Pools export their copies with tgt, and qemu-io is an initiator that needs no kernel module.
+  { name: 'tgt', has: () => onPath('tgtd') },
+  { name: 'qemu-utils', has: () => onPath('qemu-io') },
+  {
+    name: 'qemu-block-extra',
+    has: () => existsSync('/usr/lib/x86_64-linux-gnu/qemu/block-iscsi.so'),
+  },
   { name: 'ovmf', has: () => existsSync('/usr/share/OVMF/OVMF_CODE_4M.fd') },
 ];
 

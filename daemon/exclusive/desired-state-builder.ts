@@ -148,8 +148,11 @@ export class DesiredStateBuilder {
     const unready = new Map(this.#deferredToOthers(outlooks));
     for (const { subject, candidates } of outlooks) {
       const isCandidate = candidates.hosts.includes(member.node.self.host);
-      if (!isCandidate || !subject.services.some(({ isEnabled }) => isEnabled)) continue;
-      const why = workload.unpreparedReason(subject.lease);
+      const isUsed = subject.services.some(({ isEnabled }) => isEnabled);
+      if (!isCandidate || !(isUsed || subject.storage?.driver === 'iscsi')) continue;
+      const why = isUsed
+        ? workload.unpreparedReason(subject.lease)
+        : workload.storageProblem(subject.lease);
       if (why !== null) unready.set(subject.lease, why);
     }
     return unready;

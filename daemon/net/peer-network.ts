@@ -386,6 +386,7 @@ export class PeerNetwork implements Network {
       ['secrets', many, (node, stream) => this.#rpc.serveStream(node, stream, 'secrets')],
       ['boots', many, (node, stream) => this.#rpc.serveStream(node, stream, 'boots')],
       ['logs', many, (node, stream) => this.#rpc.serveStream(node, stream, 'logs')],
+      ['volumes', many, (node, stream) => this.#rpc.serveStream(node, stream, 'volumes')],
       ['blob', many, (node, stream) => this.blobs.answer(node, stream)],
     ];
     for (const [name, streamsMax, serve] of protocols) {

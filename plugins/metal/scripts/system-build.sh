@@ -89,7 +89,10 @@ END
   chroot "$root" systemctl --quiet disable haproxy open-iscsi iscsid mdadm-shutdown
   # Assembling an array would write to disks that no operator has named.
   echo 'AUTO -all' | write etc/mdadm/mdadm.conf
-  chroot "$root" systemctl --quiet mask apt-daily.timer apt-daily-upgrade.timer systemd-firstboot.service
+  # mdadm's own rule skips partitions that have no file system yet.
+  echo 'KERNEL=="md*", ENV{ID_PART_ENTRY_UUID}=="?*", SYMLINK+="disk/by-partuuid/$env{ID_PART_ENTRY_UUID}"' |
+    write usr/lib/udev/rules.d/64-trellis.rules
+  chroot "$root" systemctl --quiet mask mdmonitor.service apt-daily.timer apt-daily-upgrade.timer systemd-firstboot.service
 }
 
 after_packages() {

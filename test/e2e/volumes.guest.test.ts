@@ -1,0 +1,99 @@
+/** Runs two emulated diskless PCs, and PostgreSQL on a volume that moves between them, with real iSCSI, md and ext4. */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { SystemList } from '../../plugins/metal/answers.ts';
+import { eventually } from '../await.ts';
+import { BlockLan } from '../testbed/block-lan.ts';
+import { type InsertLoop, rowsIn } from '../testbed/database.ts';
+import type { MetalGuest } from '../testbed/metal-guest.ts';
+import { minutes } from '../testbed/metal-lan.ts';
+
+const [patiently, slow] = [{ withinMs: minutes(12), everyMs: 500 }, { timeout: minutes(25) }];
+let bed: BlockLan;
+let first: MetalGuest;
+const trellis = (line: string) => bed.lan.trellis(line);
+const inSync = (name: string) => bed.volume(name, ({ state }) => state === 'in sync');
+
+beforeAll(async () => {
+  bed = await BlockLan.create();
+}, minutes(20));
+
+afterAll(() => bed?.destroy());
+
+describe('a diskless host', slow, () => {
+  const identity =
+    'hostname; cat /etc/machine-id /etc/ssh/*ed25519_key.pub /var/lib/trellis/host.id';
+
+  test('joins, is no voter, and grows while it runs', async () => {
+    first = await bed.add('install ID --diskless 8Gi');
+    await inSync('db-001.root');
+    expect(await trellis('host ls')).toMatch(/db-001 .*voter=never/);
+    await expect(trellis('pool add db-001 --size 1Gi --yes')).rejects.toThrow('diskless');
+    const size = async () => Number(await first.run('df -m --output=size /srv | tail -n 1'));
+    const before = await size();
+    await trellis('storage grow db-001.root +1Gi --yes');
+    expect(await size()).toBeGreaterThan(before + 950);
+  });
+
+  test('is cloned while it runs, with its files and without its identity', async () => {
+    const before = await first.run(`echo hello | tee /srv/note /etc/note >/dev/null; ${identity}`);
+    const clone = await bed.add('clone db-001 ID');
+    expect(await clone.run('cat /srv/note /etc/note')).toBe('hello\nhello\n');
+    const lines = new Set(`${before}\n${await clone.run(identity)}`.split('\n').filter(Boolean));
+    expect([lines.size, await first.run(identity)]).toEqual([8, before]);
+    await inSync('db-002.root');
+  });
+});
+
+describe('PostgreSQL on a volume', slow, () => {
+  let loop: InsertLoop;
+  const committed = () => loop.inserts().filter(({ isOk }) => isOk);
+  const untilWriting = () => {
+    const before = committed().length;
+    return eventually(() => committed().length > before + 20, patiently);
+  };
+  const lostRows = async () => {
+    const acknowledged = committed().map(({ number }) => number);
+    const rows = await eventually(
+      () => rowsIn(bed.lan.cluster.bed.host(0), bed.database),
+      patiently,
+    );
+    return acknowledged.filter((number) => !rows.has(number));
+  };
+
+  test('keeps running while the volume grows', async () => {
+    loop = await bed.startDatabase();
+    await untilWriting();
+    const { host } = await inSync('pg');
+    const sinceMs = Date.now();
+    await trellis('storage grow pg 512Mi --yes');
+    await untilWriting();
+    expect(
+      Number(await bed.guests.get(host)!.run('df -m --output=size /srv/db | tail -n 1')),
+    ).toBeGreaterThan(450);
+    expect(loop.inserts().filter(({ isOk, atMs }) => !isOk && atMs > sinceMs)).toEqual([]);
+  });
+
+  test('keeps running when a pool host loses power, whose copy then catches up', async () => {
+    const { copies, host } = await inSync('pg');
+    const index = Number(copies.find(({ pool }) => pool !== 'h1')!.pool[1]) - 1;
+    const sinceMs = Date.now();
+    await bed.lan.cluster.bed.host(index).powerCut();
+    await bed.volume('pg', ({ state }) => state === 'degraded');
+    await untilWriting();
+    await expect(trellis('storage grow pg +64Mi --yes')).rejects.toThrow('degraded');
+    await bed.powerOn(index);
+    for (const name of ['pg', 'db-001.root', 'db-002.root']) await inSync(name);
+    expect([
+      (await inSync('pg')).host,
+      loop.inserts().filter(({ isOk, atMs }) => !isOk && atMs > sinceMs),
+    ]).toEqual([host, []]);
+  });
+
+  test('loses no commit when its host loses power', async () => {
+    const { host } = await inSync('pg');
+    await bed.guests.get(host)!.powerCut();
+    await bed.volume('pg', (row) => row.host !== host && row.state === 'in sync');
+    await untilWriting();
+    expect(await lostRows()).toEqual([]);
+  });
+});

@@ -1,0 +1,90 @@
+/** Three hosts with pools on btrfs, and emulated diskless PCs that use volumes with the kernel's iSCSI and md. */
+import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
+import type { IscsiVolumeRow, PoolList } from '../../plugins/block/answers.ts';
+import { eventually } from '../await.ts';
+import { databaseImage, type InsertLoop, insertLoop } from './database.ts';
+import { MetalGuest } from './metal-guest.ts';
+import { MetalLan, minutes } from './metal-lan.ts';
+
+const mountDisk = 'mount -o loop /srv/disk.img /srv/disk';
+
+export class BlockLan {
+  readonly lan: MetalLan;
+  database = { name: '', port: 0 };
+  readonly guests = new Map<string, MetalGuest>();
+
+  constructor(lan: MetalLan) {
+    this.lan = lan;
+  }
+
+  static async create(): Promise<BlockLan> {
+    const lan = await MetalLan.create(3);
+    for (const host of lan.cluster.bed.hosts.slice(0, 3)) {
+      await host.mustExec(
+        `mkdir /srv/disk; truncate -s 40G /srv/disk.img; mkfs.btrfs -q /srv/disk.img; ${mountDisk}`,
+      );
+      await lan.trellis(`pool add ${host.name} --path /srv/disk/pool --size 30Gi --yes`);
+    }
+    await lan.define();
+    await lan.trellis('hw open --private --yes');
+    return new BlockLan(lan);
+  }
+
+  /** Starts a machine without disks. `command` is the `hw` command that makes it a host of the role db, with ID in its place. */
+  async add(command: string): Promise<MetalGuest> {
+    const number = this.guests.size + 1;
+    const guest = await MetalGuest.create(this.lan.cluster.bed, number, {});
+    this.guests.set(`db-00${number}`, guest);
+    await guest.powerOn({ network: true });
+    const { id } = await this.lan.machine(guest.mac, 'waiting');
+    await this.lan.trellis(
+      `hw ${command.replace('ID', id)} --address 10.44.0.5${number} --role db --yes --wait`,
+    );
+    return guest;
+  }
+
+  /** Waits until a volume's row matches. */
+  volume(name: string, isMet: (row: IscsiVolumeRow) => boolean): Promise<IscsiVolumeRow> {
+    return eventually(
+      async () => {
+        const { volumes } = await this.lan.cluster.ask<PoolList>(0, 'pool/ls');
+        const row = volumes.find((one) => one.name === name);
+        if (row === undefined || !isMet(row)) throw new Error(JSON.stringify(row));
+        return row;
+      },
+      { withinMs: minutes(10), everyMs: 500 },
+    );
+  }
+
+  /** Deploys PostgreSQL on the volume pg, and starts a client on the first host. The lease tolerates the slow emulator. */
+  async startDatabase(storage = 'driver: iscsi, size: 256Mi'): Promise<InsertLoop> {
+    const { cluster } = this.lan;
+    await databaseImage(cluster.bed.host(0), 'demo/database:1');
+    await cluster.mustApply(
+      0,
+      `apiVersion: trellis/v1
+roles: { db: {} }
+storage: { pg: { role: db, path: /srv/db, exclusive: true, lease: { profile: wan }, ${storage} } }
+services:
+  database: { role: db, image: 'demo/database:1', exclusive: true, follows: pg, count: 1, ports: [{ name: sql, container: 5432 }] }`,
+      ['--yes'],
+    );
+    const { address, ports } = await cluster.json<ServiceDetails>(0, [
+      'service',
+      'show',
+      'database',
+    ]);
+    this.database = { name: address, port: ports[0]!.number! };
+    return await insertLoop(cluster.bed.host(0), this.database);
+  }
+
+  async powerOn(index: number): Promise<void> {
+    await this.lan.cluster.powerOn(index);
+    await this.lan.cluster.bed.host(index).mustExec(mountDisk);
+  }
+
+  async destroy(): Promise<void> {
+    for (const guest of this.guests.values()) await guest.powerCut();
+    await this.lan.cluster.destroy();
+  }
+}
