@@ -212,7 +212,7 @@ export interface DesiredView extends ViewFiles {
   readonly routes: readonly ServiceRoute[];
   /** The service ports that sites route to, as '<service>/<port>'. Omitted if there are none. */
   readonly balanced?: readonly string[];
-  /** Site domains and the load balancer addresses they resolve to. Omitted if there are none. */
+  /** Site domains and the load balancer addresses they resolve to, including wildcards. Omitted if there are none. */
   readonly siteNames?: readonly SiteName[];
   /** The names of hosts and roles. */
   readonly names?: readonly NamedAddress[];

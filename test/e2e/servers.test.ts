@@ -26,6 +26,7 @@ services:
   web: { role: infra, image: demo/web:1, ports: [{ name: http, container: 80, host: 20080 }] }
 sites:
   shop.test: { service: web, lb: infra, tls: "off" }
+  "*.apps.test": { service: web, lb: infra, tls: "off" }
 `;
 const processes = new AsyncDisposableStack();
 
@@ -86,6 +87,7 @@ test('DNS answers members for hosts and sites, and forwards once it has an upstr
   await prints(2, `dig +short +tcp @${address} dns.server.${zone}`, address);
   await prints(2, `dig +short @${address} h2.host.${zone}`, cluster.host(1).ip);
   await prints(2, `getent hosts dns.server.${zone}`, address);
+  await prints(2, 'getent hosts wiki.apps.test', address);
   expect(await run(2, `dig @${address} example.test`)).toContain('REFUSED');
   await set('dns.upstream', upstream);
   for (const index of [0, 1, 2]) await prints(index, 'dig +short example.test', '198.51.100.7');
@@ -93,6 +95,20 @@ test('DNS answers members for hosts and sites, and forwards once it has an upstr
   expect((await asStranger(`dig +time=1 +tries=1 @${address} shop.test`)).stdout).toContain(
     'timed out',
   );
+});
+
+test('DNS answers for every name below a wildcard site, and forwards the domain itself', async () => {
+  for (const name of ['blog.apps.test', 'a.b.apps.test'])
+    expect((await run(2, `dig +short @${address} ${name}`)).trim()).toBe(address);
+  for (const name of ['apps.test', 'otherapps.test'])
+    expect((await run(2, `dig +short @${address} ${name}`)).trim()).toBe('198.51.100.7');
+  await prints(2, 'curl -fsS -o /dev/null -w %{http_code} http://blog.apps.test/hostname', '200');
+  const hostsFiles = await run(
+    0,
+    'cat /etc/hosts; docker exec $(docker ps -q -f name=web) cat /etc/hosts',
+  );
+  expect(hostsFiles.match(/shop\.test/g)).toHaveLength(2);
+  expect(hostsFiles).not.toContain('apps.test');
 });
 
 test('the time servers agree without an upstream, and follow one when it is set', async () => {

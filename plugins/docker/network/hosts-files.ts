@@ -132,7 +132,7 @@ export function hostsText(
       ? []
       : shortNameLines(view.routes, { hostname, lines: own }, networkNames)),
     ...[...(view.names ?? []), ...(view.siteNames ?? [])]
-      .filter(({ name }) => name.includes('.') && !taken.has(name))
+      .filter(({ name }) => name.includes('.') && !name.startsWith('*') && !taken.has(name))
       .map(({ name, address }) => `${address}\t${name}`),
   ];
   return `${lines.join('\n')}\n`;

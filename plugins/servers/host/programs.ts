@@ -62,7 +62,7 @@ export function dnsmasqConfig({ listen, upstream }: DesiredServer, view: Names):
     address: floating ?? address,
   }));
   const records = [...(view.servers?.records ?? []), ...sites].filter(
-    ({ name, address }) => plainName.test(name) && isHostAddress(address),
+    ({ name, address }) => plainName.test(name.replace(/^\*\./, '')) && isHostAddress(address),
   );
   return text([
     'no-resolv',
@@ -73,7 +73,11 @@ export function dnsmasqConfig({ listen, upstream }: DesiredServer, view: Names):
     ...listen.map((address) => `listen-address=${address}`),
     ...['host', 'server'].map((zone) => `local=/${zone}.${view.env}.internal/`),
     ...upstream.map(({ host, port }) => `server=${host}#${port}`),
-    ...records.map(({ name, address }) => `host-record=${name},${address}`).toSorted(),
+    ...records
+      .map(({ name, address }) =>
+        name.startsWith('*') ? `address=/${name}/${address}` : `host-record=${name},${address}`,
+      )
+      .toSorted(),
   ]);
 }
 

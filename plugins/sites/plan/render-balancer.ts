@@ -229,7 +229,7 @@ function siteNames(sites: readonly ResolvedSite[], around: RenderContext): reado
     if (place.kind === 'tcp' || place.path !== '' || (tls === 'off' && hasProxy)) return [];
     const address = addresses.get(role) ?? nearest(role, around);
     addresses.set(role, address);
-    const names = domainsOf(one).filter((name) => !isWildcard(name) && !isAddressName(name));
+    const names = domainsOf(one).filter((name) => !isAddressName(name));
     const floating = around.committed.inputs.roles.find(({ name }) => name === role)?.address;
     const more = floating === undefined ? {} : { floating };
     return address === null ? [] : names.map((name) => ({ name, address, ...more }));
