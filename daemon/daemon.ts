@@ -451,6 +451,7 @@ export class Daemon implements Lifecycle, MachineControl {
         stateDir: paths.state,
         runDir: paths.run,
         machine: this,
+        advertise: this.#settings.advertise,
         life: () => this.#life,
         audit: () => this.#state.audit,
       }),

@@ -18,6 +18,7 @@ export function createHostTools(options: {
   readonly stateDir: string;
   readonly runDir: string;
   readonly machine: MachineControl;
+  readonly advertise: string | null;
   life(): MemberLifecycle | null;
   audit(): AuditLog;
 }): HostTools {
@@ -28,6 +29,7 @@ export function createHostTools(options: {
   };
   return {
     machine: options.machine,
+    advertise: options.advertise,
     removeMember: async (session, target, reason) => {
       const life = options.life();
       if (life === null) throw new ClusterError('NOT_INITIALISED');

@@ -12,6 +12,8 @@ import type { MachineControl } from '../member/machine-control.ts';
 
 export interface HostTools {
   readonly machine: MachineControl;
+  /** The daemon's `--advertise` address, or null if the daemon chooses the address. */
+  readonly advertise: string | null;
   /**
    * Signs and publishes the removal of a member. The record is on disk when this resolves. Fails with LOGIN_REQUIRED,
    * FORBIDDEN or DISK_FULL.

@@ -363,6 +363,7 @@ function toolsOf(
     auditHeadsOf: () => [],
     audit: () => undefined,
     authority: () => new Uint8Array(),
+    advertise: null,
     probe: async () => null,
     tryProgram: async () => null,
     installCommand: () => '',

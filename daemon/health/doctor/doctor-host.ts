@@ -3,7 +3,10 @@ import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import type { HostTools } from '../../operations/tools.ts';
 import { bad, good, warn, resultOf, type CheckResult } from './check-result.ts';
 import { existsSync, readFileSync } from 'node:fs';
+import { isIPv4 } from 'node:net';
 import { join } from 'node:path';
+import { isPrivateAddress } from '../../../crdt/addresses/public-address.ts';
+import { localAddresses } from '../../net/local-addresses.ts';
 import { launch } from '../../../plugins/shared/launcher.ts';
 import { ruleFileType, selinuxDir } from '../../../plugins/shared/rule-labels.ts';
 import type { Problem } from '../problem.ts';
@@ -13,7 +16,8 @@ import type { NodeApi } from '../../node-api.ts';
 type Addresses = Pick<HostFact, 'advertise' | 'addresses' | 'peerPort'>;
 
 const probeTimeoutMs = 1_500;
-const fix = 'correct --advertise in /etc/trellis/daemon.env and restart the daemon';
+const fix =
+  'correct --advertise in /etc/trellis/daemon.env and restart the daemon with `systemctl restart trellis`';
 
 /** Checks an `--advertise` address that is on none of this host's interfaces, which is correct only behind NAT. */
 export async function addressCheck(
@@ -25,10 +29,20 @@ export async function addressCheck(
   const detail = `this host advertises the address ${advertise}, but its network interfaces have ${addresses.join(', ') || 'no address'}`;
   const owner = others.find((host) => host.addresses.includes(advertise));
   if (owner !== undefined) return bad(`${detail}; ${advertise} belongs to ${owner.name}`, fix);
+  const ipv4 = addresses.filter((address) => isIPv4(address));
+  const hasOnlyPrivate = ipv4.length > 0 && ipv4.every(isPrivateAddress);
+  if (hasOnlyPrivate && isIPv4(advertise) && !isPrivateAddress(advertise))
+    return good(`assuming that NAT forwards the public address ${advertise} to this host`);
   // A failed probe is only a warning, because not every NAT lets a host reach its own external address.
-  return (await tools.probe(advertise, peerPort, probeTimeoutMs)) === null
+  return peerPort !== 0 && (await tools.probe(advertise, peerPort, probeTimeoutMs)) === null
     ? good(`${advertise} is not on any interface, but accepts connections on port ${peerPort}`)
     : warn(detail, `unless NAT forwards that address to this host, ${fix}`);
+}
+
+/** Returns the addresses of a host that is outside a cluster, and therefore has no open port. */
+export function nonMemberAddresses({ advertise }: Pick<HostTools, 'advertise'>): Addresses {
+  const addresses = localAddresses().map(({ address }) => address);
+  return { advertise: advertise ?? '', addresses, peerPort: 0 };
 }
 
 /**

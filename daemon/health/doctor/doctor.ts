@@ -28,6 +28,7 @@ import {
   addressCheck,
   isForeignAddress,
   isSelinuxEnforcing,
+  nonMemberAddresses,
   selinuxCheck,
   snapshotsCheck,
 } from './doctor-host.ts';
@@ -86,7 +87,10 @@ async function runChecks(
     ['recovery key', () => keysCheck(tools)],
     ['cluster', () => clusterCheck(node)],
   ];
-  if (node !== null && node.exclusion() === null) {
+  if (node === null) {
+    const own = nonMemberAddresses(tools);
+    if (isForeignAddress(own)) checks.push(['address', () => addressCheck(own, [], tools)]);
+  } else if (node.exclusion() === null) {
     checks.push(
       ['minimums', () => minimumsCheck(context, node, profile)],
       ['state', () => stateCheck(node)],

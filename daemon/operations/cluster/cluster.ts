@@ -11,7 +11,14 @@ import { refuseRemoved, removedError, nodeOf } from '../member-access.ts';
 import { apiPortDefault, metaParam, withPort } from './host-params.ts';
 import { inviteOperations, type InviteDeps } from './invite.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';
-import type { Operation } from '../operation.ts';
+import type { Operation, OperationContext } from '../operation.ts';
+import type { HostTools } from '../tools.ts';
+import { warningMark } from '../wire.ts';
+import {
+  addressCheck,
+  isForeignAddress,
+  nonMemberAddresses,
+} from '../../health/doctor/doctor-host.ts';
 import { localOnlyData } from '../data/storage-copies.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { monitoringCommands } from '../../cli/commands/monitoring.ts';
@@ -21,11 +28,13 @@ import { until } from '../until.ts';
 import { hostCommands, reconnectMsMax } from '../../cli/commands/hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 
-export function clusterOperations(deps: InviteDeps): readonly Operation[] {
+export function clusterOperations(
+  deps: InviteDeps & { readonly tools?: HostTools },
+): readonly Operation[] {
   const { lifecycle } = deps;
   return [
     init(lifecycle),
-    join(lifecycle),
+    join(lifecycle, deps.tools),
     handle(clusterCommands.leave, async (context, given) => {
       const { node } = clusterOf(lifecycle);
       const self = node.hosts().find(({ id }) => id === node.self.host);
@@ -118,7 +127,7 @@ function init(lifecycle: Lifecycle): Operation {
   });
 }
 
-function join(lifecycle: Lifecycle): Operation {
+function join(lifecycle: Lifecycle, tools: HostTools | undefined): Operation {
   return handle(clusterCommands.join, {
     params: {
       peers: z
@@ -139,6 +148,7 @@ function join(lifecycle: Lifecycle): Operation {
     },
     run: async (context, given) => {
       assertNotMember(lifecycle);
+      if (tools !== undefined) await warnOfForeignAddress(context, tools);
       return lifecycle.join(
         {
           peers: given.peers.map((peer) => withPort(peer, apiPortDefault)),
@@ -152,6 +162,13 @@ function join(lifecycle: Lifecycle): Operation {
       );
     },
   });
+}
+
+async function warnOfForeignAddress(context: OperationContext, tools: HostTools): Promise<void> {
+  const own = nonMemberAddresses(tools);
+  if (!isForeignAddress(own)) return;
+  const { result, detail, todo } = await addressCheck(own, [], tools);
+  if (result !== 'ok') context.progress(`${warningMark}${detail}; ${todo}`);
 }
 
 function assertNotMember(lifecycle: Lifecycle): void {

@@ -13,6 +13,7 @@ test('while plugins are starting, the daemon reports that it is starting rather 
     stateDir: '/nowhere',
     runDir: '/nowhere',
     machine: {} as MachineControl,
+    advertise: null,
     life: () => life,
     audit,
   });
