@@ -1,14 +1,29 @@
-/** Commands for managing the floating addresses of roles. */
+/** Commands for managing the floating addresses of roles and the static address of a host. */
 import { command, section, typed } from '../../daemon/cli/command.ts';
-import { changes, confirmDryRun, editFlags, reads } from '../../daemon/cli/flags.ts';
+import {
+  changes,
+  confirmDryRun,
+  dryRunFlag,
+  editFlags,
+  mutation,
+  reads,
+  waitTimeLimitMs,
+} from '../../daemon/cli/flags.ts';
 import { table } from '../../daemon/cli/layout.ts';
 import { edited } from '../../daemon/cli/views/edits.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
 import type { FloatingAddressRow } from './service.ts';
 
+export interface StaticIpAnswer {
+  /** The actions that were taken, or that a dry run would take. */
+  readonly plan: readonly string[];
+  /** The result, and the next step for the user. */
+  readonly next: string;
+}
+
 const roleArg = { name: 'ROLE', param: 'role', complete: 'role', isName: true } as const;
 
-export default section('sites', {
+const floating = section('sites', {
   'address ls': command({
     summary: 'List floating addresses and the hosts that hold them',
     ...reads,
@@ -59,3 +74,49 @@ export default section('sites', {
     confirm: confirmDryRun,
   }),
 });
+
+const ofHost = section('hosts', {
+  'host static-ip': command({
+    summary: 'Give this host a static IPv4 address, with automatic rollback',
+    about:
+      'Run this as root on the host itself, which must use systemd-networkd. The previous settings return unless the host reaches another host in time, ' +
+      'even if your SSH session ends. If no other host is online, log in again and confirm with --keep.',
+    ...mutation('local'),
+    isSocketOnly: true,
+    timeLimitMs: waitTimeLimitMs,
+    positionals: [{ name: 'ADDRESS', param: 'address', isOptional: true, max: 100 }],
+    flags: [
+      { name: 'gateway', kind: 'string', value: 'IP', summary: 'Default gateway', max: 100 },
+      {
+        name: 'dns',
+        kind: 'strings',
+        value: 'IP',
+        summary: 'DNS server (default: keep the configured ones)',
+        max: 100,
+        countMax: 8,
+      },
+      {
+        name: 'confirm-timeout',
+        kind: 'duration',
+        value: 'TIME',
+        param: 'confirmTimeoutMs',
+        summary: 'Time until the rollback (default: 60s)',
+        min: 10_000,
+        max: 600_000,
+        default: 60_000,
+      },
+      { name: 'keep', kind: 'boolean', summary: 'Confirm the change that is in progress' },
+      { name: 'revert', kind: 'boolean', summary: "Return to the host's own network settings" },
+      dryRunFlag,
+    ],
+    examples: [
+      'trellis host static-ip 192.0.2.7/24 --gateway 192.0.2.1 --dns 192.0.2.53',
+      'trellis host static-ip --revert',
+    ],
+    answer: typed<StaticIpAnswer>(),
+    view: ({ next }) => next,
+    confirm: confirmDryRun,
+  }),
+});
+
+export default { ...floating, ...ofHost };

@@ -1,12 +1,18 @@
 import { join } from 'node:path';
 import { setFloatingAddresses } from '../../daemon/net/local-addresses.ts';
+import { handle } from '../../daemon/operations/handle.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
+import commands from './commands.ts';
 import { addressPlugin, recordedAddresses } from './host/plugin.ts';
 import { addressOperations } from './operations.ts';
 import { addressTopic } from './schema/status.ts';
+import { setStaticIp } from './static/operation.ts';
 
 export default definePlugin({
-  operations: () => addressOperations,
+  operations: (tools) => [
+    ...addressOperations,
+    handle(commands['host static-ip'], (context, given) => setStaticIp(tools, context, given)),
+  ],
   beforeStart: ({ state }) =>
     setFloatingAddresses(recordedAddresses(join(state, 'plugins', addressTopic))),
   host: ({ runDir }) => ({

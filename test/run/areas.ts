@@ -89,7 +89,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'plugins/registry': ['registry'],
   'plugins/accounts': ['accounts'],
   'plugins/packages': ['packages'],
-  'plugins/address': ['floating-address', 'servers'],
+  'plugins/address': ['floating-address', 'servers', 'static-ip'],
   'plugins/network': ['network', 'network-nat', 'network.guest', 'clones', 'systemd', ...journeys],
   'plugins/capacity': ['capacity', 'moves'],
   'plugins/metal': ['netboot.guest', 'metal.guest'],

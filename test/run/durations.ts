@@ -128,6 +128,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'network-nat': 260,
   'network.guest': 120,
   servers: 240,
+  'static-ip': 120,
   tasks: 130,
   checks: 160,
   links: 90,
