@@ -1,4 +1,5 @@
 /** Rewrites validation errors so that they name the flag or argument that the user typed instead of the API parameter. */
+import { formatDuration } from '../../crdt/durations.ts';
 import { ClusterError } from '../errors.ts';
 import { camelCase } from './args.ts';
 import type { Command } from './spec.ts';
@@ -21,8 +22,9 @@ export function withCliParamNames(
       const name = typed.get(param);
       if (name === undefined || !fields.includes(param)) return part;
       const flag = flags.find((one) => name === `--${one.name}`);
-      const unit = flag?.kind === 'duration' && /\d$/.test(part) ? ' ms' : '';
-      return `${name}${part.slice(param.length)}${unit}`;
+      const text = `${name}${part.slice(param.length)}`;
+      if (flag?.kind !== 'duration') return text;
+      return text.replace(/\d+$/, (ms) => formatDuration(Number(ms)));
     })
     .join('; ');
   return new ClusterError('INVALID', { ...error.details, reason: words }, error);

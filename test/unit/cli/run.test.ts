@@ -143,10 +143,14 @@ test('a parameter error names the flag or argument that the user typed', async (
   const refused = (reason: string, field: string) => () => {
     throw new ClusterError('INVALID', { reason, fields: [field] });
   };
+  const long = await cli(['host', 'load', 'h1', '--since', '90d'], {
+    'host/load': refused('sinceMs must be at most 3024000000', 'sinceMs'),
+  });
+  expect(long.stderr).toContain('--since must be at most 35d; correct it');
   const late = await cli(['history', 'undo', 'x', '--timeout', '0', '--yes'], {
     'history/undo': refused('timeoutMs must be at least 1', 'timeoutMs'),
   });
-  expect(late.stderr).toContain('--timeout must be at least 1 ms; correct it');
+  expect(late.stderr).toContain('--timeout must be at least 1ms; correct it');
   const odd = await cli(['history', 'undo', 'x', '--yes'], {
     'history/undo': refused('hash cannot be "x"', 'hash'),
   });
