@@ -90,6 +90,12 @@ function consequences(node: NodeApi, deny: readonly string[]): readonly string[]
         'notifications to',
         [...view.channels.values()].flatMap(({ name, type }) => (type === 'mail' ? [] : name)),
       ),
+      ...named(
+        'the URL checks',
+        [...view.checks.values()]
+          .filter(({ url, enabled }) => url !== undefined && enabled !== false)
+          .map(({ name }) => name),
+      ),
       'installing packages',
     );
   return [

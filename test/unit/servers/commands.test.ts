@@ -133,7 +133,16 @@ test('a host gives up the address only if another can serve it', async () => {
 
 test('a restriction names what breaks, spares upstreams and exempt roles, and keeps the firewall on', async () => {
   await run('env set mail.upstream smtp.example.test:587');
+  const checks = {
+    partner: { url: 'https://partner.example.test/' },
+    paused: { url: 'https://paused.example.test/', enabled: false },
+    backlog: { command: ['true'] },
+  };
+  const text = JSON.stringify({ apiVersion: 'trellis/v1', checks });
+  await world.call('desired/apply', { text, source: 'checks.yaml' }, { operator: 'anna' });
+  expect(await run('env set outgoing.deny mail --dry-run')).not.toContain('URL checks');
   const preview = await run('env set outgoing.deny all --dry-run');
+  expect(preview).toContain('the URL checks partner will fail');
   expect(preview).toContain('DNS lookups will fail');
   expect(preview).not.toContain('sending mail');
   expect(viewOf(2).firewall?.outgoing).toBeUndefined();
