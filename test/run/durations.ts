@@ -94,7 +94,9 @@ const seconds: Readonly<Record<string, number>> = {
 /** The durations of end-to-end test files, by their names in test/e2e. */
 const e2eSeconds: Readonly<Record<string, number>> = {
   'metal.guest': 1500,
+  'volumes.guest': 1800,
   'netboot.guest': 500,
+  'pools.guest': 120,
   'machines.guest': 520,
   'real-databases': 440,
   'power-cut.guest': 300,
@@ -208,7 +210,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
  * deadlines.
  */
 const heavyJobs =
-  /^test\/(unit|sim|property|e2e\/(debian-package|real-databases|compose-projects|compose|systemd|rollout|sites|(power-cut|metal|netboot)\.guest)\.test\.ts)$/;
+  /^test\/(unit|sim|property|e2e\/(debian-package|real-databases|compose-projects|compose|systemd|rollout|sites|(power-cut|metal|netboot|volumes)\.guest)\.test\.ts)$/;
 
 /**
  * Returns a job's CPU weight. A job that mostly waits has weight 1, and two cores can handle a total of 3. The browser

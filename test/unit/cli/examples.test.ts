@@ -45,7 +45,7 @@ volumes: { data: {} }
 
 /** These need a part that the simulated hosts lack: processes, the lease guard, or a plugin. Only end-to-end tests can run them. */
 const needRealHost =
-  /^(daemon|dev|lock|link add|channel (add|test|rm)|ssh|prepare-image|host (reid|static-ip)|backup|repository (add|init|rm)|lb (config|adopt)|firewall (show|keep)|storage (snapshot|rollback|convert) shop)\b/;
+  /^(daemon|dev|lock|link add|channel (add|test|rm)|ssh|prepare-image|host (reid|static-ip)|hw (open|install|clone|rescue)|system build|mirror|pool add|backup|repository (add|init|rm)|lb (config|adopt)|firewall (show|keep)|storage (snapshot|rollback|convert) shop)\b/;
 
 /** Examples that do not exit with 0 here, with their expected exit code or error code. The first match applies. */
 const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
@@ -68,6 +68,8 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   [/^lease force-active db$/, 'CONFIRMATION_NEEDED'],
   // These examples name a code, a key or an object that this cluster does not have.
   [/^(join|operator recover|cert put|operator add .* staging|env set level)/, 'INVALID'],
+  [/^(hw (show|reboot|forget)|pool (rm|discard)|storage (grow|repair))/, 'NOT_FOUND'],
+  [/^system (update|show|diff)/, 'CONFLICT'],
   // The cluster has one environment. ../promotion/ runs these commands in a chain.
   [/^(promote --from|env diff)/, 2],
   [/^promote/, 'CONFLICT'],
