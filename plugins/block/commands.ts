@@ -102,7 +102,7 @@ export default section('leases', {
     confirm: confirmDryRun,
   }),
   'pool discard': command({
-    summary: 'Permanently delete an unused volume, or the copies that a volume has left behind',
+    summary: 'Permanently delete an unused volume, or a volume's unused copies',
     ...acts,
     answer: typed<BlockAnswer>(),
     positionals: [volumeArg],
@@ -133,6 +133,14 @@ export default section('leases', {
     ],
     examples: ['trellis storage repair pgdata --wait'],
     confirm: confirmDryRun,
+  }),
+  'pool accept': command({
+    summary: 'Continue a waiting volume with the copy on one host, for `storage init`',
+    ...internal,
+    otherEnv: 'forward',
+    positionals: [volumeArg, hostArg],
+    flags: [dryRunFlag],
+    answer: typed<BlockAnswer>(),
   }),
   'pool prepare': command({
     summary: "Create a pool's directory on this host, or format a disk for it",

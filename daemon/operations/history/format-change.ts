@@ -115,6 +115,8 @@ const fileFieldNames: Readonly<
 > = {
   isExclusive: ['exclusive'],
   isShared: ['shared'],
+  isPrivate: ['private'],
+  sizeBytes: ['size', formatSize],
   isDedicated: ['dedicated'],
   isStrict: ['strict'],
   isIdentical: ['identical'],

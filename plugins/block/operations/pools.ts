@@ -66,10 +66,7 @@ export function poolOperations(tools: HostTools): readonly Operation[] {
   ];
 }
 
-export async function addPool(
-  context: OperationContext,
-  given: Partial<Params<'pool add'>> & { readonly host: string },
-): Promise<BlockAnswer> {
+async function addPool(context: OperationContext, given: Params<'pool add'>): Promise<BlockAnswer> {
   const node = nodeOf(context);
   const host = findHost(node, given.host);
   const { pools, volumes } = blockRecords(node.envView());

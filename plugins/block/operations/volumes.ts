@@ -1,8 +1,8 @@
 /** Creates, grows and repairs volumes. */
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { volumeBytes } from '../../../crdt/kinds/storage.ts';
-import type { HostView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
+import { findHost } from '../../../daemon/operations/find-host.ts';
 import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
@@ -20,7 +20,11 @@ type Params<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Nam
 type StorageSpec = NonNullable<DesiredFile['storage']>[number];
 
 export function volumeOperations(): readonly Operation[] {
-  return [handle(commands['storage grow'], grow), handle(commands['storage repair'], repair)];
+  return [
+    handle(commands['storage grow'], grow),
+    handle(commands['storage repair'], repair),
+    handle(commands['pool accept'], acceptCopy),
+  ];
 }
 
 /** Adds the volumes of a file's storage to its edit, and reserves their space before it is written. */
@@ -139,13 +143,12 @@ async function repair(
 }
 
 /** `trellis storage init` for a volume: continues with the copy on one host, although another may be newer. */
-export async function acceptCopy(
+async function acceptCopy(
   context: OperationContext,
-  name: string,
-  host: HostView,
-  dryRun: boolean,
-): Promise<readonly string[]> {
+  { name, dryRun, ...given }: Params<'pool accept'>,
+): Promise<BlockAnswer> {
   const node = nodeOf(context);
+  const host = findHost(node, given.host);
   const volume = findVolume(node, name);
   const { state, copies } = volumeRow(node, name, volume);
   if (userOf(node, name)?.isMounted)
@@ -161,7 +164,7 @@ export async function acceptCopy(
     `start ${name} from its copy on ${host.name}, and lose any writes that only another copy has`,
     `keep other copies unused; afterward, run \`trellis storage repair ${name}\``,
   ];
-  if (dryRun) return plan;
+  if (dryRun) return { plan };
   // The others leave the volume first, or one that returns in between could be overwritten.
   await save(context, `start volume ${name} from ${host.name}`, [
     blockPut('volumes', name, { ...volume, copies: [kept] }),
@@ -172,5 +175,5 @@ export async function acceptCopy(
       throw error;
     },
   );
-  return plan;
+  return { plan };
 }

@@ -28,6 +28,11 @@ export interface DiskMark {
   readonly isWritten: boolean;
 }
 
+/** The network stops before the kernel does, which would then wait minutes to flush the copies. */
+const detachVolume = `udevadm settle
+  disks=$(ls "/sys/block/\${1##*/}/slaves")
+  mdadm --stop --quiet "$1"
+  for disk in $disks; do echo 1 >"/sys/block/$disk/device/delete"; done`;
 const markOffset = 1_000 * 1_024;
 const data = join(liveDir, 'data');
 
@@ -105,7 +110,7 @@ export async function installSystem(
   }
   progress('installing the boot loader');
   await diskCommand(mark.layout, ...(approval.volume ? ['reset'] : ['loader', path]), slot);
-  if (approval.volume) await runSlow('sh', '-c', 'udevadm settle; mdadm --stop "$0" || sync', path);
+  if (approval.volume) await runSlow('sh', '-ec', detachVolume, 'sh', path);
   // The new host cannot verify the cluster's certificate if its clock is wrong.
   await runSlow('hwclock', '--systohc', '--utc', '--noadjfile').catch(() =>
     progress('could not set the hardware clock'),
@@ -142,7 +147,7 @@ async function attachVolume(
 ): Promise<{ disk: BlockDevice; mark: DiskMark }> {
   progress(`attaching volume ${id}`);
   const script = `. "$0"; fail() { echo "$*" >&2; exit 1; }
-    attach_volume yes curl -fsm 30; udevadm settle; realpath "$array"`;
+    attach_volume yes curl -fsm 30; udevadm settle; echo "$array"`;
   const [device] = await listBlockDevices([
     (await runSlow('sh', '-c', script, scriptPath('initrd'))).trim(),
   ]);

@@ -28,8 +28,7 @@ import { type KnownMachine, knownMachines, machineRow, membersByMac } from '../n
 import { type MachineApproval, metalRecords, recordPut, versionName } from '../records.ts';
 import { approvalMs } from '../constants.ts';
 import { networkFor } from './choose-address.ts';
-import { addPool } from '../../block/service.ts';
-import type { InstallAnswer } from '../answers.ts';
+import type { InstallAnswer, MetalAnswer } from '../answers.ts';
 
 interface Installation {
   readonly machine: KnownMachine;
@@ -97,8 +96,10 @@ async function install(
   await untilJoined(tools, context, machines, given.timeoutMs);
   const done = machines.map(({ name }) => `${name} is ready`);
   for (const { approval, target } of all)
-    for (const disk of target.pools)
-      done.push(...(await addPool(context, { host: approval.name, disk })).plan);
+    for (const disk of target.pools) {
+      const call = { group: 'pool', command: 'add', params: { host: approval.name, disk } };
+      done.push(...((await context.remote(node.self.host, call)) as MetalAnswer).plan);
+    }
   return { machines, plan: done };
 }
 

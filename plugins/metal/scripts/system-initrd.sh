@@ -110,7 +110,7 @@ attach_volume() {
   } <access
   rm access
   udevadm settle
-  must blockdev --setrw $disks
+  for disk in $disks; do must blockdev --setrw "$disk"; done
   if [ -z "$create" ]; then
     must mdadm --assemble "$array" --quiet --run $disks
   else
@@ -118,6 +118,7 @@ attach_volume() {
     must mdadm --create "$array" --quiet $create $disks
   fi
   wait_for test -e "$array"
+  array=$(realpath "$array")
 }
 
 # Does what GRUB does on a disk: clears a pending trial, and starts the kernel of the chosen partition.

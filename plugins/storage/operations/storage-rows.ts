@@ -11,7 +11,7 @@ import { storageFactOf, storageTopic } from '../../../daemon/exclusive/storage-f
 import { isoOf } from '../../../daemon/operations/format-time.ts';
 import type { LeaseWorld } from '../../../daemon/operations/leases/lease-view.ts';
 import { holderOf, hostName } from '../../../daemon/operations/leases/lease-view.ts';
-import { volumeRows } from '../../block/service.ts';
+import { volumeNamed } from '../../block/service.ts';
 import { lostWrites } from './lost-writes.ts';
 import { methodIn, reportsOn, servicesOn } from '../../../daemon/operations/data/replicas.ts';
 import type { AsideRow, StorageCopyRow, StorageRow } from './storage-answers.ts';
@@ -77,10 +77,10 @@ function withUse(hosts: readonly StorageCopyRow[]): readonly StorageCopyRow[] {
 
 /** Lists the host that uses an iSCSI volume, and the hosts of its copies. */
 function volumeHosts(world: LeaseWorld, name: string): readonly StorageCopyRow[] {
-  const volume = volumeRows(world.node).find((one) => one.name === name);
+  const volume = volumeNamed(world.node, name);
   if (volume === undefined) return [];
   return hostsOf(world).flatMap((host) => {
-    const copy = volume.copies.find((one) => one.host === host.name && one.state !== 'left');
+    const copy = volume.copies.find((one) => one.host === host.name);
     const isUser = host.name === volume.host;
     if (copy === undefined && !isUser) return [];
     const isInSync = copy?.state === 'complete';

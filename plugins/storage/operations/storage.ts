@@ -30,7 +30,6 @@ import type { StorageParams } from './storage-plugin.ts';
 import { diskProblemAt } from '../host/storage-paths.ts';
 import { inspectPath } from '../host/files.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { acceptCopy } from '../../block/service.ts';
 import { assertMayInitialize } from '../service.ts';
 
 export function storageOperations(tools: HostTools): readonly Operation[] {
@@ -65,12 +64,11 @@ async function initialize(
   const node = nodeOf(context, given);
   const storage = findStorage(node, given.name);
   const host = findHost(node, given.on);
-  if (storage.driver === 'iscsi')
-    return {
-      hash: null,
-      changed: 0,
-      plan: await acceptCopy(context, storage.name, host, given.dryRun),
-    };
+  if (storage.driver === 'iscsi') {
+    const params = { name: storage.name, host: host.name, dryRun: given.dryRun, env: node.env };
+    const call = { group: 'pool', command: 'accept', params };
+    return { hash: null, changed: 0, ...((await context.remote(node.self.host, call)) as object) };
+  }
   assertMayInitialize(node, storage, host);
   const actions = initializationPlan(node, storage, host);
   const isHere = host.id === node.self.host;

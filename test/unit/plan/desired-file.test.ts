@@ -275,7 +275,20 @@ storage:
     ['driver: zfs, path: /srv/db', 'must be local or sync'],
     ['path: /srv/db, lease: { profile: wan }', 'storage.db.lease requires `exclusive: true`'],
     ['path: /srv/db, placement: { where: { dc: a } }', 'storage.db.placement requires'],
-    ['path: /srv/db, size: 5', 'unknown field storage.db.size'],
+    ['path: /srv/db, quota: 5', 'unknown field storage.db.quota'],
+    ['path: /srv/db, size: 1Gi', 'size requires `driver: iscsi`'],
+    ['path: /srv/db, driver: iscsi, exclusive: true', 'needs a `size`'],
+    ['path: /srv/db, driver: iscsi, size: 1Gi', 'and `exclusive: true`'],
+    ['path: /srv/db, driver: iscsi, exclusive: true, size: 5Ti', 'from 64Mi to 4Ti'],
+    [
+      'path: /srv/db, driver: iscsi, exclusive: true, size: 1Gi, shared: true',
+      'shared cannot be combined',
+    ],
+    [
+      'path: /srv/db, driver: iscsi, exclusive: true, size: 1Gi, lease: { onLoss: keep }',
+      'onLoss: stop',
+    ],
+    ['path: /srv/db, driver: iscsi, exclusive: true, size: 1.5 GB', ''],
     ['exclusive: true', 'storage.db.path is missing'],
   ])('validates storage settings: %s', (fields, words) => {
     const errors = errorsOf(`${head}storage:\n  db: { role: a, ${fields} }\n`);

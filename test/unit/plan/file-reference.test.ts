@@ -48,6 +48,8 @@ test('the JSON schema accepts the sample file, and reports the location of an er
 /** Additional fields that the example of each field requires. */
 const prerequisites: Readonly<Record<string, string>> = {
   'storage.driver': 'exclusive: true',
+  'storage.size': 'driver: iscsi, exclusive: true',
+  'storage.copies': 'driver: iscsi, exclusive: true, size: 1Gi',
   'storage.lease': 'exclusive: true',
   'storage.placement': 'exclusive: true',
   'services.lease': 'exclusive: true',
