@@ -7,6 +7,7 @@ import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
 import type { PathContents } from '../storage-api.ts';
 import {
   convertSummary,
+  moveSummary,
   rollbackSummary,
   snapshotSummary,
   snapshotTable,
@@ -15,6 +16,7 @@ import {
 import type {
   ConvertAnswer,
   DiscardAnswer,
+  StorageMoveAnswer,
   RollbackAnswer,
   SnapshotAnswer,
   SnapshotsAnswer,
@@ -169,6 +171,33 @@ export default section('leases', {
     examples: ['trellis storage convert shop', 'trellis storage convert shop --to rsync'],
     answer: typed<ConvertAnswer>(),
     view: convertSummary,
+    confirm: confirmDryRun,
+  }),
+  'storage move': command({
+    summary: "Move a storage's files to another disk of their host",
+    about:
+      'Copies the files while the services run, then stops the services for a last pass and a checksum verification. The ' +
+      "storage's path becomes a symbolic link to the new directory. The previous files are kept until you discard them.",
+    ...changesData,
+    timeLimitMs: 24 * 3_600_000,
+    positionals: [storageArg],
+    flags: [
+      {
+        name: 'to',
+        kind: 'string',
+        value: 'DIRECTORY',
+        summary: 'New directory, whose parent must exist',
+        isRequired: true,
+        min: 1,
+        max: 512,
+      },
+      storageHostFlag('Host whose files to move; defaults to the host that uses them'),
+      { ...dryRunFlag, view: moveSummary },
+      hereParam,
+    ],
+    examples: ['trellis storage move shop --to /mnt/data/shop'],
+    answer: typed<StorageMoveAnswer>(),
+    view: moveSummary,
     confirm: confirmDryRun,
   }),
   'storage init': command({

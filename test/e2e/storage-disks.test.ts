@@ -74,3 +74,46 @@ test('storage that lacks a recommended data disk runs and has a finding', async 
   await untilShown('findings', /cache should be on a data disk, but \/srv\/cache on h\d is on the/);
   expect(await output('storage ls --json')).toMatch(/"dataDisk": ?"recommended"/);
 }, 120_000);
+
+/** Waits until the service appends to the log in this directory. Resolves to the log's first line. */
+async function untilWriting(host: number, directory: string): Promise<string> {
+  const log = (): Promise<string> =>
+    cluster.bed.host(host).mustExec(['cat', `${directory}/data/log`]);
+  const before = await log();
+  await eventually(async () => (await log()) !== before, { withinMs: 30_000, everyMs: 200 });
+  return before.split('\n')[0] ?? '';
+}
+
+const hostOf = async (service: string): Promise<number> =>
+  Number((await cluster.ps(0, service)).find(({ state }) => state === 'running')?.host.at(1)) - 1;
+
+test('storage that is not exclusive moves once its service is stopped, which resolves the finding', async () => {
+  const host = await hostOf('cache');
+  const first = await untilWriting(host, '/srv/cache');
+  const move = 'storage move cache --to /mnt/disk/cache --yes';
+  expect(await output(move)).toContain('`trellis service stop cache --wait`');
+  await output('service stop cache --yes --wait');
+  expect(await output(move)).toContain('moved the files of cache');
+  await output('service start cache --yes --wait');
+  expect(await untilWriting(host, '/mnt/disk/cache')).toBe(first);
+  await untilShown('findings', /the files from before the move are still kept/);
+  expect(await output('findings')).not.toContain('should be on a data disk');
+}, 180_000);
+
+test('replicated storage moves while its service runs, and the printed commands work', async () => {
+  await output(`${applyOf('shop', '/srv/shop', replicated)} --wait`);
+  await untilShown('ps', /shop-0 +h\d +running/);
+  const host = await hostOf('shop');
+  const first = await untilWriting(host, '/srv/shop');
+  const move = 'storage move shop --to /mnt/disk/shop --yes';
+  expect(await output(move)).toContain('`trellis storage convert shop --to rsync`');
+  expect(await output('storage convert shop --to rsync --yes')).toContain('converted shop');
+  const [, undo, discard] = /`trellis (.*)`\n.*`trellis (.*)`/.exec(await output(move)) ?? [];
+  expect(await untilWriting(host, '/mnt/disk/shop')).toBe(first);
+  expect(await output(`${undo} --yes`)).toContain('from /mnt/disk/shop to /srv/shop');
+  expect(await output(`${discard} --yes`)).toContain('deleted quarantined data');
+  expect(await output(move)).toContain('moved the files of shop');
+  expect(await output('storage convert shop --yes')).toContain('converted shop to snapshots');
+  expect(await untilWriting(host, '/mnt/disk/shop')).toBe(first);
+  await untilShown('storage ls', /shop +snapshots [^]*? replica +\d+ +0\.\d s/);
+}, 300_000);

@@ -2,6 +2,7 @@
 import { formatBytes } from '../../shared/sizes.ts';
 import type {
   ConvertAnswer,
+  StorageMoveAnswer,
   RollbackAnswer,
   SnapshotAnswer,
   SnapshotsAnswer,
@@ -104,6 +105,15 @@ export function convertSummary({
           `the previous files are kept as ${aside}; delete them with \`trellis storage discard ${name} ${aside} --host ${host}\``,
         ]),
   ].join('\n');
+}
+
+export function moveSummary({ name, host, from, to, aside, plan }: StorageMoveAnswer): string {
+  const lines = plan ?? [
+    `moved the files of ${name} on ${host} from ${from} to ${to}`,
+    `to undo the move, run \`trellis storage move ${name} --to ${from} --host ${host}\``,
+    `the previous files are kept; delete them with \`trellis storage discard ${name} ${aside} --host ${host}\``,
+  ];
+  return lines.join('\n');
 }
 
 function replicaRow(row: StorageRow, copy: StorageCopyRow, style: Style): string[] {

@@ -82,7 +82,7 @@ export function toRsync(parts: StorageParts, subvolumes: Subvolumes): Conversion
 }
 
 /** Rejects if a process is using the path, because its writes to the previous files would be lost. */
-async function assertUnused(path: string): Promise<void> {
+export async function assertUnused(path: string): Promise<void> {
   const user = await processUsing(path);
   if (user !== null) throw new Error(`${path} is in use by ${user}`);
 }

@@ -105,7 +105,7 @@ export class ManagedStorage {
     return this.#methods.current;
   }
 
-  get #desired(): DesiredStorage {
+  get desired(): DesiredStorage {
     return this.#status.desired;
   }
 
@@ -124,7 +124,7 @@ export class ManagedStorage {
    * one must be created.
    */
   isOf({ driver }: DesiredStorage, path: string | undefined): boolean {
-    return path === this.#layout.path && driver === this.#desired.driver;
+    return path === this.#layout.path && driver === this.desired.driver;
   }
 
   /** Whether there is a replica next to the path. */
@@ -180,7 +180,7 @@ export class ManagedStorage {
    * storage starts. Idempotent.
    */
   async activate(epoch: number): Promise<boolean> {
-    if (this.#desired.driver === 'local' || this.#status.activeEpoch >= epoch) return false;
+    if (this.desired.driver === 'local' || this.#status.activeEpoch >= epoch) return false;
     this.#abortTransfer('this host is becoming the primary');
     // The view shares its files with the replica, to which the services are about to write.
     if (this.method === 'rsync') this.#viewing?.abort(new Error('this host became the primary'));
@@ -201,7 +201,7 @@ export class ManagedStorage {
       this.#replicator.recognition.surveyed(this.#mounted);
       this.#status.fault = null;
       this.#status.lookedMs = this.#nowMs();
-      this.#context.log.info('storage.active', { storage: this.#desired.name, epoch });
+      this.#context.log.info('storage.active', { storage: this.desired.name, epoch });
       return true;
     });
   }
@@ -214,7 +214,7 @@ export class ManagedStorage {
   row(): StorageRow {
     this.#learn();
     const row = this.#status.row(this.#nowMs());
-    return this.#desired.driver === 'local' ? row : { ...row, ...this.#methods.row() };
+    return this.desired.driver === 'local' ? row : { ...row, ...this.#methods.row() };
   }
 
   /** Sends data to a standby. Rejects with a reason that is passed on to the standby. */
@@ -254,8 +254,8 @@ export class ManagedStorage {
   /** Takes a snapshot on the primary if one of its services is about to get a different image. */
   async beforeUpdate(instances: readonly DesiredInstance[]): Promise<void> {
     if (this.snapshots === undefined) return;
-    const isUpdate = await this.#images.update(this.#desired.path, instances);
-    if (isUpdate && this.#desired.epoch !== null)
+    const isUpdate = await this.#images.update(this.desired.path, instances);
+    if (isUpdate && this.desired.epoch !== null)
       await this.withSnapshots('primary', (snapshots) => snapshots.take('before-update'));
   }
 
@@ -281,7 +281,7 @@ export class ManagedStorage {
     try {
       // Choose the method of uninitialized storage now, so that the data is written to its final place.
       await this.#alone(async () => {
-        const isNew = this.#desired.driver === 'sync' && this.#status.newest.epoch === 0;
+        const isNew = this.desired.driver === 'sync' && this.#status.newest.epoch === 0;
         if (isNew && this.#state.role === 'none') await this.#methods.chooseForNewStorage();
       });
       return await replaceData(this.#parts, () => this.#replicator, replacement);
@@ -307,8 +307,8 @@ export class ManagedStorage {
 
   /** Polls the storage. The primary checks for new writes, and a standby checks whether its replica has become stale. */
   async look(): Promise<void> {
-    if (this.#desired.driver === 'local') return;
-    if (this.#desired.epoch === null) return await this.#remember();
+    if (this.desired.driver === 'local') return;
+    if (this.desired.epoch === null) return await this.#remember();
     await this.#alone(async () => {
       if (this.#state.role !== 'active') return;
       try {
@@ -351,7 +351,7 @@ export class ManagedStorage {
    */
   async restore(quarantined: string): Promise<void> {
     await this.#alone(async () => {
-      if (this.#desired.driver === 'local') {
+      if (this.desired.driver === 'local') {
         const { path } = await this.#layout.asides.get(quarantined);
         if (
           !(await lstat(path)).isDirectory() ||
@@ -389,7 +389,7 @@ export class ManagedStorage {
       if (active === null || this.#stop.signal.aborted) return false;
       // If the primary may use either replication method, wait until it has published which one it uses.
       const isKnown = this.#status.methodOf(active.epoch) !== undefined;
-      if (!isKnown && this.#desired.replication !== undefined) return false;
+      if (!isKnown && this.desired.replication !== undefined) return false;
       return await this.#transfer(active, isLast);
     });
   }
@@ -466,11 +466,11 @@ export class ManagedStorage {
     try {
       const asides = await this.#layout.asides.dropInherited(inherited);
       if (asides.length === 0) return;
-      log.info('storage.copies-inherited', { storage: this.#desired.name, asides });
+      log.info('storage.copies-inherited', { storage: this.desired.name, asides });
       this.#context.requestReconcile('deleted replicas left over from a removed storage');
     } catch (error) {
       log.warn('storage.copies-not-dropped', {
-        storage: this.#desired.name,
+        storage: this.desired.name,
         reason: reasonOf(error),
       });
     }
@@ -481,8 +481,8 @@ export class ManagedStorage {
    * be fully current.
    */
   async settle(holder: HostId): Promise<Eligibility> {
-    if (this.#desired.driver === 'local') return { isFit: true, why: '' };
-    if (this.#desired.active?.host !== holder)
+    if (this.desired.driver === 'local') return { isFit: true, why: '' };
+    if (this.desired.active?.host !== holder)
       return { isFit: false, why: "this host does not know the storage's primary yet" };
     if (this.#replicator.isWaiting) this.#abortTransfer('the final transfer is starting');
     if (await this.#pull(true, true)) {
@@ -506,7 +506,7 @@ export class ManagedStorage {
     this.#status.fault = null;
     this.#context.requestReconcile('a previous primary became a standby');
     this.#context.log.info('storage.passive', {
-      storage: this.#desired.name,
+      storage: this.desired.name,
       epoch,
       isSetAside: !isTakenOver,
     });
@@ -517,7 +517,7 @@ export class ManagedStorage {
   }
 
   #learn(): void {
-    const heldAgoMs = this.#parts.ports.heldAgoMs(this.#desired.id);
+    const heldAgoMs = this.#parts.ports.heldAgoMs(this.desired.id);
     this.#status.learn(this.#parts.ports.facts(), this.#nowMs(), heldAgoMs);
   }
 }

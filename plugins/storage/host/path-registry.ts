@@ -92,6 +92,12 @@ export class PathRegistry {
     await this.#change(path, { use });
   }
 
+  /** Records the path to which a storage's files are being moved, which takes over the use counter of `from`. */
+  async addMoved(from: string, to: Owned & { readonly disk: Disk }): Promise<void> {
+    const others = this.#all.filter(({ path }) => path !== to.path);
+    await this.#write([{ ...to, dueMs: null, use: this.useOf(from) }, ...others]);
+  }
+
   /** Records that an operator has accepted the path's current disk. */
   async setDisk(path: string, disk: Disk): Promise<void> {
     await this.#change(path, { disk });

@@ -11,6 +11,20 @@ import { storageDriver, type StorageDriver } from '../../storage-api.ts';
 
 export const storageKey = storageDriver as PluginKey<RunningStorage>;
 
+export interface MoveOptions {
+  /** Only validates the move. */
+  readonly dryRun: boolean;
+  readonly signal: AbortSignal;
+  onStep(text: string): void;
+}
+
+/** The resolved directories of a move, and the name of the quarantined previous files. */
+export interface MovedFiles {
+  readonly from: string;
+  readonly to: string;
+  readonly aside?: string;
+}
+
 export interface RunningStorage extends RunningPlugin, StorageDriver {
   /**
    * Accepts whatever is at the storage's path now, such as a different disk or an empty directory. Returns false if
@@ -39,6 +53,8 @@ export interface RunningStorage extends RunningPlugin, StorageDriver {
   rollBack(id: ObjectId, name: string): Promise<Snapshot>;
   /** On the primary: changes the replication method. The `progress` field of the status row shows the current step. */
   convert(id: ObjectId, to: ReplicationMethod): Promise<void>;
+  /** Moves the files to a new directory on this host. Services under the storage's lease restart. */
+  move(id: ObjectId, to: string, options: MoveOptions): Promise<MovedFiles>;
   /** Runs `work` with a view of the storage's files on this host, which is the primary or a standby. One at a time. */
   withView<T>(id: ObjectId, work: (view: StorageView) => Promise<T>): Promise<T>;
   /** Replaces the data on the primary, or on any host of an uninitialized storage. Services under its lease restart. */

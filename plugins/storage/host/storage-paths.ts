@@ -7,6 +7,7 @@ import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage, DesiredView, PluginContext } from '../../api.ts';
 import { hasEntries } from './files.ts';
 import { Layout } from './layout.ts';
+import { planMove, type Move } from './move.ts';
 import { PathRegistry, type OwnedQuarantinedData } from './path-registry.ts';
 import type { StoragePorts } from './ports.ts';
 import { epochElsewhere } from './storage-status.ts';
@@ -276,6 +277,15 @@ export class StoragePaths {
     await this.#places.setDisk(check.path, check.disk);
     await mkdir(check.path, { recursive: true, mode: 0o700 });
     return true;
+  }
+
+  planMove(one: DesiredStorage, to: string): Promise<Move> {
+    const used = [...this.#checks.values()].map(({ path }) => path);
+    return planMove(one, to, [...this.#options.ports.reserved, ...used]);
+  }
+
+  async addMoved(id: string, { from, to, disk }: Move): Promise<void> {
+    await this.#places.addMoved(from.path, { id, path: to.path, disk });
   }
 
   // ---- Leftover data ----

@@ -11,14 +11,16 @@ export function dataDiskProblems(node: NodeApi): readonly Symptom[] {
     const { name, path, dataDisk } = storage;
     if (dataDisk !== 'recommended') return [];
     const found = reportsOn(node, storage).flatMap(({ host, row }) =>
-      row?.diskProblem === undefined ? [] : `on ${host.name} ${row.diskProblem}`,
+      row?.diskProblem === undefined || row.hasFiles !== true
+        ? []
+        : `on ${host.name} ${row.diskProblem}`,
     );
     if (found.length === 0) return [];
     return {
       subject: name,
       objects: objectRefs('storage', [name]),
       text: `storage ${name} should be on a data disk, but ${path} ${firstOf(found, namedMax)}`,
-      todo: 'move its data to a data disk, or remove `dataDisk` from its definition',
+      todo: `run \`trellis storage move ${name} --to DIRECTORY\`, or remove \`dataDisk\` from its definition`,
     };
   });
 }

@@ -45,10 +45,8 @@ export function quarantineProblems(node: NodeApi): readonly Symptom[] {
   return [...groups]
     .toSorted(([a], [b]) => compareText(a, b))
     .flatMap(([name, found]) =>
-      [false, true]
-        .map((isConverted) =>
-          found.filter((one) => isBeforeConvert(one.aside.name) === isConverted),
-        )
+      (['set-aside', 'converted', 'moved'] as const)
+        .map((code) => found.filter((one) => codeOf(one.aside.name) === code))
         .filter(({ length }) => length > 0)
         .map((some) => describeQuarantined(name, some, view.storage.has(name))),
     );
@@ -56,6 +54,11 @@ export function quarantineProblems(node: NodeApi): readonly Symptom[] {
 
 export function isBeforeConvert(aside: string): boolean {
   return aside.startsWith('aside-before-convert');
+}
+
+function codeOf(aside: string): 'set-aside' | 'converted' | 'moved' {
+  if (isBeforeConvert(aside)) return 'converted';
+  return aside.startsWith('aside-before-move') ? 'moved' : 'set-aside';
 }
 
 /** Whether the quarantined data is a replica of other storage that previously used the same path. */
@@ -84,11 +87,12 @@ function describeQuarantined(name: string, all: readonly Found[], isWanted: bool
     sinceWallMs: Math.max(...found.map(({ aside }) => aside.atMs)),
     statusField: 'setAside',
   } as const;
-  if (isBeforeConvert(first?.aside.name ?? ''))
+  const code = codeOf(first?.aside.name ?? '');
+  if (code !== 'set-aside')
     return {
       ...common,
-      code: 'converted',
-      text: `the files from before the conversion are still kept: ${firstOf(named, namedMax)}`,
+      code,
+      text: `the files from before the ${code === 'moved' ? 'move' : 'conversion'} are still kept: ${firstOf(named, namedMax)}`,
       todo: `once its services work as expected, free the space with \`trellis storage discard ${which}\``,
     };
   return {

@@ -164,6 +164,18 @@ export interface ConvertAnswer {
   readonly plan?: readonly string[];
 }
 
+export interface StorageMoveAnswer {
+  readonly name: string;
+  readonly host: string;
+  /** The previous and the new directory, with symbolic links resolved. */
+  readonly from: string;
+  readonly to: string;
+  /** The name under which the previous files are quarantined. Omitted in a dry run. */
+  readonly aside?: string;
+  /** With `dryRun`, one line for each action that would be taken. */
+  readonly plan?: readonly string[];
+}
+
 /** Response of `storage discard` and `storage restore`. */
 export interface DiscardAnswer {
   readonly host: string;

@@ -20,6 +20,7 @@ import { editAndPlan, refuseUnseen } from '../../../daemon/operations/planning/p
 import { findStorage } from '../../../daemon/operations/data/replicas.ts';
 import { quarantineOperations } from './storage-quarantine.ts';
 import { convertOperation } from './storage-convert.ts';
+import { moveOperation } from './storage-move.ts';
 import { storageRows } from './storage-rows.ts';
 import { snapshotOperations } from './storage-snapshots.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
@@ -53,6 +54,7 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
     ...quarantineOperations(tools),
     ...snapshotOperations(tools),
     convertOperation(tools),
+    moveOperation(tools),
   ];
 }
 

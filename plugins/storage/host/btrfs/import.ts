@@ -8,7 +8,9 @@ import { isSubvolume, noTimeoutMs, run, syncFileSystem } from './commands.ts';
 import type { Subvolumes } from './subvolumes.ts';
 import { bytesIn } from '../../../shared/disk-usage.ts';
 
-type Parts = Pick<StorageParts, 'status' | 'stopped'>;
+interface Parts extends Pick<StorageParts, 'stopped'> {
+  readonly status: { progress: string | null };
+}
 
 /** A wrapper that ignores rsync's exit codes for files that vanished or shrank while they were read. */
 const tolerateChanges = 'rsync "$@"; code=$?; [ $code = 23 ] || [ $code = 24 ] || exit $code';

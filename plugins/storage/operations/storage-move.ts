@@ -1,0 +1,71 @@
+/** `trellis storage move`: moves a storage's files to another directory on their host. */
+import type { HostView } from '../../../crdt/model.ts';
+import type { Storage } from '../../../crdt/objects.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import { findStorage, reportsOn } from '../../../daemon/operations/data/replicas.ts';
+import { findHost, runOn, selfHost } from '../../../daemon/operations/find-host.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { Operation } from '../../../daemon/operations/operation.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import commands from '../commands.ts';
+import { storageKey } from '../host/running-storage.ts';
+import { stopStartCommands, usersOf } from '../service.ts';
+import type { StorageMoveAnswer } from './storage-answers.ts';
+import { withPluginError } from './storage-plugin.ts';
+
+export function moveOperation(tools: HostTools): Operation {
+  return handle(commands['storage move'], async (context, given): Promise<StorageMoveAnswer> => {
+    const node = nodeOf(context, given);
+    const { name, to, dryRun } = given;
+    const storage = findStorage(node, name);
+    assertMovable(node, storage);
+    const host = given.here ? selfHost(node) : hostOf(node, storage, given.host);
+    if (host.id !== node.self.host) {
+      const call = { group: 'storage', command: 'move', params: { name, to, dryRun, here: true } };
+      return (await runOn(context, host, call)) as StorageMoveAnswer;
+    }
+    const options = { dryRun, signal: context.signal, onStep: context.progress };
+    const work = tools.plugin(storageKey).move(storage.id, to, options);
+    const moved = { name, host: host.name, ...(await withPluginError(`move ${name}`, work)) };
+    const plan = [
+      `copy ${moved.from} on ${host.name} to ${moved.to}, and keep the previous files`,
+      ...(storage.isExclusive ? ['stop its services for the final copy and its verification'] : []),
+      `make ${storage.path} on ${host.name} lead to the copy`,
+    ];
+    return dryRun ? { ...moved, plan } : moved;
+  });
+}
+
+function assertMovable(node: NodeApi, storage: Storage): void {
+  const { name, isShared, isExclusive } = storage;
+  if (isShared === true)
+    throw new ClusterError('CONFLICT', {
+      reason: `storage ${name} is shared by all hosts`,
+      todo: 'stop its services, copy its files, and change its `path`',
+    });
+  // Only services under the storage's lease can be stopped for the move.
+  const users = isExclusive ? [] : usersOf(node, storage);
+  if (users.length === 0) return;
+  const [stops] = stopStartCommands(node, name, users);
+  throw new ClusterError('CONFLICT', {
+    reason: `storage ${name} is not exclusive, so its services must be stopped for the move`,
+    todo: `run ${stops.map((stop) => `\`${stop}\``).join(', ')} first`,
+  });
+}
+
+/** Returns the named host, or else the host that used the storage last. */
+function hostOf(node: NodeApi, storage: Storage, named: string | undefined): HostView {
+  if (named !== undefined) return findHost(node, named);
+  const reports = reportsOn(node, storage);
+  const active = reports.filter(({ row }) => row?.state === 'active');
+  const newest = Math.max(1, ...reports.map(({ row }) => row?.use ?? 0));
+  const [found, other] =
+    active.length > 0 ? active : reports.filter(({ row }) => row?.use === newest);
+  if (found !== undefined && other === undefined) return found.host;
+  throw new ClusterError('CONFLICT', {
+    reason: `storage ${storage.name} is not in use on exactly one host`,
+    todo: 'choose a host with --host',
+  });
+}
