@@ -117,3 +117,16 @@ test('replicated storage moves while its service runs, and the printed commands 
   expect(await untilWriting(host, '/mnt/disk/shop')).toBe(first);
   await untilShown('storage ls', /shop +snapshots [^]*? replica +\d+ +0\.\d s/);
 }, 300_000);
+
+test('storage that was removed and created again still has its data after both edits are undone', async () => {
+  const apply = `${applyOf('wiki', '/srv/wiki', replicated)} --wait`;
+  const edit = async (command: string): Promise<string> =>
+    (await cluster.json<{ hash: string }>(0, command.split(' '))).hash;
+  await edit(apply);
+  const first = await untilWriting(await hostOf('wiki'), '/srv/wiki');
+  const edits = [await edit('down wiki --yes'), await edit(apply)];
+  for (const hash of edits.toReversed()) await edit(`history undo ${hash} --yes --wait`);
+  await untilShown('ps', /wiki-0 +h\d +running/);
+  expect(await untilWriting(await hostOf('wiki'), '/srv/wiki')).toBe(first);
+  await untilShown('storage ls', /wiki +snapshots [^]*? replica +\d+ +0\.\d s/);
+}, 240_000);

@@ -176,7 +176,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   install: 80,
   failures: 70,
   'many-daemons': 70,
-  'storage-disks': 120,
+  'storage-disks': 130,
   'storage-local': 70,
   'web-ui-failures': 70,
   reboot: 70,

@@ -20,6 +20,7 @@ import { envDoc } from '../member-access.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { hostNames } from '../../host-names.ts';
 import { leaseNameOf } from '../../plan/leases/leases.ts';
+import { viewAfter } from '../planning/plan-after.ts';
 import type { SettledStorage } from '../desired/apply-answers.ts';
 
 /** Maximum number of hosts to query. For a larger role, the first hosts by name are used. */
@@ -181,7 +182,7 @@ async function findResumedStorage(
     ({ name, isShared }) => isShared !== true && !before.storage.has(name),
   );
   for (const storage of fresh) {
-    const previous = newestRemoved(node, reader, storage);
+    const previous = newestRemoved(node, reader, storage, 'name');
     const hosts = envMembers(node).filter(({ roles }) => roles.includes(storage.role));
     const isThere = ({ liveness }: HostView): boolean => liveness === 'alive';
     const offline = hosts.filter((host) => !isThere(host)).map(({ name }) => name);
@@ -195,11 +196,12 @@ async function findResumedStorage(
   return found;
 }
 
-/** Finds the most recently used of the removed storage objects with this name and path. */
+/** Finds the storage that was removed last among those that hosts have used and that have the same path and `field`. */
 function newestRemoved(
   node: NodeApi,
   reader: LeafReader,
-  { name, path }: Storage,
+  storage: Storage,
+  field: 'name' | 'role',
 ): ObjectId | null {
   const epochs = rememberedNumbers(node, 'epochs');
   const uses = rememberedNumbers(node, 'uses');
@@ -207,9 +209,38 @@ function newestRemoved(
   const ids = [...new Set([...epochs.keys(), ...uses.keys()])].filter((id) => {
     const leaves = reader.leaves(id as ObjectId);
     const isIt = leaves.get('/kind') === 'storage' && leaves.get('/deleted') === true;
-    return isIt && leaves.get('/name') === name && leaves.get('/path') === path && ageOf(id) > 0;
+    const isSame = (['path', field] as const).every(
+      (key) => leaves.get(`/${key}`) === storage[key],
+    );
+    return isIt && isSame && ageOf(id) > 0;
   });
-  return (ids.toSorted((a, b) => ageOf(b) - ageOf(a))[0] as ObjectId | undefined) ?? null;
+  // Epochs start again with each new storage, so they do not show which one is newer.
+  const changes = ids.length > 1 ? node.changesBy(() => true) : [];
+  const removedMs = (id: string): number =>
+    changes.find(({ object, pointer }) => object === id && pointer === '/deleted')?.atWallMs ?? 0;
+  const [newest] = ids.toSorted((a, b) => removedMs(b) - removedMs(a) || ageOf(b) - ageOf(a));
+  return (newest as ObjectId | undefined) ?? null;
+}
+
+/**
+ * Rewrites an undo so that restored storage gets the ID of a later storage that has used its path. The hosts keep their
+ * data under that ID. With its own ID, the storage would wait forever for a replica of its last epoch.
+ */
+export function resumeLaterStorage(node: NodeApi, puts: readonly LeafPut[]): readonly LeafPut[] {
+  const reader = node.reader(envDoc(node));
+  const after = viewAfter(node, puts);
+  const later = new Map<string, ObjectId>();
+  const fields: LeafPut[] = [];
+  for (const storage of after.storage.values()) {
+    if (reader.leaf(storage.id, '/deleted') !== true) continue;
+    const id = newestRemoved(node, reader, storage, 'role');
+    if (id === null || id === storage.id) continue;
+    later.set(storage.name, id);
+    for (const [pointer, value] of reader.leaves(storage.id))
+      if (!puts.some((put) => put.object === storage.id && put.pointer === pointer))
+        fields.push({ object: storage.id, pointer, value });
+  }
+  return redirectPuts([...puts, ...fields], later, { reader, after });
 }
 
 /** Rewrites a configuration change so that recreated storage gets the ID of the removed storage whose data it reuses. */

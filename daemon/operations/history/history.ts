@@ -18,6 +18,7 @@ import { handle, type ParamsOf } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
+import { resumeLaterStorage } from '../data/initial-hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { formatUndoChange, formatKeptField } from './format-change.ts';
 import { parsePartMessage } from '../edit-document.ts';
@@ -160,7 +161,10 @@ async function undo(
   const message = messageOf(node, edit, kept.length > 0);
   const options = given.dryRun ? { ...given, actions: plan } : given;
   const before = node.envView();
-  const edited = await editAndPlan(context, options, { message, puts });
+  const edited = await editAndPlan(context, options, {
+    message,
+    puts: resumeLaterStorage(node, puts),
+  });
   if (given.wait && !given.dryRun)
     for (const hooks of operationHooks)
       await hooks.waitAfterUndo?.(context, before, given.timeoutMs);

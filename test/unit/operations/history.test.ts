@@ -465,3 +465,45 @@ test('scaling a service on both sides of a partition causes a single conflict', 
   for (const on of [0, 1]) expect(count(on)).toEqual({ min: other?.value, max: other?.value });
   expect(await conflicts()).toEqual([]);
 });
+
+describe('undoing the removal of a storage', () => {
+  const empty = { text: 'apiVersion: trellis/v1\n', source: 'db.yaml', prune: true };
+  const idOf = (): string => view().storage.get('db')?.id ?? '';
+
+  /** Creates and removes the storage. `epochs` records that a host became its primary in between. */
+  async function createAndRemove(more: string, epochs?: Record<string, number>) {
+    const storage = `{ role: db, path: /srv/db, driver: sync, exclusive: true${more} }`;
+    const text = `${empty.text}roles: { db: {} }\nstorage: { db: ${storage} }`;
+    await run('desired/apply', { ...empty, text });
+    const id = idOf();
+    if (epochs !== undefined)
+      world
+        .node(0)
+        .node.publishFact('storage-epochs', { v: 1, epochs: Object.assign(epochs, { [id]: 1 }) });
+    world.run({ forMs: 1_000 });
+    const { hash } = await run('desired/apply', {
+      ...empty,
+      text: `${empty.text}roles: { db: {} }`,
+    });
+    return { id, hash };
+  }
+
+  test('continues with the data of a later storage at the same path, with the previous settings', async () => {
+    const epochs = {};
+    const first = await createAndRemove(', lease: { profile: wan }', epochs);
+    const second = await createAndRemove(', placement: { where: { dc: east } }', epochs);
+    await undo(first.hash);
+    expect(second.id).not.toBe(first.id);
+    expect(view().storage.get('db')).toMatchObject({ id: second.id, lease: { profile: 'wan' } });
+    expect(JSON.stringify(view().storage.get('db'))).not.toContain('east');
+  });
+
+  test('keeps its ID if the other storage is older or was never active', async () => {
+    const epochs = {};
+    await createAndRemove('', epochs);
+    const last = await createAndRemove('', epochs);
+    await createAndRemove('');
+    await undo(last.hash);
+    expect(idOf()).toBe(last.id);
+  });
+});
