@@ -6,15 +6,20 @@ import { lstat, mkdir, realpath, rename, rm, symlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { pathsOverlap, storagePathProblem } from '../../../crdt/storage-path.ts';
-import type { DesiredStorage } from '../../api.ts';
+import type { DesiredStorage, PluginContext } from '../../api.ts';
+import { bytesIn } from '../../shared/disk-usage.ts';
 import { syncFileSystem } from './btrfs/commands.ts';
+import { copyFirstPass, copyVerified } from './btrfs/import.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { assertUnused } from './conversion.ts';
+import { assertFreeSpace } from './disk-space.ts';
 import { Disks, type Disk } from './disks.ts';
-import { orNull, workDirectory } from './files.ts';
+import { orNull, removeIfEmpty, workDirectory } from './files.ts';
 import { Layout } from './layout.ts';
+import type { MovedFiles, MoveOptions } from './running-storage.ts';
 
 export interface Move {
+  readonly id: string;
   /** The storage's path, with links resolved in all but its last component. */
   readonly link: string;
   readonly from: Layout;
@@ -25,10 +30,14 @@ export interface Move {
 
 /** Validates a move and changes nothing. `taken` lists the directories that the new one must not overlap. */
 export async function planMove(
-  { id, name, path, dataDisk }: DesiredStorage,
+  { id, name, path, driver, epoch, dataDisk }: DesiredStorage,
   destination: string,
   taken: readonly string[],
 ): Promise<Move> {
+  if (driver === 'sync' && epoch === null)
+    throw new Error(
+      `this host is not its primary; run \`trellis lease switch ${name} --to HOST\` first`,
+    );
   const disks = await Disks.look();
   const source = await disks.find(path);
   if ((await Subvolumes.find(source.path)) !== null)
@@ -54,15 +63,60 @@ export async function planMove(
     throw new Error(`${target} already exists; name a new directory`);
   if ((await Subvolumes.find(target)) !== null)
     throw new Error(`${target} still has the snapshots of a removed storage`);
-  return { link, from: new Layout(source.path, id), to: new Layout(target, id), disk: parent.disk };
+  const [from, to] = [new Layout(source.path, id), new Layout(target, id)];
+  return { id, link, from, to, disk: parent.disk };
+}
+
+type Section = (work: () => Promise<string>) => Promise<string>;
+type Registry = { addMoved(move: Move): Promise<void> };
+
+/** Runs one move at a time. */
+export class Mover {
+  readonly #paths: Registry;
+  readonly #clock: PluginContext['clock'];
+  #isMoving = false;
+
+  constructor(paths: Registry, clock: PluginContext['clock']) {
+    this.#paths = paths;
+    this.#clock = clock;
+  }
+
+  /** `whileStopped` keeps the services from using the files, and `whileClosed` does the same for the plugin. */
+  async move(
+    move: Move,
+    options: MoveOptions,
+    { whileStopped, whileClosed }: Record<'whileStopped' | 'whileClosed', Section>,
+  ): Promise<MovedFiles> {
+    const [from, to, copy] = [move.from.path, move.to.path, move.to.restored];
+    if (options.dryRun) return { from, to };
+    if (this.#isMoving) throw new Error('another move is in progress on this host');
+    this.#isMoving = true;
+    const parts = { status: { progress: null }, stopped: options.signal };
+    const time = new Date(this.#clock.wallMs()).toISOString().replaceAll(/\W|\d+Z/g, '');
+    try {
+      await mkdir(copy, { recursive: true, mode: 0o700 });
+      await assertFreeSpace(copy, await bytesIn(from));
+      options.onStep(`copying ${from} to ${to}`);
+      await copyFirstPass(parts, from, copy);
+      const aside = await whileStopped(async () => {
+        options.onStep('copying the latest changes and verifying all files');
+        await copyVerified(parts, from, copy);
+        return await whileClosed(async () => {
+          await this.#paths.addMoved(move);
+          return await switchToCopy(move, `before-move-${time}`);
+        });
+      });
+      return { from, to, aside };
+    } finally {
+      this.#isMoving = false;
+      await rm(copy, { recursive: true, force: true });
+      await removeIfEmpty(dirname(copy));
+    }
+  }
 }
 
 /** Replaces the files with their verified copy in `to.restored`. Resolves to the name of the quarantined files. */
-export async function switchToCopy(
-  { link, from, to }: Move,
-  id: string,
-  asideName: string,
-): Promise<string> {
+async function switchToCopy({ id, link, from, to }: Move, asideName: string): Promise<string> {
   await assertUnused(from.path);
   // Write everything that needs space first, because the previous disk may be full.
   for (const path of [from.path, link])

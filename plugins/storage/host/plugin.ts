@@ -4,7 +4,7 @@
  * then `replicator.ts` (the two replication methods) and `layout.ts` (the files next to a path).
  */
 import { mkdir, rm } from 'node:fs/promises';
-import { dirname, join, relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { ReplicationMethod, StorageFact } from '../../../crdt/facts/storage-fact.ts';
@@ -18,20 +18,18 @@ import type {
 } from '../../api.ts';
 import type { StorageView } from './backup-view.ts';
 import { Changes } from './btrfs/changes.ts';
-import { copyFirstPass, copyVerified } from './btrfs/import.ts';
 import { defaultPoolDirectory } from './btrfs/pool.ts';
 import type { ListedSnapshot } from './btrfs/replicator.ts';
 import type { Snapshot } from './btrfs/snapshots.ts';
 import { SnapshotSupport } from './btrfs/support.ts';
 import { CopyRequests } from './copy-requests.ts';
 import { ReplicationScheduler } from './replication-scheduler.ts';
-import { assertFreeSpace } from './disk-space.ts';
-import { oneAtATime, removeIfEmpty } from './files.ts';
+import { oneAtATime } from './files.ts';
 import { StoragePaths } from './storage-paths.ts';
 import { VersionTracker } from './version-tracker.ts';
 import { Layout } from './layout.ts';
 import { ManagedStorage } from './managed.ts';
-import { switchToCopy, type Move } from './move.ts';
+import { Mover } from './move.ts';
 import type { StoragePorts } from './ports.ts';
 import type { Replacement } from './replace-data.ts';
 import type { HostParts, KeptData } from './replicator.ts';
@@ -39,7 +37,6 @@ import { CopyTool, toolFailure } from './rsync/copy-tool.ts';
 import { writeRelay } from './rsync/copy.ts';
 import type { MovedFiles, MoveOptions, RunningStorage } from './running-storage.ts';
 import { pollIntervalMs, StorageStatus, type StorageRow } from './storage-status.ts';
-import { bytesIn } from '../../shared/disk-usage.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { storageDriver, type BackingDiskState, type Eligibility } from '../../storage-api.ts';
 
@@ -103,7 +100,7 @@ class Storage implements RunningStorage {
   readonly #serialized = oneAtATime();
   /** The desired state of the last reconcile. */
   #view: DesiredView | null = null;
-  #isMoving = false;
+  readonly #mover: Mover;
   #isPublishDue = false;
   #timer: NodeJS.Timeout | null = null;
   #publishTimer: NodeJS.Timeout | null = null;
@@ -120,6 +117,7 @@ class Storage implements RunningStorage {
     this.#parts = options;
     this.#paths = grounds;
     this.#support = support;
+    this.#mover = new Mover(grounds, options.context.clock);
     this.#tool = new CopyTool(options.context.log);
     this.#scheduler = new ReplicationScheduler(options, this.#tool, () => this.#publishSoon());
   }
@@ -428,51 +426,22 @@ class Storage implements RunningStorage {
 
   async move(id: ObjectId, to: string, options: MoveOptions): Promise<MovedFiles> {
     const managed = await this.#mustHave(id);
-    const { desired } = managed;
-    if (desired.driver === 'sync' && desired.epoch === null)
-      throw new Error(
-        `this host is not its primary; run \`trellis lease switch ${desired.name} --to HOST\` first`,
-      );
-    const move = await this.#paths.planMove(desired, to);
-    const paths = { from: move.from.path, to: move.to.path };
-    if (options.dryRun) return paths;
-    if (this.#isMoving) throw new Error('another move is in progress on this host');
-    this.#isMoving = true;
-    const copy = move.to.restored;
-    const parts = { status: { progress: null }, stopped: options.signal };
-    const finish = async (): Promise<string> => {
-      options.onStep('copying the latest changes and verifying all files');
-      await copyVerified(parts, paths.from, copy);
-      return await this.#serialized(() => this.#switchToCopy(managed, move));
-    };
-    try {
-      await mkdir(copy, { recursive: true, mode: 0o700 });
-      await assertFreeSpace(copy, await bytesIn(paths.from));
-      options.onStep(`copying ${paths.from} to ${paths.to}`);
-      await copyFirstPass(parts, paths.from, copy);
-      const isLeased = desired.epoch !== null;
-      return {
-        ...paths,
-        aside: await (isLeased ? this.#ports.whileStopped(id, finish) : finish()),
-      };
-    } finally {
-      this.#isMoving = false;
-      await rm(copy, { recursive: true, force: true });
-      await removeIfEmpty(dirname(copy));
-    }
+    const isLeased = managed.desired.epoch !== null;
+    return await this.#mover.move(await this.#paths.planMove(managed.desired, to), options, {
+      whileStopped: (work) => (isLeased ? this.#ports.whileStopped(id, work) : work()),
+      whileClosed: (work) => this.#serialized(() => this.#whileClosed(managed, work)),
+    });
   }
 
-  /** Closes the storage, switches its path to the copy, and opens it again before any service starts. */
-  async #switchToCopy(managed: ManagedStorage, move: Move): Promise<string> {
+  /** Closes a storage, runs `work`, and opens it again at the directory that its path then leads to. */
+  async #whileClosed<T>(managed: ManagedStorage, work: () => Promise<T>): Promise<T> {
     const { id } = managed.desired;
     if (this.#managed.get(id) !== managed || managed.snapshots !== undefined)
       throw new Error('the storage was changed in the meantime');
     this.#managed.delete(id);
     try {
       await managed.stop();
-      await this.#paths.addMoved(id, move);
-      const time = new Date(this.#context.clock.wallMs()).toISOString().replaceAll(/\W|\d+Z/g, '');
-      return await switchToCopy(move, id, `before-move-${time}`);
+      return await work();
     } finally {
       if (this.#view !== null) await this.#reconcile(this.#view);
       await this.#paths.scanQuarantine();

@@ -284,7 +284,7 @@ export class StoragePaths {
     return planMove(one, to, [...this.#options.ports.reserved, ...used]);
   }
 
-  async addMoved(id: string, { from, to, disk }: Move): Promise<void> {
+  async addMoved({ id, from, to, disk }: Move): Promise<void> {
     await this.#places.addMoved(from.path, { id, path: to.path, disk });
   }
 

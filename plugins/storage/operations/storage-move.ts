@@ -26,7 +26,8 @@ export function moveOperation(tools: HostTools): Operation {
       const call = { group: 'storage', command: 'move', params: { name, to, dryRun, here: true } };
       return (await runOn(context, host, call)) as StorageMoveAnswer;
     }
-    const options = { dryRun, signal: context.signal, onStep: context.progress };
+    const onStep = (text: string): void => context.progress(text);
+    const options = { dryRun, signal: context.signal, onStep };
     const work = tools.plugin(storageKey).move(storage.id, to, options);
     const moved = { name, host: host.name, ...(await withPluginError(`move ${name}`, work)) };
     const plan = [
