@@ -28,12 +28,13 @@ import { StoragePaths } from './storage-paths.ts';
 import { VersionTracker } from './version-tracker.ts';
 import { Layout } from './layout.ts';
 import { ManagedStorage } from './managed.ts';
+import { Mover } from './move.ts';
 import type { StoragePorts } from './ports.ts';
 import type { Replacement } from './replace-data.ts';
 import type { HostParts, KeptData } from './replicator.ts';
 import { CopyTool, toolFailure } from './rsync/copy-tool.ts';
 import { writeRelay } from './rsync/copy.ts';
-import type { RunningStorage } from './running-storage.ts';
+import type { MovedFiles, MoveOptions, RunningStorage } from './running-storage.ts';
 import { pollIntervalMs, StorageStatus, type StorageRow } from './storage-status.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import {
@@ -101,6 +102,9 @@ class Storage implements RunningStorage {
   readonly #polling = new Set<string>();
   /** Serializes operations, so that paths are not released while they are being opened. */
   readonly #serialized = oneAtATime();
+  /** The desired state of the last reconcile. */
+  #view: DesiredView | null = null;
+  readonly #mover: Mover;
   #isPublishDue = false;
   #timer: NodeJS.Timeout | null = null;
   #publishTimer: NodeJS.Timeout | null = null;
@@ -117,6 +121,7 @@ class Storage implements RunningStorage {
     this.#parts = options;
     this.#paths = grounds;
     this.#support = support;
+    this.#mover = new Mover(grounds, options.context.clock);
     this.#tool = new CopyTool(options.context.log);
     this.#scheduler = new ReplicationScheduler(options, this.#tool, () => this.#publishSoon());
   }
@@ -148,6 +153,7 @@ class Storage implements RunningStorage {
   }
 
   async #reconcile(view: DesiredView): Promise<ReconcileOutcome> {
+    this.#view = view;
     const changes: string[] = [];
     const failures: ItemFailure[] = [];
     const wanted = new Map((view.storage ?? []).map((one) => [one.id as string, one]));
@@ -420,6 +426,31 @@ class Storage implements RunningStorage {
     await (await this.#mustHave(id)).convert(to);
     await this.#paths.scanQuarantine();
     this.#publish();
+  }
+
+  async move(id: ObjectId, to: string, options: MoveOptions): Promise<MovedFiles> {
+    const managed = await this.#mustHave(id);
+    const isLeased = managed.desired.epoch !== null;
+    return await this.#mover.move(await this.#paths.planMove(managed.desired, to), options, {
+      whileStopped: (work) => (isLeased ? this.#ports.whileStopped(id, work) : work()),
+      whileClosed: (work) => this.#serialized(() => this.#whileClosed(managed, work)),
+    });
+  }
+
+  /** Closes a storage, runs `work`, and opens it again at the directory that its path then leads to. */
+  async #whileClosed<T>(managed: ManagedStorage, work: () => Promise<T>): Promise<T> {
+    const { id } = managed.desired;
+    if (this.#managed.get(id) !== managed || managed.snapshots !== undefined)
+      throw new Error('the storage was changed in the meantime');
+    this.#managed.delete(id);
+    try {
+      await managed.stop();
+      return await work();
+    } finally {
+      if (this.#view !== null) await this.#reconcile(this.#view);
+      await this.#paths.scanQuarantine();
+      this.#context.requestReconcile("a storage's files were moved");
+    }
   }
 
   async withView<T>(id: ObjectId, work: (view: StorageView) => Promise<T>): Promise<T> {
