@@ -102,7 +102,7 @@ export default section('leases', {
     confirm: confirmDryRun,
   }),
   'pool discard': command({
-    summary: 'Permanently delete an unused volume, or a volume's unused copies',
+    summary: "Permanently delete an unused volume, or a volume's unused copies",
     ...acts,
     answer: typed<BlockAnswer>(),
     positionals: [volumeArg],

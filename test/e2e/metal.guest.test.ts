@@ -199,16 +199,18 @@ describe('with UEFI', slow, () => {
     await guest.powerCut();
   });
 
-  test('it is reinstalled from a range without a router, under its name and with a new key', async () => {
+  test('it is reinstalled from a range without a router, under its name, with a new key and a pool', async () => {
     const show = () => lan.cluster.json<{ node: string }>(0, ['host', 'show', 'web-001']);
     const before = await show();
+    await guest.beside('truncate -s 1G SPARE');
+    guest.disks.push('SPARE');
     await lan.setRouter(null);
     await lan.trellis('hw open --range 10.44.0.200-249 --yes');
     await lan.trellis('hw rescue web-001');
     await guest.powerOn({ isUefi: true, network: true });
     const { id } = await lan.machine(guest.mac, 'waiting');
     await expect(lan.trellis(`hw install ${id} --yes`)).rejects.toThrow('no empty internal disk');
-    const installed = lan.trellis(`hw install ${id} --erase SYSTEM --yes --wait`);
+    const installed = lan.trellis(`hw install ${id} --erase SYSTEM --pools --yes`);
     // The emulator would override the boot order that the installer has set.
     await Promise.race([installed, guest.waitFor(/reboot: Restarting system/)]);
     await guest.powerCut();
@@ -219,6 +221,11 @@ describe('with UEFI', slow, () => {
       addresses: expect.arrayContaining(['10.44.0.4']),
       node: expect.not.stringMatching(before.node),
     });
+    expect(await guest.run('findmnt -no FSTYPE /srv/disks/SPARE; grep -c SPARE /etc/fstab')).toBe(
+      'btrfs\n1\n',
+    );
+    await expect(lan.trellis('pool add web-001 --disk PHOTOS --yes')).rejects.toThrow('holds data');
+    await expect(lan.trellis('pool add web-001 --erase SYSTEM --yes')).rejects.toThrow('is in use');
     expect(await guest.beside('sha256sum PHOTOS')).toBe(photos);
   });
 });

@@ -41,6 +41,11 @@ export function moveOperation(tools: HostTools): Operation {
 
 function assertMovable(node: NodeApi, storage: Storage): void {
   const { name, isShared, isExclusive } = storage;
+  if (storage.driver === 'iscsi')
+    throw new ClusterError('CONFLICT', {
+      reason: `storage ${name} is an iSCSI volume, whose data is in pools`,
+      todo: 'move its copies with `trellis pool rm`',
+    });
   if (isShared === true)
     throw new ClusterError('CONFLICT', {
       reason: `storage ${name} is shared by all hosts`,

@@ -59,7 +59,8 @@ test('lets an admin test a file, with an audit entry, and an operator list a dat
   expect(admin.audited).toMatchObject([{ command: 'try', outcome: 'ok' }]);
   const path = '/srv/trellis-test-missing';
   const contents = await caller('operator').run('storage/look', { path });
-  expect(contents).toEqual({ hasFiles: false, full: [] });
+  // `diskProblem` depends on this machine's mounts.
+  expect(contents).toMatchObject({ hasFiles: false, full: [] });
 });
 
 test('hides passwords in a conflict from a viewer', async () => {
