@@ -1,5 +1,6 @@
 /** A host's part in block storage: it serves its pools, and attaches the volumes whose leases it holds. */
 import { existsSync, readdirSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import type { HostId, NodeId, ObjectId } from '../../crdt/ids.ts';
@@ -184,7 +185,14 @@ export class BlockAgent implements LeasedStorage {
   async #step(): Promise<void> {
     const { node } = this.#context.member;
     const { roles = [] } = node.hosts().find(({ id }) => id === node.self.host) ?? {};
-    if (volumeStorage(node).some(({ role }) => roles.includes(role))) await this.#support.check();
+    const own = volumeStorage(node).filter(({ role }) => roles.includes(role));
+    if (own.length > 0) await this.#support.check();
+    // Containers are created before their host has the lease, and need the mount point for that.
+    for (const { path } of this.#support.problem === null ? own : [])
+      if (!existsSync(path)) {
+        await mkdir(path, { recursive: true });
+        this.#context.requestReconcile();
+      }
     this.#adoptRootVolume();
     this.ended();
     const status = await this.pools.step();

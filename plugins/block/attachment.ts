@@ -26,8 +26,8 @@ export interface AttachmentParts {
 }
 
 export class Attachment {
-  /** The array as of the last report, or null if it is not running. */
-  status: ArrayStatus | null = null;
+  /** The array as of the last report, or null if it has stopped. Undefined before the first report. */
+  status: ArrayStatus | null | undefined;
   readonly #parts: AttachmentParts;
   readonly #sinceMs: number;
   readonly #replies = new Map<string, OpenCopy | string>();
@@ -93,7 +93,13 @@ export class Attachment {
   async repair(): Promise<void> {
     const { array } = this.#parts;
     const { copies, sizeBytes } = this.#parts.volume();
-    const status = (await this.#observe()).status;
+    const isDone = ({ members, slots, ...size }: ArrayStatus): boolean =>
+      size.sizeBytes >= sizeBytes &&
+      slots === copies.length &&
+      members.length === slots &&
+      members.every(({ id, state }) => state !== 'failed' && copies.some((one) => one.id === id));
+    if (this.status && isDone(this.status)) return;
+    const { status } = await this.#observe();
     const isWanted = (id: string): boolean => copies.some((copy) => copy.id === id);
     const isSafe = status.members.some(({ id, state }) => state === 'complete' && isWanted(id));
     const leaving = status.members.filter(

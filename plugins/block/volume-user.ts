@@ -50,8 +50,11 @@ export class VolumeUser {
     this.#saved = new JsonStateFile<Saved>(file, empty, isOwn ? found : empty);
     this.#attachment = new Attachment({ ...use, history: this.#saved });
     this.ready = previous.then(() => this.#attach());
-    const reporting = this.#repeat(() => this.#attachment.report());
-    const repairing = this.#repeat(() => this.#repair());
+    // Without a lease, no confirmation has to stay fresh.
+    const reporting = this.#repeat(use.confirmMs > 0 ? stepMs : 5 * stepMs, () =>
+      this.#attachment.report(),
+    );
+    const repairing = this.#repeat(stepMs, () => this.#repair());
     this.#running = Promise.allSettled([this.ready, reporting, repairing]);
   }
 
@@ -66,7 +69,7 @@ export class VolumeUser {
       complete: inState('complete'),
       rebuilding: inState('rebuilding'),
       percent: inState('rebuilding').length > 0 ? percent : 0,
-      isMounted: this.#isMounted,
+      isMounted: this.#isMounted && this.#attachment.status !== undefined,
       problem: this.#problem,
     };
   }
@@ -104,7 +107,8 @@ export class VolumeUser {
 
   async #repair(): Promise<void> {
     const { array, path } = this.use;
-    const status = await array.status();
+    const { status } = this.#attachment;
+    if (status === undefined) return;
     // After I/O errors, only a new mount makes the file system usable again.
     if (path !== null && (status?.isBroken !== false || !(await isWritable(array))))
       return await this.use.whileStopped(async () => {
@@ -121,12 +125,12 @@ export class VolumeUser {
     this.#problem = '';
   }
 
-  async #repeat(work: () => Promise<void>): Promise<void> {
+  async #repeat(everyMs: number, work: () => Promise<void>): Promise<void> {
     await this.ready;
     while (!this.#stopping.signal.aborted) {
       if (this.#isMounted)
         await work().catch((error: unknown) => (this.#problem = reasonOf(error)));
-      await pause(stepMs, null, { signal: this.#stopping.signal });
+      await pause(everyMs, null, { signal: this.#stopping.signal });
     }
   }
 }

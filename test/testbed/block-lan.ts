@@ -59,7 +59,17 @@ export class BlockLan {
   /** Deploys PostgreSQL on the volume pg, and starts a client on the first host. The lease tolerates the slow emulator. */
   async startDatabase(storage = 'driver: iscsi, size: 256Mi'): Promise<InsertLoop> {
     const { cluster } = this.lan;
-    await databaseImage(cluster.bed.host(0), 'demo/database:1');
+    // The emulated daemons would need many minutes to fetch the image, so their engines get it directly.
+    const builder = cluster.bed.host(1);
+    await databaseImage(builder, 'demo/database:1');
+    await builder.mustExec(
+      'mkdir /run/www; docker save demo/database:1 >/run/www/image; busybox httpd -p 81 -h /run/www',
+    );
+    await Promise.all(
+      this.guests
+        .values()
+        .map((guest) => guest.run(`curl -fs ${builder.ip}:81/image | docker load`)),
+    );
     await cluster.mustApply(
       0,
       `apiVersion: trellis/v1

@@ -89,6 +89,11 @@ END
   chroot "$root" systemctl --quiet disable haproxy open-iscsi iscsid mdadm-shutdown
   # Assembling an array would write to disks that no operator has named.
   echo 'AUTO -all' | write etc/mdadm/mdadm.conf
+  # iscsid applies its defaults to the sessions that the initrd of a diskless host has opened.
+  cat >>"$root/etc/iscsi/iscsid.conf" <<'END'
+node.session.auth.authmethod = CHAP
+node.session.timeo.replacement_timeout = 15
+END
   # mdadm's own rule skips partitions that have no file system yet.
   echo 'KERNEL=="md*", ENV{ID_PART_ENTRY_UUID}=="?*", SYMLINK+="disk/by-partuuid/$env{ID_PART_ENTRY_UUID}"' |
     write usr/lib/udev/rules.d/64-trellis.rules

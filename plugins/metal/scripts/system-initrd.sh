@@ -140,7 +140,8 @@ load_from_volume() {
   must kexec -l /run/slot/vmlinuz --initrd=/run/slot/initrd --command-line="$line"
   umount /run/slot
   mdadm --stop --quiet "$array"
-  must kexec -e
+  # The kernel flushes the copies on its way down, so the network must stay up.
+  must kexec --no-ifdown -e
 }
 
 # ---- an installed system -----------------------------------------------------------------------------------------
