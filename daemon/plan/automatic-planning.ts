@@ -236,10 +236,13 @@ class AutomaticRebalancing {
 
 /**
  * Whether two plans have the same placements and allow the same hosts to hold each lease. The latter matters because
- * the placement of an exclusive service does not show which hosts could take it over.
+ * the placement of an exclusive service does not show which hosts could take it over. A drain counts even if
+ * nothing can move, because a host that drains itself waits for the plan to say so.
  */
 function isSameOutcome(a: Planned, b: Planned): boolean {
-  if (!hasSameLists(a, b)) return false;
+  const drained = ({ inputs }: Planned): string =>
+    inputs.hosts.flatMap(({ id, isDrained }) => (isDrained ? id : [])).join();
+  if (!hasSameLists(a, b) || drained(a) !== drained(b)) return false;
   return isSamePlacements(a.plan.placements, b.plan.placements) && mayHoldKey(a) === mayHoldKey(b);
 }
 

@@ -289,6 +289,15 @@ describe('automatic planning', () => {
     expect(world.events).toEqual(['plan.automatic', 'plan.automatic']);
   });
 
+  test('plans a drain even if nothing can move, because a host that drains itself waits for that', () => {
+    const world = new World([serviceOf(0, perRole(1))]);
+    expect(world.quiet()).toBe(0);
+    world.hosts = world.hosts.map((host) => ({ ...host, isDrained: true }));
+    expect(world.quiet(20_000)).toBe(1);
+    expect(world.committed?.inputs.hosts.every(({ isDrained }) => isDrained)).toBe(true);
+    expect(world.quiet(40_000)).toBe(0);
+  });
+
   test('replans for a new host without roles if the active plan is automatic, because that host would reject it', () => {
     const world = new World([serviceOf(0, perRole(2))]);
     const { pointer, ...rest } = world.committed!;
