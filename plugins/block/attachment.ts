@@ -152,7 +152,7 @@ export class Attachment {
   #observe(): Promise<{ status: ArrayStatus; history: History; complete: readonly string[] }> {
     return this.#serialized(async () => {
       const { array, history } = this.#parts;
-      const status = (this.status = await array.status());
+      const status = (this.status = array.status());
       if (status === null) throw new Error('the array has stopped');
       const working = status.members.filter(({ state }) => state !== 'failed');
       const attached = [

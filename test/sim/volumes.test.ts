@@ -125,7 +125,7 @@ class Holder {
         Object.assign(this.disk(id), { isPartial: true, events: 1 });
         join(id, 'rebuilding');
       },
-      status: async (): Promise<ArrayStatus> => ({
+      status: (): ArrayStatus => ({
         members: [...this.members].map(([id, { state }]) => ({
           id,
           state,

@@ -61,7 +61,7 @@ export class BlockLan {
     const { cluster } = this.lan;
     // The emulated daemons would need many minutes to fetch the image, so their engines get it directly.
     const builder = cluster.bed.host(1);
-    await databaseImage(builder, 'demo/database:1');
+    await databaseImage(builder, 'demo/database:1', 60);
     await builder.mustExec(
       'mkdir /run/www; docker save demo/database:1 >/run/www/image; busybox httpd -p 81 -h /run/www',
     );
@@ -85,7 +85,10 @@ services:
       'database',
     ]);
     this.database = { name: address, port: ports[0]!.number! };
-    return await insertLoop(cluster.bed.host(0), this.database);
+    return await insertLoop(cluster.bed.host(0), this.database, {
+      everyMs: 250,
+      durationMaxMs: minutes(60),
+    });
   }
 
   async powerOn(index: number): Promise<void> {

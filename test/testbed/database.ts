@@ -32,7 +32,7 @@ const options = [
  * The container's entrypoint. It gives the data directory to the server's user, and initializes it if it is empty. It
  * also turns SIGTERM, on which PostgreSQL would wait for its clients, into a fast shutdown.
  */
-const entry = (bin: string): string => `#!/bin/sh
+const entry = (bin: string, beatSeconds: number): string => `#!/bin/sh
 set -e
 as() { /usr/bin/setpriv --reuid=${uid} --regid=${uid} --clear-groups "$@"; }
 chown ${uid}:${uid} ${dataDir}
@@ -54,7 +54,7 @@ beat() {
   while read -r up rest </proc/uptime; do
     read -r epoch </run/trellis/lease/epoch
     echo "beat $epoch $up"
-    sleep 0.1
+    sleep ${beatSeconds}
   done
 }
 beat &
@@ -64,7 +64,11 @@ wait $server
 `;
 
 /** Builds the database image, which is about 70 MB and takes a few seconds. */
-export function databaseImage(host: LocalHost, reference: string): Promise<string> {
+export function databaseImage(
+  host: LocalHost,
+  reference: string,
+  beatSeconds = 0.1,
+): Promise<string> {
   const dir = serverDir();
   const version = dir.slice(installed.length + 1);
   return makeImage(host, reference, {
@@ -77,7 +81,7 @@ export function databaseImage(host: LocalHost, reference: string): Promise<strin
     ],
     trees: [`/usr/share/postgresql/${version}`],
     files: {
-      '/bin/database': entry(`${dir}/bin`),
+      '/bin/database': entry(`${dir}/bin`, beatSeconds),
       '/etc/passwd': `root:x:0:0:root:/root:/bin/sh\npostgres:x:${uid}:${uid}:postgres:/tmp:/bin/sh\n`,
       '/etc/group': `root:x:0:\npostgres:x:${uid}:\n`,
     },
@@ -106,14 +110,15 @@ const client = resolve(import.meta.dirname, 'postgres-client.mjs');
  */
 const answerMs = 120_000;
 
-/** Starts a client that inserts a row about every 5 ms, connecting by the service's name and cluster port. */
+/** Starts a client that inserts a row about every `everyMs`, connecting by the service's name and cluster port. */
 export async function insertLoop(
   host: LocalHost,
   server: { readonly name: string; readonly port: number },
+  { everyMs = 5, durationMaxMs = 600_000 } = {},
 ): Promise<InsertLoop> {
-  const settings = { host: server.name, port: server.port, answerMs, everyMs: 5 };
+  const settings = { host: server.name, port: server.port, answerMs, everyMs, durationMaxMs };
   const started: HostProcess = await host.spawn(
-    [process.execPath, client, JSON.stringify({ ...settings, durationMaxMs: 600_000 })],
+    [process.execPath, client, JSON.stringify(settings)],
     { label: 'inserts' },
   );
   const inserts = (): readonly Insert[] => readInserts(started.log());

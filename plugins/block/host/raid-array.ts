@@ -1,6 +1,6 @@
 /** Joins the copies of a volume into an md RAID 1, with open-iscsi and mdadm. */
-import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, realpath } from 'node:fs/promises';
+import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { writeIfChanged } from '../../shared/atomic-file.ts';
 import { runSlow } from '../../shared/run-slow.ts';
@@ -40,10 +40,22 @@ const sessionsDir = '/sys/class/iscsi_session';
 /** Keeps udev from assembling an array from whichever copy appears first. */
 const udevRule = `SUBSYSTEM=="block", ATTRS{vendor}=="${scsiVendor}*", ENV{ID_FS_TYPE}="", OPTIONS:="nowatch"\n`;
 
-/** Devices disappear at any time, so their missing attributes read as empty. */
-const attribute = async (...path: string[]): Promise<string> =>
-  (await readFile(join(...path), 'utf8').catch(() => '')).trim();
-const entries = (...path: string[]): Promise<string[]> => readdir(join(...path)).catch(() => []);
+/** Reads sysfs without yielding, so that a busy daemon still gets a current answer. Devices can disappear at any time. */
+function attribute(...path: string[]): string {
+  try {
+    return readFileSync(join(...path), 'utf8').trim();
+  } catch {
+    return '';
+  }
+}
+
+function entries(...path: string[]): readonly string[] {
+  try {
+    return readdirSync(join(...path));
+  } catch {
+    return [];
+  }
+}
 
 /** Returns mdadm's options for a new array on copies that hold only zeros. */
 export function createOptions(copies: number, sizeBytes: number): readonly string[] {
@@ -66,7 +78,7 @@ export class RaidArray {
   }
 
   async connect(copy: string, { address, target, initiator, password }: Portal): Promise<void> {
-    const known = (await this.#sessions()).get(copy);
+    const known = this.#sessions().get(copy);
     if (known?.password === password && known.state === 'running') return;
     await this.disconnect(copy);
     await mkdir('/run/udev/rules.d', { recursive: true });
@@ -90,11 +102,12 @@ export class RaidArray {
       await runSlow(
         'sh',
         '-c',
-        'iscsiadm -m iface -I "$0" -o new; iscsiadm -m iface -I "$0" -o update --force "$@"',
+        'iscsiadm -m iface -I "$0" -o new; iscsiadm -m iface -I "$0" -o update "$@"',
         iface,
         ...name,
       );
-    await runSlow('iscsiadm', ...node, '-o', 'new', ...settings);
+    await runSlow('iscsiadm', ...node, '-o', 'new');
+    await runSlow('iscsiadm', ...node, '-o', 'update', ...settings);
     await runSlow('iscsiadm', ...node, '--login').catch(() => {
       throw new Error(`the iSCSI login at ${address}:${iscsiPort} failed`);
     });
@@ -103,9 +116,9 @@ export class RaidArray {
   }
 
   async disconnect(copy: string): Promise<void> {
-    const session = (await this.#sessions()).get(copy);
+    const session = this.#sessions().get(copy);
     if (session === undefined) return;
-    const target = await attribute(sessionsDir, `session${session.number}`, 'targetname');
+    const target = attribute(sessionsDir, `session${session.number}`, 'targetname');
     // A logout from a dead target reports an error, but still ends the session. A diskless host has no records.
     await runSlow(
       'sh',
@@ -121,24 +134,24 @@ export class RaidArray {
 
   async format(copies: readonly string[], sizeBytes: number): Promise<void> {
     const options = createOptions(copies.length, sizeBytes);
-    await this.#mdadm('--create', ...options, ...(await this.#disks(copies)));
+    await this.#mdadm('--create', ...options, ...this.#disks(copies));
     await untilExists(this.device);
     await runSlow('mkfs.ext4', ...'-qF -T default -m 0 -E nodiscard'.split(' '), this.device);
   }
 
   async assemble(copies: readonly string[]): Promise<void> {
-    await this.#mdadm('--assemble', '--run', ...(await this.#disks(copies)));
+    await this.#mdadm('--assemble', '--run', ...this.#disks(copies));
     await untilExists(this.device);
   }
 
   /** md copies only what its bitmap lists if the copy was in this array before, and otherwise everything. */
   async add(copy: string): Promise<void> {
-    await this.#mdadm('--manage', '--add', ...(await this.#disks([copy])));
+    await this.#mdadm('--manage', '--add', ...this.#disks([copy]));
   }
 
   async remove(copy: string): Promise<void> {
     // The session of a failed copy may be gone, and then only its kernel name is left.
-    const disk = (await this.#sessions()).get(copy)?.disk ?? copy;
+    const disk = this.#sessions().get(copy)?.disk ?? copy;
     await this.#mdadm('--manage', '--fail', disk, '--remove', disk);
     await this.disconnect(copy);
   }
@@ -158,37 +171,34 @@ export class RaidArray {
   /** Stops the array, and logs out of all copies. */
   async close(): Promise<void> {
     await this.stop();
-    for (const copy of (await this.#sessions()).keys()) await this.disconnect(copy);
+    for (const copy of this.#sessions().keys()) await this.disconnect(copy);
   }
 
-  async status(): Promise<ArrayStatus | null> {
+  status(): ArrayStatus | null {
     if (!existsSync(this.device)) return null;
-    const md = `/sys/block/${basename(await realpath(this.device))}/md`;
-    const sessions = [...(await this.#sessions())];
-    const disks = (await entries(md)).flatMap((name) => /^dev-(.+)/.exec(name)?.[1] ?? []);
-    const members = await Promise.all(
-      disks.map(async (disk) => {
-        const [id = disk, session] = sessions.find(([, one]) => one.disk === disk) ?? [];
-        const flags = await attribute(md, `dev-${disk}`, 'state');
-        const working = flags.includes('in_sync') ? 'complete' : 'rebuilding';
-        return {
-          id,
-          state: session === undefined || flags.includes('faulty') ? 'failed' : working,
-          isConnected: session?.state === 'running',
-          isUsable: flags.includes('in_sync') && /^(running|blocked)$/.test(session?.state ?? ''),
-        } as const;
-      }),
-    );
-    const [done = 0, total = 0] = (await attribute(md, 'sync_completed')).split('/').map(Number);
+    const md = `/sys/block/${basename(realpathSync(this.device))}/md`;
+    const sessions = [...this.#sessions()];
+    const disks = entries(md).flatMap((name) => /^dev-(.+)/.exec(name)?.[1] ?? []);
+    const members = disks.map((disk) => {
+      const [id = disk, session] = sessions.find(([, one]) => one.disk === disk) ?? [];
+      const flags = attribute(md, `dev-${disk}`, 'state');
+      const working = flags.includes('in_sync') ? 'complete' : 'rebuilding';
+      return {
+        id,
+        state: session === undefined || flags.includes('faulty') ? 'failed' : working,
+        isConnected: session?.state === 'running',
+        isUsable: flags.includes('in_sync') && /^(running|blocked)$/.test(session?.state ?? ''),
+      } as const;
+    });
+    const [done = 0, total = 0] = attribute(md, 'sync_completed').split('/').map(Number);
     return {
       members,
-      slots: Number.parseInt(await attribute(md, 'raid_disks')),
-      sizeBytes: Number(await attribute(md, 'component_size')) * 1_024,
-      isSyncing: (await attribute(md, 'sync_action')) !== 'idle',
+      slots: Number.parseInt(attribute(md, 'raid_disks')),
+      sizeBytes: Number(attribute(md, 'component_size')) * 1_024,
+      isSyncing: attribute(md, 'sync_action') !== 'idle',
       percent: Math.floor((100 * done) / total) || 0,
       isBroken:
-        !members.some(({ isUsable }) => isUsable) ||
-        (await attribute(md, 'array_state')) === 'broken',
+        !members.some(({ isUsable }) => isUsable) || attribute(md, 'array_state') === 'broken',
     };
   }
 
@@ -196,8 +206,8 @@ export class RaidArray {
     await runSlow('mdadm', mode, this.device, '--quiet', ...args);
   }
 
-  async #disks(copies: readonly string[]): Promise<readonly string[]> {
-    const sessions = await this.#sessions();
+  #disks(copies: readonly string[]): readonly string[] {
+    const sessions = this.#sessions();
     return copies.map((copy) => {
       const disk = sessions.get(copy)?.disk;
       if (disk === undefined) throw new Error(`copy ${copy} is not connected`);
@@ -206,19 +216,19 @@ export class RaidArray {
   }
 
   /** Returns this volume's sessions by copy. A target's name ends with the IDs of its volume and its copy. */
-  async #sessions(): Promise<ReadonlyMap<string, Session>> {
+  #sessions(): ReadonlyMap<string, Session> {
     const found = new Map<string, Session>();
-    for (const name of await entries(sessionsDir)) {
+    for (const name of entries(sessionsDir)) {
       const dir = join(sessionsDir, name);
-      const [volume, copy] = (await attribute(dir, 'targetname')).split('.').slice(-2);
+      const [volume, copy] = attribute(dir, 'targetname').split('.').slice(-2);
       if (volume !== this.#id) continue;
-      const target = (await entries(dir, 'device')).find((one) => one.startsWith('target')) ?? '';
+      const target = entries(dir, 'device').find((one) => one.startsWith('target')) ?? '';
       const lun = join(dir, 'device', target, `${target.slice('target'.length)}:1`);
       found.set(copy!, {
         number: name.slice('session'.length),
-        password: await attribute(dir, 'password'),
-        disk: (await entries(lun, 'block'))[0],
-        state: await attribute(lun, 'state'),
+        password: attribute(dir, 'password'),
+        disk: entries(lun, 'block')[0],
+        state: attribute(lun, 'state'),
       });
     }
     return found;

@@ -91,10 +91,10 @@ async function grow(
   const volume = grown(node, name, sizeBytes);
   const [from, to] = [formatSize(before), formatSize(sizeBytes)];
   if (dryRun) return { plan: [`grow ${name} from ${from} to ${to}; this cannot be undone`] };
+  const isInUse = userOf(node, name) !== undefined;
   await reserve(context, [name, volume], volume.copies, { isNew: false, isFresh: false });
   await save(context, `grow volume ${name} to ${to}`, [blockPut('volumes', name, volume)]);
-  if (userOf(node, name) === undefined)
-    return { plan: [`reserved ${to} for ${name}, which grows when it is next used`] };
+  if (!isInUse) return { plan: [`reserved ${to} for ${name}, which grows when it is next used`] };
   await until(context, {
     timeoutMs,
     check: () => (userOf(node, name)?.sizeBytes ?? 0) >= sizeBytes || null,
