@@ -41,6 +41,7 @@ import { promotionBenches } from './promotion.ts';
 import { networkBenches } from './network.ts';
 import { capacityBenches } from './capacity.ts';
 import { metalBenches } from './metal.ts';
+import { volumeBenches } from './volumes.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -66,6 +67,7 @@ const families: readonly BenchGroup[] = [
   networkBenches,
   capacityBenches,
   metalBenches,
+  volumeBenches,
   taskBenches,
   upgradeBenches,
   promotionBenches,

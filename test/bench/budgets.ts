@@ -254,6 +254,25 @@ export const budgets: readonly Budget[] = [
     budget: '1.1 times a plain reboot, and no request lost',
   },
   {
+    id: 'volume-write',
+    what: 'flushed 4 KiB writes to an iSCSI volume',
+    unit: 'writes/s',
+    budget: '95% of tgt and md by hand',
+  },
+  { id: 'volume-grow', what: 'longest write while that volume grows', unit: 's', budget: '1 s' },
+  {
+    id: 'volume-pause',
+    what: 'longest write while a pool host loses power',
+    unit: 's',
+    budget: '10 s',
+  },
+  {
+    id: 'volume-takeover',
+    what: 'PostgreSQL on a volume, from a power cut until the next commit',
+    unit: 's',
+    budget: '10 s, no commit lost',
+  },
+  {
     id: 'site-add',
     what: '`trellis site add` with a domain and an image, until the first HTTPS response',
     unit: 's',

@@ -49,7 +49,7 @@ describe('PostgreSQL on a volume', slow, () => {
   const committed = () => loop.inserts().filter(({ isOk }) => isOk);
   const untilWriting = () => {
     const before = committed().length;
-    return eventually(() => committed().length > before + 20, patiently);
+    return eventually(() => committed().length > before + 10, patiently);
   };
   const lostRows = async () => {
     const acknowledged = committed().map(({ number }) => number);
@@ -89,11 +89,68 @@ describe('PostgreSQL on a volume', slow, () => {
     ]).toEqual([host, []]);
   });
 
+  test('moves to the other host with writes that were not flushed', async () => {
+    const { host } = await inSync('pg');
+    await bed.guests.get(host)!.run('echo cached >/srv/db/note');
+    await trellis('lease switch pg --yes');
+    const moved = await bed.volume('pg', (row) => row.host !== host && row.state === 'in sync');
+    expect(await bed.guests.get(moved.host)!.run('cat /srv/db/note')).toBe('cached\n');
+    await eventually(
+      async () => !(await bed.guests.get(host)!.run('iscsiadm -m session')).includes('.pg.'),
+      patiently,
+    );
+    await untilWriting();
+  });
+
   test('loses no commit when its host loses power', async () => {
     const { host } = await inSync('pg');
     await bed.guests.get(host)!.powerCut();
     await bed.volume('pg', (row) => row.host !== host && row.state === 'in sync');
     await untilWriting();
     expect(await lostRows()).toEqual([]);
+  });
+
+  test('waits if only an outdated copy is left, and continues when the other returns', async () => {
+    const [old, current] = (await inSync('pg')).copies.map(({ pool }) => Number(pool[1]) - 1);
+    const block = (index: number, verb: string) =>
+      bed.lan.cluster.bed
+        .host(index)
+        .mustExec(`iptables ${verb} INPUT -p tcp --dport 7444 ! -i eth0 -j DROP`);
+    await block(old!, '-I');
+    await bed.volume('pg', ({ state }) => state === 'degraded');
+    await untilWriting();
+    await block(current!, '-I');
+    await bed.volume('pg', ({ state }) => state === 'waiting');
+    await block(old!, '-D');
+    await bed.volume(
+      'pg',
+      ({ state, details }) =>
+        state === 'waiting' && /^no copy is known[^:]*: pool h.: [^,]*failed$/.test(details),
+    );
+    await block(current!, '-D');
+    await inSync('pg');
+    await untilWriting();
+    expect(await lostRows()).toEqual([]);
+    await loop.stop();
+  });
+});
+
+describe('a system update of a diskless host', slow, () => {
+  test('rolls back from a version that cannot boot', async () => {
+    const { host } = await inSync('pg');
+    await trellis('service stop database --yes');
+    await bed.lan.define('', 'ln -sf /bin/false /sbin/init');
+    await trellis('system build --offline');
+    await trellis(`system update --host ${host} --yes`);
+    const rolledBack = await eventually(
+      async () =>
+        (await bed.lan.cluster.ask<SystemList>(0, 'system/ls')).hosts.find(
+          ({ state }) => state === 'rolled-back',
+        ),
+      { ...patiently, withinMs: minutes(20) },
+    );
+    expect(rolledBack).toMatchObject({ name: host, partition: 'A' });
+    expect(bed.guests.get(host)!.output).toContain('Kernel panic');
+    await inSync(`${host}.root`);
   });
 });

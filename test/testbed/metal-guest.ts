@@ -61,6 +61,7 @@ export class MetalGuest {
 
   /** With `network`, the firmware tries the network before the disk. All guests have the same SMBIOS UUID. */
   async powerOn({ isUefi = false, network = false, more = [] as string[] } = {}): Promise<void> {
+    await this.powerCut();
     const flash = ['/usr/share/OVMF/OVMF_CODE_4M.fd,readonly=on', 'vars'].map(
       (file) => `-drive if=pflash,format=raw,file=${file}`,
     );
