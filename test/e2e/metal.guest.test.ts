@@ -111,13 +111,14 @@ sites: { ':8080': { service: shop } }`,
     await lan.define('packages: [tree], keep: [/opt/app]');
     await lan.trellis('system build --offline');
     expect(await lan.trellis('system diff')).toMatch(/^\+ tree \S+\n$/);
-    const plan = await lan.trellis('system update --dry-run');
+    // An emulated daemon that is fetching the new version misses heartbeats, and an update needs it online.
+    const plan = await eventually(() => lan.trellis('system update --dry-run'), patiently);
     expect(plan).toContain('web-001 loses its local changes: hello, /etc/note\n');
     expect(plan).toContain('shop cannot move');
   });
 
   test('boots its old system after a power cut while writing, and rolls back an update without network', async () => {
-    await lan.trellis('system update --trial 2m --yes');
+    await eventually(() => lan.trellis('system update --trial 2m --yes'), patiently);
     await untilUpdate('writing');
     await guest.run('until grep -qs trellis-disk.ext4 /proc/[0-9]*/mounts; do :; done');
     await guest.powerCut();

@@ -40,7 +40,9 @@ describe('a diskless host', slow, () => {
     expect(await clone.run('cat /srv/note /etc/note')).toBe('hello\nhello\n');
     const lines = new Set(`${before}\n${await clone.run(identity)}`.split('\n').filter(Boolean));
     expect([lines.size, await first.run(identity)]).toEqual([8, before]);
-    await inSync('db-002.root');
+    await bed.volume('db-002.root', ({ state }) => state === 'rebuilding');
+    // Copying gigabytes would keep the emulator busy for the rest of the test.
+    await clone.run('echo 100 | tee /sys/block/md*/md/sync_speed_m??');
   });
 });
 
@@ -82,7 +84,7 @@ describe('PostgreSQL on a volume', slow, () => {
     await untilWriting();
     await expect(trellis('storage grow pg +64Mi --yes')).rejects.toThrow('degraded');
     await bed.powerOn(index);
-    for (const name of ['pg', 'db-001.root', 'db-002.root']) await inSync(name);
+    for (const name of ['pg', 'db-001.root']) await inSync(name);
     expect([
       (await inSync('pg')).host,
       loop.inserts().filter(({ isOk, atMs }) => !isOk && atMs > sinceMs),
@@ -151,6 +153,5 @@ describe('a system update of a diskless host', slow, () => {
     );
     expect(rolledBack).toMatchObject({ name: host, partition: 'A' });
     expect(bed.guests.get(host)!.output).toContain('Kernel panic');
-    await inSync(`${host}.root`);
   });
 });

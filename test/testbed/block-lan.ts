@@ -1,4 +1,4 @@
-/** Three hosts with pools on btrfs, and emulated diskless PCs that use volumes with the kernel's iSCSI and md. */
+/** Three hosts with pools on btrfs, of which the first gets a copy of everything, and emulated diskless PCs that use volumes with the kernel's iSCSI and md. */
 import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
 import type { IscsiVolumeRow, PoolList } from '../../plugins/block/answers.ts';
 import { eventually } from '../await.ts';
@@ -23,7 +23,7 @@ export class BlockLan {
       await host.mustExec(
         `mkdir /srv/disk; truncate -s 40G /srv/disk.img; mkfs.btrfs -q /srv/disk.img; ${mountDisk}`,
       );
-      await lan.trellis(`pool add ${host.name} --path /srv/disk/pool --size 30Gi --yes`);
+      await lan.trellis(`pool add ${host.name} --path /srv/disk/pool --size ${host.index === 0 ? 38 : 20}Gi --yes`);
     }
     await lan.define();
     await lan.trellis('hw open --private --yes');

@@ -134,6 +134,7 @@ load_from_volume() {
     sed 's/^try=.$/try=/; $s/$/#/' /run/loader/grub/grubenv | must dd of=/run/loader/grub/grubenv bs=1024 count=1 iflag=fullblock conv=notrunc,fsync status=none
   fi
   must umount /run/loader
+  wait_for test -e "/dev/disk/by-partuuid/$id$slot"
   must mount -t ext4 -o ro "/dev/disk/by-partuuid/$id$slot" /run/slot
   line="$(sed -n 's/^options=//p' /run/slot/options) systemd.wants=iscsid.service trellis.disk=$id trellis.slot=$slot ${try:+trellis.trial=$seconds}"
   for name in volume mac address netmask servers; do line="$line trellis.$name=$(parameter $name)"; done
