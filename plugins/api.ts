@@ -410,7 +410,8 @@ export interface DesiredMount {
 export interface DesiredStorage {
   readonly id: ObjectId;
   readonly name: string;
-  readonly driver: 'local' | 'sync';
+  /** The storage plugin ignores `iscsi`, which the block plugin handles. */
+  readonly driver: 'local' | 'sync' | 'iscsi';
   /**
    * The replication method for new storage. Omitted if some hosts may run a release without snapshot support, in which
    * case rsync is used.

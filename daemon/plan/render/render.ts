@@ -148,7 +148,6 @@ function activeOnly(input: RenderInput): (instance: LiveInstance) => boolean {
 
 function renderStorage(input: RenderInput): readonly DesiredStorage[] {
   return input.storage
-    .filter((one): one is Storage & Pick<DesiredStorage, 'driver'> => one.driver !== 'iscsi')
     .toSorted((a, b) => compareText(a.name, b.name))
     .map(({ id, name, driver, path, isExclusive, role, begin, dataDisk, ...more }) => {
       const hosts = input.inputs.hosts

@@ -156,7 +156,8 @@ class Storage implements RunningStorage {
     this.#view = view;
     const changes: string[] = [];
     const failures: ItemFailure[] = [];
-    const wanted = new Map((view.storage ?? []).map((one) => [one.id as string, one]));
+    const own = (view.storage ?? []).filter(({ driver }) => driver !== 'iscsi');
+    const wanted = new Map(own.map((one) => [one.id as string, one]));
     if ([...wanted.values()].some(({ driver }) => driver === 'sync')) await this.#tool.look();
     const former = await this.#stopOthers(wanted);
     await this.#finalizeRemoved();
