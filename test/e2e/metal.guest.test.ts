@@ -127,7 +127,7 @@ sites: { ':8080': { service: shop } }`,
     expect(await guest.run('cat /proc/cmdline /.data/b/version.json')).toMatch(/slot=a\s+null/);
     await guest.waitFor(/reboot: Restarting system/);
     await guest.beside('ip link set $tap nomaster');
-    await guest.waitFor(/(reboot: Restarting system.*){2}/s);
+    await guest.waitFor(/(Welcome to GRUB.*){3}/s);
     await guest.beside('ip link set $tap master br0');
     expect(await untilUpdate('rolled-back')).toMatchObject({
       running: 'default:1',
