@@ -127,9 +127,9 @@ export class Attachment {
   }
 
   async #add(copy: VolumeCopy, reply: OpenCopy): Promise<void> {
-    const { array, ask } = this.#parts;
+    const { array } = this.#parts;
     // A copy from another epoch may have writes that the array's bitmap does not know of.
-    const wiped = reply.wasAttached ? reply : await ask(copy, { wipe: true });
+    const wiped = reply.wasAttached ? reply : await this.#parts.ask(copy, { wipe: true });
     if (typeof wiped === 'string') throw new Error(wiped);
     await array.disconnect(copy.id);
     await array.connect(copy.id, wiped);

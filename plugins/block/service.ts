@@ -51,7 +51,7 @@ interface RootVolumeWanted {
   /** The size as the operator typed it, or the host to clone. */
   readonly from: string | HostView;
   /** Whether the machine can reach a pool host without a router. */
-  isNear(host: HostView): boolean;
+  readonly isNear: (host: HostView) => boolean;
   /** The bytes that the same command takes from each pool. */
   readonly planned: Map<string, number>;
 }

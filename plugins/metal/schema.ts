@@ -75,7 +75,11 @@ export function subnetError(text: string): string | null {
 }
 
 /** Returns why the range or the gateway does not fit the subnet, or null. */
-export function netbootError({ subnet, range, gateway }: Partial<Omit<Netboot, 'isPrivate'>>): string | null {
+export function netbootError({
+  subnet,
+  range,
+  gateway,
+}: Partial<Omit<Netboot, 'isPrivate'>>): string | null {
   if (subnet === undefined) return null;
   if (gateway !== undefined && !isInSpan(subnetSpan(subnet), gateway))
     return `gateway ${gateway} is outside ${subnet}`;
@@ -89,7 +93,11 @@ export function netbootError({ subnet, range, gateway }: Partial<Omit<Netboot, '
     : `range ${range} is outside ${subnet}`;
 }
 
-const netboot: Kind<Netboot, SpecFor<Omit<Netboot, 'isPrivate'>> & { readonly isPrivate?: boolean }, 'netboot'> = {
+const netboot: Kind<
+  Netboot,
+  SpecFor<Omit<Netboot, 'isPrivate'>> & { readonly isPrivate?: boolean },
+  'netboot'
+> = {
   section: 'netboot',
   about: 'Network segments on which hosts answer network boots after `trellis hw open`.',
   countMax: 32,

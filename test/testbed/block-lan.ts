@@ -23,7 +23,9 @@ export class BlockLan {
       await host.mustExec(
         `mkdir /srv/disk; truncate -s 40G /srv/disk.img; mkfs.btrfs -q /srv/disk.img; ${mountDisk}`,
       );
-      await lan.trellis(`pool add ${host.name} --path /srv/disk/pool --size ${host.index === 0 ? 38 : 20}Gi --yes`);
+      await lan.trellis(
+        `pool add ${host.name} --path /srv/disk/pool --size ${host.index === 0 ? 38 : 20}Gi --yes`,
+      );
     }
     await lan.define();
     await lan.trellis('hw open --private --yes');

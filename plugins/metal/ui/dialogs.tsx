@@ -1,5 +1,5 @@
 /** The dialogs that open network boot and install machines. */
-import { useSignal } from '@preact/signals';
+import { type Signal, useSignal } from '@preact/signals';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { ActionForm } from '../../../daemon/ui/parts/action-form.tsx';
 import { Check, Field } from '../../../daemon/ui/add/field.tsx';
@@ -76,12 +76,6 @@ export function InstallDialog({
     done: `Installing ${subject}`,
     ...(disk?.isEmpty === false && { typed: disk.id, word: 'Erase and install' }),
   };
-  const choices = [
-    ['', 'The smallest empty disk'],
-    ...(single?.disks ?? []).map(
-      (one) => [one.id, `${one.isEmpty ? '' : 'Erase '}${formatDisk(one)}`] as const,
-    ),
-  ] as const;
   return (
     <ActionForm action={action} onClose={onClose}>
       <Field label="Roles" text={roles} />
@@ -96,22 +90,35 @@ export function InstallDialog({
           <Field label="Clone of" text={clone} hint="A diskless host whose files to start with" />
           <Field label="Host name" text={name} hint="By default, the role and a number" />
           <Field label="Static address" text={address} hint="Optional" />
-          <fieldset>
-            <legend>Disk</legend>
-            {choices.map(([id, label]) => (
-              <label key={id} class="check">
-                <input
-                  type="radio"
-                  name="disk"
-                  checked={chosen.value === id}
-                  onChange={() => (chosen.value = id)}
-                />
-                {label}
-              </label>
-            ))}
-          </fieldset>
+          <DiskChoice disks={single.disks} chosen={chosen} />
         </>
       )}
     </ActionForm>
+  );
+}
+
+function DiskChoice({
+  disks,
+  chosen,
+}: Pick<MachineRow, 'disks'> & { readonly chosen: Signal<string> }) {
+  const choices = [
+    ['', 'The smallest empty disk'],
+    ...disks.map((one) => [one.id, `${one.isEmpty ? '' : 'Erase '}${formatDisk(one)}`] as const),
+  ] as const;
+  return (
+    <fieldset>
+      <legend>Disk</legend>
+      {choices.map(([id, label]) => (
+        <label key={id} class="check">
+          <input
+            type="radio"
+            name="disk"
+            checked={chosen.value === id}
+            onChange={() => (chosen.value = id)}
+          />
+          {label}
+        </label>
+      ))}
+    </fieldset>
   );
 }
