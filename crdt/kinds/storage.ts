@@ -295,7 +295,9 @@ function checkCombinations(
     if (entry !== undefined)
       errors.add(entry.value, join(path, field), `${path}.${field}: ${words}`);
   };
-  for (const [field, words] of volumeErrors(spec)) report(field, words);
+  // An invalid size has been reported already.
+  if (spec.sizeBytes !== undefined || !fields.has('size'))
+    for (const [field, words] of volumeErrors(spec)) report(field, words);
   if (spec.driver === 'sync' && spec.isShared === true)
     report(
       'shared',

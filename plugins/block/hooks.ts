@@ -4,10 +4,11 @@ import type { HostView } from '../../crdt/model.ts';
 import { type Symptom, objectRefs } from '../../daemon/health/problem.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
+import { until } from '../../daemon/operations/until.ts';
 import type { IscsiVolumeRow } from './answers.ts';
 import { refuse } from './offers.ts';
 import { prepareApply } from './operations/volumes.ts';
-import { poolRows, volumeRows } from './status.ts';
+import { poolRows, userOf, volumeRows } from './status.ts';
 
 function volumesOn(node: NodeApi, { name }: HostView): readonly string[] {
   return volumeRows(node).flatMap((row) =>
@@ -38,6 +39,16 @@ function lacksCopy({ name, state, copies }: IscsiVolumeRow, node: NodeApi): bool
 
 export default defineHooks({
   prepareApply,
+  waitUntilReady: async (context, { storage = [] }, timeoutMs) => {
+    const names = storage.flatMap(({ name, driver }) => (driver === 'iscsi' ? name : []));
+    const pending = () => names.find((name) => userOf(context.node!, name)?.isMounted !== true);
+    if (names.length > 0)
+      await until(context, {
+        timeoutMs,
+        check: () => pending() === undefined || null,
+        timedOut: () => ({ what: `mounting volume ${pending()}`, todo: 'check `trellis pool ls`' }),
+      });
+  },
   // The data does not go back with an undo, so the list of its copies must not either.
   beforeEdit: ({ editing }, edit) => {
     if (editing?.call !== 'history/undo') return edit;

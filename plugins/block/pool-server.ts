@@ -16,6 +16,7 @@ import {
   copiesPerPoolMax,
   type CopyReply,
   type CopyRequest,
+  freeStepBytes,
   type PoolRecord,
 } from './records.ts';
 
@@ -74,8 +75,8 @@ export class PoolServer {
         }
         if (!(await this.#targets.keep())) throw new Error('tgt is being installed or started');
         await this.#targets.retain((id) => used.has(id));
-        // Rounding keeps other writes to the disk from changing the status all the time.
-        const freeBytes = Math.floor((await files.freeBytes(pool.sizeBytes)) / 2 ** 26) * 2 ** 26;
+        const exact = await files.freeBytes(pool.sizeBytes);
+        const freeBytes = exact - (exact % freeStepBytes);
         status.pools.push({ name, freeBytes, error: '' });
       } catch (error) {
         status.pools.push({ name, freeBytes: 0, error: reasonOf(error) });

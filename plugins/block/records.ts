@@ -8,6 +8,8 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 
 export const blockTopic = 'block';
 export const copiesPerPoolMax = 256;
+/** Offers are rounded down to this, so that other writes to the disk do not change the status all the time. */
+export const freeStepBytes = 64 << 20;
 
 /** Created on first use, so that clusters without pools do not pay for them. */
 function createSchemas() {

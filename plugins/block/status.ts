@@ -72,8 +72,10 @@ export function volumeRow(node: NodeApi, name: string, volume: Volume): IscsiVol
     return { ...row, state: newest.attached.includes(id) ? 'complete' : 'behind' };
   });
   const row = { name, sizeBytes: volume.sizeBytes, host: user?.host.name ?? '', copies };
-  if (user === undefined)
-    return { ...row, state: isNeeded(node, name, volume) ? 'detached' : 'unused', details: '' };
+  if (user === undefined && !isNeeded(node, name, volume))
+    return { ...row, state: 'unused', details: '' };
+  const why = volume.machine ? 'its host is not running' : `see \`trellis lease show ${name}\``;
+  if (user === undefined) return { ...row, state: 'detached', details: why };
   const details = user.problem;
   if (!user.isMounted) return { ...row, state: 'waiting', details };
   if (user.rebuilding.length > 0)

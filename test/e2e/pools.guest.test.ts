@@ -68,6 +68,15 @@ describe('a pool', slow, () => {
     expect([await cluster.json(0, ['storage', 'ls']), await reserved()]).toEqual([[], [0, 0, 0]]);
   });
 
+  test('is resized by the same command, and does not contain another', async () => {
+    expect(await trellis('pool add h1 --size 1Gi --dry-run')).toContain(
+      'resize pool h1 from 512 MiB to 1 GiB',
+    );
+    await expect(trellis(`pool add h1 --size 1Gi --path ${dir} --yes`)).rejects.toThrow(
+      'overlaps pool h1',
+    );
+  });
+
   test('is never overbooked by parallel requests, and a refused request releases its other copy', async () => {
     const results = await Promise.allSettled(
       ['a', 'b', 'c', 'd', 'e'].map((name) => apply(name, 'size: 64Mi')),
@@ -89,7 +98,7 @@ describe('a pool', slow, () => {
     await expect(trellis(`pool discard ${made[0]} --yes`)).rejects.toThrow('still needed');
     for (const name of made) {
       host(0).writeFile(`/root/${name}.yaml`, 'apiVersion: trellis/v1\n');
-      await trellis(`down -f /root/${name}.yaml --yes`);
+      expect(await trellis(`down -f /root/${name}.yaml --yes`)).toContain(`pool discard ${name}`);
     }
     expect((await reserved())[1]).toBe(64 * made.length);
     for (const name of made) await trellis(`pool discard ${name} --yes`);
@@ -109,7 +118,9 @@ describe('a volume', slow, () => {
     }, soon);
 
   test('gets no holder without the kernel modules, and is not formatted', async () => {
-    await apply('db', 'size: 64Mi');
+    await expect(apply('db', 'size: 64Mi', '--wait', '--timeout=3s')).rejects.toThrow(
+      'mounting volume db',
+    );
     await eventually(
       async () => (await trellis('lease show db')).includes('the kernel has no module iscsi_tcp'),
       soon,
@@ -118,7 +129,7 @@ describe('a volume', slow, () => {
   });
 
   test('grows only if every pool has room, and does not shrink or change its driver', async () => {
-    await expect(trellis('storage grow db +1Gi --yes')).rejects.toThrow('is free');
+    await expect(trellis('storage grow db +1Gi --dry-run')).rejects.toThrow('is free');
     await apply('db', 'size: 100Mi');
     expect(await reserved()).toEqual([100, 100, 0]);
     await expect(apply('db', 'size: 64Mi')).rejects.toThrow('cannot shrink');

@@ -95,15 +95,17 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
     run,
     pruned.map((object) => {
       const storage = kept.find(({ name }) => object === `storage ${name}`);
-      return `delete ${object}${storage === undefined ? '' : `; its data is kept in ${storage.path}`}`;
+      return `delete ${object}${storage === undefined ? '' : `; its data is kept in ${storage.driver === 'iscsi' ? 'its pools' : storage.path}`}`;
     }),
   );
   const seen = run.options.isConfirmed ? undefined : dry.plan?.id;
   await applyFile(run, {}, params, seen);
-  for (const { active, path } of kept)
+  for (const { name, driver, active, path } of kept)
     run.terminal.note(
       plainText(
-        `the data in ${path} is kept on ${active ?? 'the host that last used it'}: \`trellis apply\` reuses it, or run \`find ${shellQuote(path)} -mindepth 1 -delete\` on that host to delete it`,
+        driver === 'iscsi'
+          ? `volume ${name} is kept in its pools: \`trellis apply\` reuses it, or run \`trellis pool discard ${name}\` to delete it`
+          : `the data in ${path} is kept on ${active ?? 'the host that last used it'}: \`trellis apply\` reuses it, or run \`find ${shellQuote(path)} -mindepth 1 -delete\` on that host to delete it`,
       ),
     );
   // Wait until the containers have stopped, because the user may back up or move the data next. The wait is requested

@@ -69,7 +69,7 @@ export function requirePrimary(world: LeaseWorld, storage: Storage): HostView {
 export function assertReplicated({ name, driver }: Storage): void {
   if (driver === 'sync') return;
   throw new ClusterError('CONFLICT', {
-    reason: `storage ${name} is not replicated`,
+    reason: `storage ${name} is ${driver === 'iscsi' ? 'an iSCSI volume' : 'not replicated'}`,
     todo: 'snapshots and conversion require `driver: sync`',
   });
 }

@@ -1,9 +1,11 @@
 /** `trellis pool …`: adds, lists and removes pools, and implements the calls that act on a pool's own host. */
 import { z } from 'zod';
 import { volumeBytes } from '../../../crdt/kinds/storage.ts';
+import type { HostView } from '../../../crdt/model.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
-import { storagePathProblem } from '../../../crdt/storage-path.ts';
+import { pathsOverlap, storagePathProblem } from '../../../crdt/storage-path.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
 import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
@@ -11,7 +13,7 @@ import type { Operation, OperationContext } from '../../../daemon/operations/ope
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { until } from '../../../daemon/operations/until.ts';
 import { defaultPoolDirectory } from '../../storage-api.ts';
-import type { BlockAnswer } from '../answers.ts';
+import type { BlockAnswer, PoolRow } from '../answers.ts';
 import commands from '../commands.ts';
 import { formatSize } from '../format.ts';
 import { type PreparedPool, prepareDirectory, prepareDisk } from '../host/prepare-pool.ts';
@@ -66,10 +68,13 @@ export function poolOperations(tools: HostTools): readonly Operation[] {
   ];
 }
 
-async function addPool(context: OperationContext, given: Params<'pool add'>): Promise<BlockAnswer> {
-  const node = nodeOf(context);
-  const host = findHost(node, given.host);
-  const { pools, volumes } = blockRecords(node.envView());
+/** Validates where a pool is to be. Without a path or a disk, it is in the default directory. */
+function placeOf(
+  node: NodeApi,
+  host: HostView,
+  given: Params<'pool add'>,
+): { disk: string | undefined; path: string | undefined; own: readonly PoolRow[] } {
+  const { volumes } = blockRecords(node.envView());
   const disk = given.erase ?? given.disk;
   const isMixed = disk !== (given.disk ?? disk) || (disk && given.path);
   if (isMixed || (disk ?? given.size) === undefined)
@@ -82,12 +87,28 @@ async function addPool(context: OperationContext, given: Params<'pool add'>): Pr
     volumes.values().some((one) => one.machine && one.machine === host.meta['machine'])
   )
     refuse(`${host.name} is rented or diskless`, 'choose a permanent host with its own disk');
+  const own = poolRows(node).filter((one) => one.host === host.name);
+  // Without a place, the command resizes the host's only pool.
+  const [only] = disk === undefined && own.length === 1 ? own : [];
+  const path = given.path?.replace(/(?<=.)\/+$/, '') ?? only?.path;
+  const outer = own.find(
+    (one) => path !== undefined && one.path !== path && pathsOverlap(one.path, path),
+  );
+  if (outer) refuse(`${path} overlaps pool ${outer.name}`, 'choose another --path');
+  return { disk, path, own };
+}
+
+async function addPool(context: OperationContext, given: Params<'pool add'>): Promise<BlockAnswer> {
+  const node = nodeOf(context);
+  const host = findHost(node, given.host);
+  const { pools } = blockRecords(node.envView());
+  const { disk, path, own } = placeOf(node, host, given);
   const wantedBytes = given.size === undefined ? undefined : sizeOf(given.size);
   const prepare = (more: object) =>
     runOn(context, host, {
       group: 'pool',
       command: 'prepare',
-      params: { path: given.path?.replace(/(?<=.)\/+$/, ''), disk, ...more },
+      params: { path, disk, ...more },
     }) as Promise<PreparedPool>;
   const found = await prepare({ dryRun: true });
   if (found.disk?.isEmpty === false && given.erase === undefined)
@@ -95,7 +116,7 @@ async function addPool(context: OperationContext, given: Params<'pool add'>): Pr
       `disk ${found.disk.id} holds data: ${found.disk.contents}`,
       `to destroy it, use --erase ${found.disk.id}`,
     );
-  const known = poolRows(node).find((one) => one.host === host.name && one.path === found.path);
+  const known = own.find((one) => one.path === found.path);
   const names = Array.from(
     { length: pools.size + 1 },
     (_, n) => `${host.name}${n ? `.${n + 1}` : ''}`,
@@ -117,7 +138,9 @@ async function addPool(context: OperationContext, given: Params<'pool add'>): Pr
         ...(found.disk
           ? [`format disk ${found.disk.id} of ${host.name} (${found.disk.contents})`]
           : []),
-        `offer ${formatSize(wantedBytes ?? most)} in ${found.path} on ${host.name} as pool ${name}, which installs tgt`,
+        known
+          ? `resize pool ${name} from ${formatSize(known.sizeBytes)} to ${formatSize(wantedBytes ?? most)}`
+          : `offer ${formatSize(wantedBytes ?? most)} in ${found.path} on ${host.name} as pool ${name}, which installs tgt`,
       ],
     };
   const sizeBytes = wantedBytes ?? Infinity;
@@ -150,7 +173,9 @@ async function removePool(
     if (['waiting', 'detached', 'unused'].includes(state))
       refuse(
         `volume ${name} is ${state}, so its copy cannot move`,
-        `start it, or delete an unused volume with \`trellis pool discard ${name}\``,
+        state === 'unused'
+          ? `delete it with \`trellis pool discard ${name}\`, or apply its file again`
+          : 'start a host that uses it',
       );
     // An interrupted removal has already added the new copy.
     const count = (node.envView().storage.get(name)?.copies ?? 2) - beside.length;

@@ -12,7 +12,7 @@ import type { BlockAnswer } from '../answers.ts';
 import commands from '../commands.ts';
 import { formatSize } from '../format.ts';
 import { newId, onPoolHost, pickPools, refuse, reserve } from '../offers.ts';
-import { blockPut, blockRecords, type Volume } from '../records.ts';
+import { blockPut, blockRecords, freeStepBytes, type Volume } from '../records.ts';
 import { poolRows, userOf, volumeRow } from '../status.ts';
 import { findVolume, save, sizeOf, untilComplete } from './common.ts';
 
@@ -78,6 +78,16 @@ function grown(node: NodeApi, name: string, sizeBytes: number): Volume {
     );
   if (['degraded', 'rebuilding', 'waiting'].includes(state))
     refuse(`volume ${name} is ${state}`, 'grow it when `trellis pool ls` shows it in sync');
+  const full = poolRows(node).find(
+    (row) =>
+      volume.copies.some(({ pool }) => pool === row.name) &&
+      row.freeBytes + freeStepBytes <= sizeBytes - volume.sizeBytes,
+  );
+  if (full)
+    refuse(
+      `volume ${name} cannot grow to ${formatSize(sizeBytes)} (pool ${full.name}: ${full.problem || `only ${formatSize(full.freeBytes)} is free`})`,
+      'see `trellis pool ls`',
+    );
   return { ...volume, sizeBytes };
 }
 
@@ -115,6 +125,12 @@ async function repair(
     ? { id: newId(), sizeBytes: storage.sizeBytes!, copies: [] }
     : findVolume(node, name);
   const { state, copies } = volumeRow(node, name, before);
+  if (
+    state === 'detached' &&
+    copies.length > 0 &&
+    copies.every((one) => one.state === 'fresh' && one.isOnline)
+  )
+    return { plan: [`${name} has not been used yet, and needs no repair`] };
   if (!isFresh && (state === 'waiting' || !copies.some((one) => one.state === 'complete')))
     refuse(
       `volume ${name} has no copy that is known to be complete`,

@@ -26,6 +26,9 @@ export async function writeIdentity(
     [join(etc, 'hostname')]: [name],
     [join(etc, 'hosts')]: ['127.0.0.1 localhost', '::1 localhost', `127.0.1.1 ${name}`],
     [join(etc, 'machine-id')]: [randomBytes(16).toString('hex')],
+    [join(etc, 'iscsi/initiatorname.iscsi')]: [
+      `InitiatorName=iqn.1993-08.org.debian:01:${randomBytes(6).toString('hex')}`,
+    ],
     [join(networkDir, '50-trellis.network')]: [
       '[Match]',
       `PermanentMACAddress=${mac}`,
@@ -33,7 +36,8 @@ export async function writeIdentity(
       ...settings,
     ],
   };
-  for (const dir of [networkDir, join(etc, 'ssh')]) await mkdir(dir, { recursive: true });
+  for (const dir of [networkDir, join(etc, 'ssh'), join(etc, 'iscsi')])
+    await mkdir(dir, { recursive: true });
   for (const [path, lines] of Object.entries(files)) await writeFile(path, `${lines.join('\n')}\n`);
   const key = join(etc, 'ssh/ssh_host_ed25519_key');
   await runSlow('ssh-keygen', '-qt', 'ed25519', '-N', '', '-C', name, '-f', key);
@@ -48,7 +52,7 @@ export async function clearIdentity(data: string, slot: SystemSlot): Promise<voi
     rm -rf var/lib/docker/containers var/lib/docker/network var/lib/docker/engine-id var/log/journal/*
     cd "../$1/upper"
     rm -rf etc/ssh/ssh_host_* etc/systemd/*/trellis* etc/systemd/system/*/trellis* var/spool/trellis-* \\
-      var/lib/dbus/machine-id var/lib/systemd/random-seed var/lib/systemd/credential.secret etc/iscsi/initiatorname.iscsi
+      var/lib/dbus/machine-id var/lib/systemd/random-seed var/lib/systemd/credential.secret
     [ ! -e etc/fstab ] || sed -i /x-trellis/d etc/fstab`;
   await runSlow('sh', '-ec', script, data, slot, slot === 'a' ? 'b' : 'a');
 }

@@ -37,7 +37,7 @@ import {
 } from '../netboot/machines.ts';
 import { metalFactOf, metalRecords, recordPut } from '../records.ts';
 import { netbootError, subnetError, provisionerRole } from '../schema.ts';
-import { addressText, subnetSpan, isInSpan } from '../schema/addresses.ts';
+import { addressText, rangeSpan, subnetSpan, isInSpan } from '../schema/addresses.ts';
 import type { MetalAnswer } from '../answers.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 
@@ -136,6 +136,11 @@ function setupOf(
   const reason =
     subnetError(subnet) === null ? netbootError(spec) : `--subnet ${subnetError(subnet)}`;
   if (reason !== null) throw new ClusterError('INVALID', { reason });
+  const inside = node
+    .hosts()
+    .find(({ address }) => isInSpan(rangeSpan(given.range ?? ''), address ?? ''));
+  if (inside)
+    refuse(`range ${range} includes the address of ${inside.name}`, 'choose unused addresses');
   const isChanged =
     subnet !== known?.subnet || range !== known.range || isPrivate !== known.isPrivate;
   if (isChanged && known && (all.length > 1 || known.source !== commandSource))

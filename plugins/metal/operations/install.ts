@@ -93,6 +93,7 @@ async function install(
   if (given.dryRun) return { machines, plan };
   if (!given.wait && !given.pools)
     return { machines, plan: [...plan, 'Follow the installation with `trellis hw ls`.'] };
+  if (next === undefined) for (const line of plan) context.progress(line);
   await untilJoined(tools, context, machines, given.timeoutMs);
   const done = machines.map(({ name }) => `${name} is ready`);
   for (const { approval, target } of all)

@@ -16,6 +16,6 @@ export const onDemandPackages = words(
 /** Shell patterns. A directory with a trailing slash is created if the image does not have it. */
 export const keptPaths = words(`
   /var/lib/trellis/ /var/lib/trellis-pool/ /var/lib/docker/ /var/lib/containerd/ /usr/local/lib/trellis/ /srv/ /home/ /root/ /var/log/
-  /etc/trellis/ /etc/docker/ /etc/systemd/network/ /etc/machine-id /etc/hostname /etc/hosts /etc/fstab
+  /etc/trellis/ /etc/docker/ /etc/systemd/network/ /etc/machine-id /etc/hostname /etc/hosts /etc/fstab /etc/iscsi/initiatorname.iscsi
   /etc/ssh/ssh_host_* /etc/ssh/trellis* /etc/ssh/sshd_config.d/*trellis* /etc/sudoers.d/trellis*
   /etc/systemd/*/trellis* /etc/systemd/system/*/trellis* /usr/local/bin/trellis /var/spool/trellis-*`);

@@ -23,6 +23,11 @@ beforeAll(async () => {
 
 afterAll(() => world.stop());
 
+test('refuses a range that includes a member', async () => {
+  const { output } = await runLine(world, 'hw open --range 127.0.0.1-99 --dry-run');
+  expect(output).toContain('includes the address of h');
+});
+
 test.each([
   ['netboot: { a: { subnet: 10.0.0.5/24 } }', 'network address'],
   ['netboot: { a: { subnet: 10.0.0.0/24, range: 10.0.1.5-9 } }', 'outside 10.0.0.0/24'],
