@@ -24,7 +24,7 @@ async function byHand(bed: BlockLan, guest: MetalGuest, pools: readonly string[]
       tgtadm -L iscsi -m target -o bind -t 1 -I ALL`);
   await guest.run(`for portal in ${portals.join(' ')}; do
       node="iscsiadm -m node -T iqn.2026-12.test:manual -p $portal:3260,1"
-      $node -o new -n node.session.timeo.replacement_timeout -v 11 -n 'node.conn[0].timeo.noop_out_interval' -v 1 -n 'node.conn[0].timeo.noop_out_timeout' -v 2
+      $node -o new; $node -o update -n node.session.timeo.replacement_timeout -v 11 -n 'node.conn[0].timeo.noop_out_interval' -v 1 -n 'node.conn[0].timeo.noop_out_timeout' -v 2
       $node --login; udevadm wait /dev/disk/by-path/ip-$portal:3260-iscsi-iqn.2026-12.test:manual-lun-1
     done
     mdadm -C /dev/md0 -R -l1 -n2 -e1.2 --assume-clean -b internal --bitmap-chunk=16M -z 256M /dev/disk/by-path/*:manual-lun-1

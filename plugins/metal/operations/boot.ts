@@ -138,7 +138,7 @@ function setupOf(
   if (reason !== null) throw new ClusterError('INVALID', { reason });
   const inside = node
     .hosts()
-    .find(({ address }) => isInSpan(rangeSpan(given.range ?? ''), address ?? ''));
+    .find(({ address }) => given.range && address && isInSpan(rangeSpan(given.range), address));
   if (inside)
     refuse(`range ${range} includes the address of ${inside.name}`, 'choose unused addresses');
   const isChanged =
