@@ -25,6 +25,7 @@ const emptyFile = 'apiVersion: trellis/v1\n';
 
 /** The fields of `storage ls` that say where a storage's data is kept. */
 interface StorageRow {
+  readonly driver: string;
   readonly id: string;
   readonly name: string;
   readonly path: string;
