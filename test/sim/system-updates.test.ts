@@ -1,5 +1,6 @@
 /** Runs the real updater on models of hosts that lose power, hear each other late, and boot bad versions. */
 import { expect, test } from 'vitest';
+import { ClusterError } from '../../daemon/errors.ts';
 import { hash32 } from '../../crdt/hash32.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { systemStatus } from '../../plugins/metal/systems/status.ts';
@@ -104,7 +105,7 @@ class Host {
       clock: { monotonicMs: () => world.nowMs },
       partitions,
       state,
-      fetch: async () => '',
+      fetch: () => (world.fetchError ? Promise.reject(world.fetchError) : Promise.resolve('')),
       readiness: {
         baseline: async () => ({}) as never,
         blocker: async () => (hasQuorum() ? null : 'no quorum'),
@@ -123,6 +124,7 @@ class World {
   seed = 0;
   faults = 0;
   bad = 0;
+  fetchError: Error | null = null;
   paths: string[] = [];
   plan: object | null = null;
   readonly hosts = ['h1', 'h2', 'h3', 'h4', 'h5'].map((id) => new Host(this, id));
@@ -191,6 +193,21 @@ test('a bad version rolls back on the first host, and reaches no other', async (
   });
   expect(world.hosts.map(({ slots }) => slots.b)).toEqual([2, 0, 0, 0, 0]);
 });
+
+test.each([
+  ['BLOB_UNAVAILABLE', 2],
+  ['DISK_FULL', 1],
+] as const)(
+  'after a download has failed with %s for a minute, the hosts run version %i',
+  async (code, version) => {
+    const world = new World();
+    world.fetchError = new ClusterError(code, { hash: 'a', dir: '/', reason: 'full' });
+    world.request(2);
+    await world.run(60);
+    world.fetchError = null;
+    expect((await world.run(1_000)).versions).toEqual(Array(5).fill(version));
+  },
+);
 
 test('the update waits for a host that never returns', async () => {
   const world = new World();

@@ -1,4 +1,5 @@
 /** Carries out this host's part of an update. Every step is saved, and is safe to repeat after a power cut. */
+import { asClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { JsonStateFile } from '../../shared/state-file.ts';
@@ -40,11 +41,12 @@ const healthyMs = 60_000;
 const shutdownMs = 30_000;
 /** Lets the other hosts see a drain, and this host see theirs, before it reboots. */
 const settleMs = 5_000;
+const retryMs = 15_000;
 const rebooting = 'rebooting';
 
 export class Updater {
   readonly #parts: UpdaterParts;
-  /** When the current step began or, during a trial, when the host was last unhealthy. */
+  /** When the current step began or was last attempted or, during a trial, when the host was last unhealthy. */
   #sinceMs: number;
   #isRebooting = false;
   #failedTest: string | undefined;
@@ -85,11 +87,7 @@ export class Updater {
       throw new Error(
         `the update would drop ${lost}, which a service uses; add it to the system's \`keep\`, and build again`,
       );
-    if (current === 'fetching') {
-      await this.#set(atMs, 'fetching');
-      for (const name of slotFiles) await fetch(version.files[name]);
-      return await this.#set(atMs, 'waiting');
-    }
+    if (current === 'fetching') return await this.#fetch(update);
     const reason = hostAhead(node, update) ? '' : await readiness.blocker(update).catch(reasonOf);
     if (reason !== null) return await this.#set(atMs, 'waiting', reason);
     if (current !== 'draining') {
@@ -111,6 +109,21 @@ export class Updater {
     await this.#set(atMs, 'trial', rebooting);
     await partitions.reboot(update.trialMs);
     this.#isRebooting = true;
+  }
+
+  /** A source that is away for a moment must not stop the update, so a later step resumes the download. */
+  async #fetch({ atMs, version }: SystemUpdate): Promise<void> {
+    const { state, fetch, clock } = this.#parts;
+    if (state.now.step?.updateMs !== atMs) await this.#set(atMs, 'fetching');
+    else if (clock.monotonicMs() < this.#sinceMs + retryMs) return;
+    try {
+      for (const name of slotFiles) await fetch(version.files[name]);
+    } catch (error) {
+      if (asClusterError(error).code !== 'BLOB_UNAVAILABLE') throw error;
+      this.#sinceMs = clock.monotonicMs();
+      return await this.#set(atMs, 'fetching', `retrying: ${reasonOf(error)}`);
+    }
+    await this.#set(atMs, 'waiting');
   }
 
   async #followTrial({ updateMs, details }: UpdateStep): Promise<void> {
