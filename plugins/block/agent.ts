@@ -9,7 +9,6 @@ import type { Storage } from '../../crdt/objects.ts';
 import { every } from '../../daemon/every.ts';
 import { resolveProfile } from '../../daemon/lease/profiles.ts';
 import { sendRequest, serveRequests } from '../../daemon/net/requests.ts';
-import { hostPaths } from '../../daemon/plan/host-paths.ts';
 import { leaseNameOf } from '../../daemon/plan/leases/leases.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { PluginContext } from '../api.ts';
@@ -29,7 +28,7 @@ import {
   type Volume,
   type VolumeCopy,
 } from './records.ts';
-import { volumeStorage } from './status.ts';
+import { portalAddress, volumeStorage } from './status.ts';
 import { detach, type VolumeUse, VolumeUser } from './volume-user.ts';
 
 /** Written by the initrd of a diskless host. */
@@ -157,7 +156,7 @@ export class BlockAgent implements LeasedStorage {
   async ask(
     { id, pool }: VolumeCopy,
     request: Omit<CopyRequest, 'copy'>,
-    addressOf = this.#addressOf,
+    addressOf = (host: HostView) => portalAddress(this.#context.member.node, host),
   ): Promise<OpenCopy | string> {
     const host = poolHost(this.#context.member.node, pool);
     if (host === undefined) return `pool ${pool} was removed`;
@@ -170,17 +169,6 @@ export class BlockAgent implements LeasedStorage {
     if (reply === null) return `pool ${pool} is unreachable`;
     return typeof reply === 'string' ? `pool ${pool}: ${reply}` : { ...reply, address };
   }
-
-  /** With encryption on, this is the host's address in the private network. */
-  readonly #addressOf = (host: HostView): string | null | undefined => {
-    const { node } = this.#context.member;
-    return hostPaths({
-      self: node.self.host,
-      hosts: () => node.hosts(),
-      envView: () => node.envView(),
-      factOf: (topic, owner) => node.fact(topic, owner),
-    })(host)?.hostAddress;
-  };
 
   async #step(): Promise<void> {
     const { node } = this.#context.member;

@@ -6,6 +6,7 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { until } from '../../daemon/operations/until.ts';
 import type { IscsiVolumeRow } from './answers.ts';
+import { poolChecks } from './doctor.ts';
 import { refuse } from './offers.ts';
 import { prepareApply } from './operations/volumes.ts';
 import { poolRows, userOf, volumeRows } from './status.ts';
@@ -39,6 +40,7 @@ function lacksCopy({ name, state, copies }: IscsiVolumeRow, node: NodeApi): bool
 
 export default defineHooks({
   prepareApply,
+  doctorChecks: poolChecks,
   waitUntilReady: async (context, { storage = [] }, timeoutMs) => {
     const names = storage.flatMap(({ name, driver }) => (driver === 'iscsi' ? name : []));
     const pending = () => names.find((name) => userOf(context.node!, name)?.isMounted !== true);

@@ -5,6 +5,7 @@ import type { Storage } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { envMembers } from '../../daemon/exclusive/members.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
+import { hostPaths } from '../../daemon/plan/host-paths.ts';
 import type { VolumeCopyRow, PoolRow, IscsiVolumeRow } from './answers.ts';
 import { blockFactOf, blockRecords, poolHost, type Volume, type VolumeReport } from './records.ts';
 
@@ -16,6 +17,16 @@ const storageIn = memoized(({ storage = [] }: PlanInputs) =>
 export function volumeStorage(node: NodeApi): readonly Storage[] {
   const inputs = node.committedPlan()?.inputs;
   return inputs ? storageIn(inputs) : [];
+}
+
+/** Returns the address at which this host reaches a pool host. With encryption on, it is in the private network. */
+export function portalAddress(node: NodeApi, host: HostView): string | null | undefined {
+  return hostPaths({
+    self: node.self.host,
+    hosts: () => node.hosts(),
+    envView: () => node.envView(),
+    factOf: (topic, owner) => node.fact(topic, owner),
+  })(host)?.hostAddress;
 }
 
 export function poolRows(node: NodeApi): readonly PoolRow[] {

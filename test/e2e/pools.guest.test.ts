@@ -68,6 +68,21 @@ describe('a pool', slow, () => {
     expect([await cluster.json(0, ['storage', 'ls']), await reserved()]).toEqual([[], [0, 0, 0]]);
   });
 
+  test.each([
+    ['accept', 'ok', 'responds to large packets'],
+    ['meta length gt 1000 drop', 'fail', 'does not respond to large packets'],
+    ['drop', 'fail', 'cannot connect'],
+  ])('is checked by doctor, behind the rule "%s"', async (rule, result, detail) => {
+    await host(1).mustExec(
+      `nft 'table ip path { chain in { type filter hook input priority 0; tcp dport 7444 ${rule}; }; }'`,
+    );
+    const { stdout } = await cluster.trellis(0, ['doctor', '--json']);
+    await host(1).mustExec('nft delete table ip path');
+    expect(JSON.parse(stdout).checks).toContainEqual(
+      expect.objectContaining({ name: 'pool h2', result, detail: expect.stringContaining(detail) }),
+    );
+  });
+
   test('is resized by the same command, and does not contain another', async () => {
     expect(await trellis('pool add h1 --size 1Gi --dry-run')).toContain(
       'resize pool h1 from 512 MiB to 1 GiB',
