@@ -42,6 +42,7 @@ import { networkBenches } from './network.ts';
 import { capacityBenches } from './capacity.ts';
 import { metalBenches } from './metal.ts';
 import { volumeBenches } from './volumes.ts';
+import { volumeCloneBenches } from './volume-clone.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -68,6 +69,7 @@ const families: readonly BenchGroup[] = [
   capacityBenches,
   metalBenches,
   volumeBenches,
+  volumeCloneBenches,
   taskBenches,
   upgradeBenches,
   promotionBenches,

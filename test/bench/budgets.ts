@@ -273,6 +273,12 @@ export const budgets: readonly Budget[] = [
     budget: '10 s, no commit lost',
   },
   {
+    id: 'volume-clone',
+    what: 'cloning one copy of a full 20 GiB volume',
+    unit: 's',
+    budget: '2 s, 1% more space',
+  },
+  {
     id: 'site-add',
     what: '`trellis site add` with a domain and an image, until the first HTTPS response',
     unit: 's',

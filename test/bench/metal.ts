@@ -9,7 +9,7 @@ import type { BenchContext, BenchGroup } from './context.ts';
 import { timeDebianInstaller } from './debian-installer.ts';
 import { figureOf } from './row.ts';
 
-const patiently = { withinMs: minutes(15), everyMs: 250 };
+const patiently = { withinMs: minutes(30), everyMs: 1_000 };
 
 async function seconds(work: () => Promise<unknown>): Promise<number> {
   const startedMs = performance.now();
@@ -63,18 +63,17 @@ async function update(context: BenchContext, lan: MetalLan, guest: MetalGuest): 
     (await cluster.hosts(0)).some(
       ({ name, state }) => name === 'web-001' && ['ready', 'drained'].includes(state),
     );
+  // An emulated daemon also misses heartbeats while it is busy, so only the console shows that the host has rebooted.
   const absence = async (): Promise<number> => {
-    await eventually(
-      async () =>
-        (await cluster.hosts(0)).every(
-          ({ name, state }) => name !== 'web-001' || ['suspect', 'dead', 'left'].includes(state),
-        ),
-      patiently,
-    );
-    return await seconds(() => eventually(isReady, patiently));
+    const start = guest.output.length;
+    let readyMs = performance.now();
+    await eventually(async () => {
+      if (await isReady()) readyMs = performance.now();
+      return /Welcome.*root@web-001/s.test(guest.output.slice(start));
+    }, patiently);
+    await eventually(isReady, patiently);
+    return (performance.now() - readyMs) / 1_000;
   };
-  await guest.run('systemd-run --on-active=1 reboot');
-  const plain = await absence();
   await webImage(cluster.bed.host(0), 'demo/shop:1', 'shop');
   await lan.trellis('role add lb');
   await cluster.mustApply(
@@ -83,20 +82,25 @@ async function update(context: BenchContext, lan: MetalLan, guest: MetalGuest): 
 roles: { web: {} }
 services: { shop: { role: web, image: 'demo/shop:1', count: 1, ports: [{ name: http, container: 80 }] } }
 sites: { ':8080': { service: shop } }`,
-    ['--yes', '--wait'],
+    ['--yes'],
   );
+  await eventually(() => lan.router.mustExec('curl -fsm 5 http://10.44.0.1:8080/'), patiently);
   await lan.trellis('role add web');
   await lan.trellis('system build --offline');
   if ((await cluster.ps(0, 'shop'))[0]?.host !== 'web-001')
     throw new Error('shop does not run on the guest');
+  await eventually(() => lan.trellis('system update --dry-run'), patiently);
   const traffic = await requestLoop(lan.router, {
     url: 'http://10.44.0.1:8080/',
     everyMs: 200,
     timeoutMs: longTimeoutMs,
-    durationMaxMs: minutes(20),
+    durationMaxMs: minutes(30),
   });
   const [ours] = await Promise.all([absence(), lan.trellis('system update --yes --wait')]);
   const { failed, samples } = await traffic.stop();
+  context.say(`the update kept the host away for ${Math.round(ours)} s`);
+  await guest.run('systemd-run --on-active=1 reboot');
+  const plain = await absence();
   context.report('system-update', {
     ours: figureOf([ours]),
     peers: { reboot: figureOf([plain]) },

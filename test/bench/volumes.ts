@@ -48,7 +48,7 @@ async function pausesDuring(guest: MetalGuest, work: () => Promise<unknown>): Pr
   return output.trim().split('\n').map(Number);
 }
 
-export async function measureWrites(context: BenchContext, bed: BlockLan): Promise<void> {
+async function measureWrites(context: BenchContext, bed: BlockLan): Promise<void> {
   const { cluster } = bed.lan;
   const file = `apiVersion: trellis/v1
 storage: { bench: { role: db, path: ${ours}, driver: iscsi, exclusive: true, size: 256Mi, lease: { profile: wan } } }`;
@@ -98,22 +98,39 @@ storage: { bench: { role: db, path: ${ours}, driver: iscsi, exclusive: true, siz
   await bed.powerOn(index);
 }
 
-export async function measureTakeover(context: BenchContext, bed: BlockLan): Promise<void> {
-  const loop = await bed.startDatabase();
+/** Cuts the power of PostgreSQL's host, and then starts that host again. */
+async function takeover(
+  bed: BlockLan,
+  driver: 'iscsi' | 'sync',
+): Promise<{ seconds: number; lost: number; note: string }> {
+  const { cluster } = bed.lan;
+  const loop = await bed.startDatabase(driver, driver);
   const committed = () => loop.inserts().filter(({ isOk }) => isOk);
-  await eventually(() => committed().length > 40, patiently);
-  const { host } = await bed.volume('pg', ({ state }) => state === 'in sync');
-  const cutMs = Date.now();
-  await bed.guests.get(host)!.powerCut();
+  await eventually(() => committed().length > 100, patiently);
+  const { host } = (await cluster.ps(0, `${driver}-server`)).find(
+    ({ state }) => state === 'running',
+  )!;
+  const [guest, cutMs] = [bed.guests.get(host)!, Date.now()];
+  await guest.powerCut();
   await eventually(() => committed().some(({ atMs }) => atMs > cutMs + 1_000), patiently);
   const inserts = await loop.stop();
-  const rows = await rowsIn(bed.lan.cluster.bed.host(0), bed.database);
-  const lost = inserts.filter(({ isOk, number }) => isOk && !rows.has(number)).length;
-  const seconds = gapOf(inserts, cutMs).gapMs / 1_000;
+  const rows = await rowsIn(cluster.bed.host(0), bed.database);
+  const lost = committed().filter(({ number }) => !rows.has(number)).length;
+  const note = `${driver} lost ${lost} of ${committed().length} commits`;
+  await bed.lan.trellis(`service stop ${driver}-server --yes`);
+  await guest.powerOn({ network: true });
+  await bed.lan.trellis(`host wait ${host} --timeout 15m`);
+  await guest.settle();
+  return { seconds: gapOf(inserts, cutMs).gapMs / 1_000, lost, note };
+}
+
+async function measureTakeover(context: BenchContext, bed: BlockLan): Promise<void> {
+  const [volume, replicated] = [await takeover(bed, 'iscsi'), await takeover(bed, 'sync')];
   context.report('volume-takeover', {
-    ours: figureOf([seconds]),
-    ok: seconds <= 10 && lost === 0,
-    note: `${lost} of ${committed().length} commits lost`,
+    ours: figureOf([volume.seconds]),
+    peers: { sync: figureOf([replicated.seconds]) },
+    ok: volume.seconds <= 10 && volume.lost === 0,
+    note: `${volume.note}; ${replicated.note}`,
   });
 }
 
@@ -123,9 +140,11 @@ export const volumeBenches: BenchGroup = {
     const bed = await BlockLan.create();
     try {
       await bed.add('install ID --diskless 9Gi');
-      await measureWrites(context, bed);
+      if (['volume-write', 'volume-grow', 'volume-pause'].some((id) => context.wants(id)))
+        await measureWrites(context, bed);
       if (!context.wants('volume-takeover')) return;
       await bed.add('install ID --diskless 9Gi');
+      await bed.loadDatabaseImage();
       await measureTakeover(context, bed);
     } finally {
       await bed.destroy();

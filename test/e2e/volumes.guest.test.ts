@@ -7,11 +7,16 @@ import { type InsertLoop, rowsIn } from '../testbed/database.ts';
 import type { MetalGuest } from '../testbed/metal-guest.ts';
 import { minutes } from '../testbed/metal-lan.ts';
 
-const [patiently, slow] = [{ withinMs: minutes(12), everyMs: 500 }, { timeout: minutes(25) }];
+const [patiently, slow] = [{ withinMs: minutes(12), everyMs: 500 }, { timeout: minutes(35) }];
 let bed: BlockLan;
 let first: MetalGuest;
 const trellis = (line: string) => bed.lan.trellis(line);
 const inSync = (name: string) => bed.volume(name, ({ state }) => state === 'in sync');
+/** Cuts off a pool host in the private network, which the hosts' own volumes do not use. */
+const block = (index: number, verb: string) =>
+  bed.lan.cluster.bed
+    .host(index)
+    .mustExec(`iptables ${verb} INPUT -p tcp --dport 7444 ! -i eth0 -j DROP`);
 
 beforeAll(async () => {
   bed = await BlockLan.create();
@@ -41,8 +46,6 @@ describe('a diskless host', slow, () => {
     const lines = new Set(`${before}\n${await clone.run(identity)}`.split('\n').filter(Boolean));
     expect([lines.size, await first.run(identity)]).toEqual([8, before]);
     await bed.volume('db-002.root', ({ state }) => state === 'rebuilding');
-    // Copying gigabytes would keep the emulator busy for the rest of the test.
-    await clone.run('echo 100 | tee /sys/block/md*/md/sync_speed_m??');
   });
 });
 
@@ -63,14 +66,15 @@ describe('PostgreSQL on a volume', slow, () => {
   };
 
   test('keeps running while the volume grows', async () => {
-    loop = await bed.startDatabase();
+    await bed.loadDatabaseImage();
+    loop = await bed.startDatabase('pg', 'iscsi');
     await untilWriting();
     const { host } = await inSync('pg');
     const sinceMs = Date.now();
     await trellis('storage grow pg 512Mi --yes');
     await untilWriting();
     expect(
-      Number(await bed.guests.get(host)!.run('df -m --output=size /srv/db | tail -n 1')),
+      Number(await bed.guests.get(host)!.run('df -m --output=size /srv/pg | tail -n 1')),
     ).toBeGreaterThan(450);
     expect(loop.inserts().filter(({ isOk, atMs }) => !isOk && atMs > sinceMs)).toEqual([]);
   });
@@ -93,10 +97,10 @@ describe('PostgreSQL on a volume', slow, () => {
 
   test('moves to the other host with writes that were not flushed', async () => {
     const { host } = await inSync('pg');
-    await bed.guests.get(host)!.run('echo cached >/srv/db/note');
+    await bed.guests.get(host)!.run('echo cached >/srv/pg/note');
     await trellis('lease switch pg --yes');
     const moved = await bed.volume('pg', (row) => row.host !== host && row.state === 'in sync');
-    expect(await bed.guests.get(moved.host)!.run('cat /srv/db/note')).toBe('cached\n');
+    expect(await bed.guests.get(moved.host)!.run('cat /srv/pg/note')).toBe('cached\n');
     await eventually(
       async () => !(await bed.guests.get(host)!.run('iscsiadm -m session')).includes('.pg.'),
       patiently,
@@ -114,10 +118,6 @@ describe('PostgreSQL on a volume', slow, () => {
 
   test('waits if only an outdated copy is left, and continues when the other returns', async () => {
     const [old, current] = (await inSync('pg')).copies.map(({ pool }) => Number(pool[1]) - 1);
-    const block = (index: number, verb: string) =>
-      bed.lan.cluster.bed
-        .host(index)
-        .mustExec(`iptables ${verb} INPUT -p tcp --dport 7444 ! -i eth0 -j DROP`);
     await block(old!, '-I');
     await bed.volume('pg', ({ state }) => state === 'degraded');
     await untilWriting();
@@ -137,13 +137,67 @@ describe('PostgreSQL on a volume', slow, () => {
   });
 });
 
+describe('a volume with data', slow, () => {
+  let holder: MetalGuest;
+  const read = () => holder.run('dd if=/srv/notes/data iflag=direct bs=1M status=none | md5sum');
+  const write = () => holder.run('dd if=/dev/urandom of=/srv/notes/data bs=1M count=4 conv=fsync');
+
+  test('moves out of a pool that is removed', async () => {
+    await trellis('service stop pg-server --yes');
+    await trellis('pool add h3 --path /srv/disk/spare --size 22Gi --yes');
+    bed.lan.cluster.bed.host(0).writeFile(
+      '/root/notes.yaml',
+      `apiVersion: trellis/v1
+storage: { notes: { role: db, path: /srv/notes, driver: iscsi, exclusive: true, size: 64Mi, lease: { profile: wan } } }`,
+    );
+    await trellis('apply -f /root/notes.yaml --yes');
+    const { host, copies } = await inSync('notes');
+    expect(copies.map(({ pool }) => pool)).toContain('h3.2');
+    holder = bed.guests.get(host)!;
+    await write();
+    await trellis('pool rm h3.2 --yes');
+    expect((await inSync('notes')).copies.map(({ pool }) => pool)).toEqual([
+      'h1',
+      expect.stringMatching(/^h[23]$/),
+    ]);
+    expect(await bed.lan.cluster.bed.host(2).mustExec('ls /srv/disk/spare/volumes')).toBe('');
+  });
+
+  test('starts from that new copy when it is outdated only after storage init, and is repaired', async () => {
+    const { pool } = (await inSync('notes')).copies[1]!;
+    const [old, before] = [Number(pool[1]) - 1, await read()];
+    await block(old, '-I');
+    await write();
+    await bed.volume('notes', ({ state }) => state === 'degraded');
+    await block(0, '-I');
+    await bed.volume('notes', ({ state }) => state === 'waiting');
+    await block(old, '-D');
+    await trellis(`storage init notes --on ${pool} --yes`);
+    await inSync('notes');
+    expect(await read()).toBe(before);
+    await block(0, '-D');
+    await trellis('storage repair notes --yes --wait');
+    const { copies } = await inSync('notes');
+    expect(copies.map(({ state }) => state)).toEqual(['complete', 'complete', 'left']);
+  });
+});
+
 describe('a system update of a diskless host', slow, () => {
+  test('keeps its data', async () => {
+    const { host } = await inSync('pg');
+    await trellis('system build --offline');
+    await eventually(() => trellis(`system update --host ${host} --dry-run`), patiently);
+    expect(await trellis(`system update --host ${host} --yes --wait`)).toContain('is complete');
+    expect(await bed.guests.get(host)!.run('cat /proc/cmdline /srv/note')).toMatch(
+      /slot=b.*hello/s,
+    );
+  });
+
   test('rolls back from a version that cannot boot', async () => {
     const { host } = await inSync('pg');
-    await trellis('service stop database --yes');
     await bed.lan.define('', 'ln -sf /bin/false /sbin/init');
     await trellis('system build --offline');
-    await trellis(`system update --host ${host} --yes`);
+    await eventually(() => trellis(`system update --host ${host} --yes`), patiently);
     const rolledBack = await eventually(
       async () =>
         (await bed.lan.cluster.ask<SystemList>(0, 'system/ls')).hosts.find(
@@ -151,7 +205,7 @@ describe('a system update of a diskless host', slow, () => {
         ),
       { ...patiently, withinMs: minutes(20) },
     );
-    expect(rolledBack).toMatchObject({ name: host, partition: 'A' });
+    expect(rolledBack).toMatchObject({ name: host, partition: 'B' });
     expect(bed.guests.get(host)!.output).toContain('Kernel panic');
   });
 });

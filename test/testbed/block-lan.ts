@@ -2,11 +2,14 @@
 import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
 import type { IscsiVolumeRow, PoolList } from '../../plugins/block/answers.ts';
 import { eventually } from '../await.ts';
-import { databaseImage, type InsertLoop, insertLoop } from './database.ts';
+import { databaseImage, dataDir, type InsertLoop, insertLoop } from './database.ts';
 import { MetalGuest } from './metal-guest.ts';
 import { MetalLan, minutes } from './metal-lan.ts';
 
 const mountDisk = 'mount -o loop /srv/disk.img /srv/disk';
+/** Copying the gigabytes of a clone's own volume would keep the emulator too busy for anything else. */
+const slowRootRebuild =
+  "printf 'w /sys/block/md*/md/sync_speed_%s - - - - 100\\n' min max >/etc/tmpfiles.d/rebuild.conf";
 
 export class BlockLan {
   readonly lan: MetalLan;
@@ -27,7 +30,8 @@ export class BlockLan {
         `pool add ${host.name} --path /srv/disk/pool --size ${host.index === 0 ? 38 : 20}Gi --yes`,
       );
     }
-    await lan.define();
+    await lan.cluster.mustApply(0, 'apiVersion: trellis/v1\nroles: { db: {} }', ['--yes']);
+    await lan.define('', slowRootRebuild);
     await lan.trellis('hw open --private --yes');
     return new BlockLan(lan);
   }
@@ -42,6 +46,9 @@ export class BlockLan {
     await this.lan.trellis(
       `hw ${command.replace('ID', id)} --address 10.44.0.5${number} --role db --yes --wait`,
     );
+    if (!command.startsWith('clone'))
+      await guest.run('echo system | tee /sys/block/md*/md/sync_speed_m??');
+    await guest.settle();
     return guest;
   }
 
@@ -58,11 +65,9 @@ export class BlockLan {
     );
   }
 
-  /** Deploys PostgreSQL on the volume pg, and starts a client on the first host. The lease tolerates the slow emulator. */
-  async startDatabase(storage = 'driver: iscsi, size: 256Mi'): Promise<InsertLoop> {
-    const { cluster } = this.lan;
-    // The emulated daemons would need many minutes to fetch the image, so their engines get it directly.
-    const builder = cluster.bed.host(1);
+  /** Gives the engines the database's image directly, because the emulated daemons would need many minutes to fetch it. */
+  async loadDatabaseImage(): Promise<void> {
+    const builder = this.lan.cluster.bed.host(1);
     await databaseImage(builder, 'demo/database:1', 60);
     await builder.mustExec(
       'mkdir /run/www; docker save demo/database:1 >/run/www/image; busybox httpd -p 81 -h /run/www',
@@ -72,19 +77,24 @@ export class BlockLan {
         .values()
         .map((guest) => guest.run(`curl -fs ${builder.ip}:81/image | docker load`)),
     );
+  }
+
+  /** Deploys PostgreSQL as NAME-server on the storage NAME, and starts a client on the first host. The lease tolerates the slow emulator. */
+  async startDatabase(name: string, driver: 'iscsi' | 'sync'): Promise<InsertLoop> {
+    const { cluster } = this.lan;
+    const size = driver === 'iscsi' ? ', size: 256Mi' : '';
     await cluster.mustApply(
       0,
       `apiVersion: trellis/v1
-roles: { db: {} }
-storage: { pg: { role: db, path: /srv/db, exclusive: true, lease: { profile: wan }, ${storage} } }
+storage: { ${name}: { role: db, path: /srv/${name}, exclusive: true, lease: { profile: wan }, driver: ${driver}${size} } }
 services:
-  database: { role: db, image: 'demo/database:1', exclusive: true, follows: pg, count: 1, ports: [{ name: sql, container: 5432 }] }`,
-      ['--yes'],
+  ${name}-server: { role: db, image: 'demo/database:1', exclusive: true, follows: ${name}, mounts: { ${dataDir}: data }, count: 1, ports: [{ name: sql, container: 5432 }] }`,
+      ['--yes', '--source', name],
     );
     const { address, ports } = await cluster.json<ServiceDetails>(0, [
       'service',
       'show',
-      'database',
+      `${name}-server`,
     ]);
     this.database = { name: address, port: ports[0]!.number! };
     return await insertLoop(cluster.bed.host(0), this.database, {

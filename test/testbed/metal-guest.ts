@@ -115,6 +115,17 @@ export class MetalGuest {
     });
   }
 
+  /** Waits until the CPU has been idle for ten seconds in total. While an emulated daemon is busy, its peers may consider it dead. */
+  async settle(): Promise<void> {
+    const idleSeconds = async (): Promise<number> =>
+      Number(await this.run('cut -d" " -f2 /proc/uptime'));
+    const before = await idleSeconds();
+    await eventually(async () => (await idleSeconds()) > before + 10, {
+      withinMs: 600_000,
+      everyMs: 10_000,
+    });
+  }
+
   /** Runs a script in the console's root shell, and returns its output. */
   async run(script: string, withinMs?: number): Promise<string> {
     const start = this.output.length;

@@ -71,7 +71,7 @@ export class MetalLan {
 
   /** Runs a command on the first host, and returns all that it prints. Rejects with that text if it fails. */
   async trellis(line: string): Promise<string> {
-    const { code, stdout, stderr } = await this.cluster.trellis(0, line.split(' '), minutes(20));
+    const { code, stdout, stderr } = await this.cluster.trellis(0, line.split(' '), minutes(30));
     if (code !== 0) throw new Error(`trellis ${line}: ${stderr}${stdout}`);
     return stderr + stdout;
   }
