@@ -152,7 +152,19 @@ export async function buildProgram(
     metafile: true,
     logLevel: 'warning',
   });
+  await writeFile(outfile, toAscii(await readFile(outfile, 'utf8')));
   return packagesOf(metafile);
+}
+
+/**
+ * V8 keeps a program's source in memory, and one character beyond Latin-1 doubles its size. esbuild escapes such
+ * characters except in regular expressions and `String.raw` templates, and a test keeps them out of the latter.
+ */
+function toAscii(code: string): string {
+  return code.replaceAll(
+    /[\u0080-\uffff]/g,
+    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
 }
 
 /** Keeps the CLI's handlers and prompts out of the daemon, which loads the command definitions but never runs them. */
@@ -193,9 +205,12 @@ const excludeBuildTools: Plugin = {
  * library, because it uses Ed25519 keys and Node's ciphers (see `guard/noise-crypto.ts`). A peer with another key type
  * gets an error.
  */
-const unusedByEngineClient = /^(ssh2|cpu-features|@grpc\/grpc-js|@grpc\/proto-loader)$/;
+const unusedByEngineClient = /^(ssh2|cpu-features|protobufjs|@grpc\/grpc-js|@grpc\/proto-loader)$/;
+/** Fastify's schema compilers and test client, and the translations of zod's messages. */
+const unusedByApi =
+  /^(@fastify\/(ajv|fast-json-stringify)-compiler|light-my-request|\.\.\/locales\/index\.js)$/;
 const unused: Record<Program, RegExp> = {
-  daemon: unusedByEngineClient,
+  daemon: new RegExp(`${unusedByEngineClient.source}|${unusedByApi.source}`),
   cli: unusedByEngineClient,
   reader: unusedByEngineClient,
   live: unusedByEngineClient,

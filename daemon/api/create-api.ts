@@ -164,6 +164,11 @@ function tlsOptions({ certPem, keyPem }: Certificate): SecureContextOptions {
   return { cert: certPem, key: keyPem, minVersion: 'TLSv1.2' };
 }
 
+/** Replaces Fastify's schema compilers, which it would otherwise load. Operations validate their own parameters. */
+function noSchemas(): never {
+  throw new Error('routes cannot have JSON schemas');
+}
+
 async function makeListener(
   options: RouteOptions,
   makeServer: (handler: RequestListener) => Server,
@@ -174,6 +179,9 @@ async function makeListener(
     // Length limit for route parameters, which are group names, command names and bundle paths.
     routerOptions: { maxParamLength: 300 },
     return503OnClosing: false,
+    schemaController: {
+      compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas },
+    },
   });
   addRoutes(app, options);
   await app.ready();

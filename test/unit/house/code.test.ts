@@ -49,6 +49,15 @@ test('no barrel files: import the file that defines the thing', () => {
   expect(places(sources, /^export (?:\*|\{[^}]*\}) from /)).toEqual([]);
 });
 
+test('raw templates are ASCII, because the build escapes other characters', () => {
+  const found = sources.filter(
+    (file) =>
+      !file.startsWith('test/') &&
+      /String\.raw`[^`]*\P{ASCII}/u.test((texts.get(file) ?? '').replaceAll('`String.raw`', '')),
+  );
+  expect(found).toEqual([]);
+});
+
 test('no empty catch', () => {
   const empty = sources.filter((file) =>
     /catch\s*(\([^)]*\))?\s*\{\s*\}/.test(texts.get(file) ?? ''),
