@@ -278,6 +278,10 @@ export interface Role {
   readonly addressHook?: string;
   /** The roles that a host gets together with this one. */
   readonly includes?: readonly string[];
+  /** The roles that cannot share a host with this one. */
+  readonly conflicts?: readonly string[];
+  /** The roles that must have a host before anything is deployed to this one. */
+  readonly requires?: readonly string[];
   /** Who may sign packages for this role, as lines of an OpenSSH allowed signers file. */
   readonly signers?: readonly string[];
   readonly provider?: Provider;

@@ -10,7 +10,12 @@ import { labelPattern } from '../file/field-reader.ts';
 export interface RoleSpec
   extends
     ObjectSpec,
-    Partial<Pick<Role, 'minHosts' | 'isDedicated' | 'includes' | 'signers' | 'provider'>> {
+    Partial<
+      Pick<
+        Role,
+        'minHosts' | 'isDedicated' | 'includes' | 'conflicts' | 'requires' | 'signers' | 'provider'
+      >
+    > {
   readonly isStrict?: boolean;
   readonly isIdentical?: boolean;
   readonly service?: string;
@@ -32,6 +37,12 @@ export function addressHookFault(text: string): string | null {
     ? null
     : 'must be the absolute path of a program, without arguments';
 }
+
+const roleNames = listForm({
+  words: 'a role name',
+  countMax: 32,
+  read: (text) => (labelPattern.test(text) ? text : null),
+});
 
 const signerPattern = /^[^\s#]\P{C}* (ssh|ecdsa|sk)-[\w@.-]+ AAAA[A-Za-z\d+/]+=*( \P{C}*)?$/u;
 
@@ -142,15 +153,33 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
       promotion: 'travels',
       about: 'Makes the role a group: its hosts also have these roles. Groups cannot be nested.',
       example: '[postgres, redis]',
-      form: listForm({
-        words: 'a role name',
-        countMax: 32,
-        read: (text) => (labelPattern.test(text) ? text : null),
-      }),
+      form: roleNames,
       level: 7,
       // An included role may be one that only admins can assign.
       privilege: (roles: readonly string[], { name }: RoleSpec) =>
         roles.map((item) => ({ what: 'gives its hosts more roles', item, role: name })),
+    },
+    conflicts: {
+      title: 'conflicting roles',
+      promotion: 'initial',
+      about:
+        "Roles that cannot share a host with this one. `role add` refuses them, and the role's services are not deployed while a host has both.",
+      example: '[build]',
+      form: roleNames,
+      level: 7,
+      change: 'nothing',
+      privilege: 'none',
+    },
+    requires: {
+      title: 'required roles',
+      promotion: 'travels',
+      about:
+        "Refuses to deploy the role's services until each of these roles has a host. To order the start of services, use their `dependsOn`.",
+      example: '[db]',
+      form: roleNames,
+      level: 7,
+      change: 'nothing',
+      privilege: 'none',
     },
     signers: {
       title: 'signers',

@@ -22,6 +22,10 @@ export interface InfoAnswer {
   readonly environments?: readonly string[];
   readonly host?: { readonly id: string; readonly node: string; readonly name: string | null };
   readonly roles?: readonly string[];
+  /** The other roles that this host could get. */
+  readonly availableRoles?: readonly string[];
+  /** The reason for each role that it cannot get. */
+  readonly unavailableRoles?: Readonly<Record<string, string>>;
   readonly addresses?: readonly string[];
   /** The address that this host advertises to other hosts. */
   readonly advertise?: string | null;

@@ -6,6 +6,7 @@ import { nameSchema } from '../../../crdt/records.ts';
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { ClusterError } from '../../errors.ts';
 import { dnsLabelOf } from '../../trust/identity.ts';
+import { roleChoices } from '../hosts/role-conflicts.ts';
 import { handle } from '../handle.ts';
 import { refuseRemoved, removedError, nodeOf } from '../member-access.ts';
 import { apiPortDefault, metaParam, withPort } from './host-params.ts';
@@ -71,6 +72,7 @@ export function clusterOperations(
         environments: node.environments(),
         host: { id: node.self.host, node: node.self.node, name: self?.name ?? null },
         roles: self?.roles ?? [],
+        ...(self && roleChoices(node.envView(), self)),
         addresses: fact?.addresses ?? [],
         advertise: fact?.advertise ?? self?.address ?? null,
         api: cluster.apiPeers()[0] ?? null,

@@ -21,6 +21,8 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { hostRolePut, newRolePuts } from './first-role.ts';
 import { approvedInputs } from '../planning/approval.ts';
+import { compatibleRoles, roleConflict } from './role-conflicts.ts';
+import { firstOf } from '../../../crdt/listed.ts';
 import { stoppedPuts, stoppedRoles } from './stopped-roles.ts';
 
 const createParams = { minHosts: z.int().min(0).max(minHostsMax).optional() };
@@ -92,22 +94,31 @@ async function change(
   const hosts =
     given.hosts === undefined ? [selfHost(node)] : given.hosts.map((name) => findHost(node, name));
   const puts: LeafPut[] = [];
+  const skipped: string[] = [];
+  const changed = new Set<string>();
   for (const host of hosts) {
-    const own = verb === 'add' || verb === 'rm' ? roles : assignedRoles(host, roles, given);
-    if (isAdd) refuseDedicated(node, host, own);
+    const picked =
+      verb === 'add' && given.allBut
+        ? compatibleRoles(node.envView(), host, roles)
+        : { added: roles, warnings: [] };
+    skipped.push(...picked.warnings);
+    const own = verb === 'add' || verb === 'rm' ? picked.added : assignedRoles(host, roles, given);
+    for (const role of picked.added) changed.add(role);
+    if (isAdd) refuseConflict(node, host, own);
     else refuseBound(node, host, own);
     puts.push(...stoppedPuts(host, own, verb === 'stop'));
     for (const role of own)
       if (host.roles.includes(role) !== isAdd) puts.push(hostRolePut(host, role, isAdd));
   }
   const names = hosts.map((host) => host.name).join(' ');
-  const message = `role ${verb} ${roles.join(' ')} on ${names}`;
+  const message = `role ${verb} ${[...changed].join(' ')} on ${names}`;
   const answer = await editAndPlan(context, given, { message: message.slice(0, 500), puts });
   const known = new Set(
     roleRows(node)
       .filter((row) => row.exists || row.services.length > 0)
       .map((row) => row.name),
   );
+  const existing = known.size > 0 ? ` (existing roles: ${firstOf([...known])})` : '';
   for (const role of operationHooks.flatMap((hooks) => hooks.roles ?? [])) known.add(role);
   const missing = isAdd ? roles.filter((role) => !known.has(role)) : [];
   const warnings = hosts
@@ -118,9 +129,9 @@ async function change(
     );
   if (missing.length > 0)
     warnings.push(
-      `role ${missing.join(', ')} does not exist yet; define it in a file or run \`trellis role create\``,
+      `role ${missing.join(', ')} does not exist yet${existing}; define it in a file or run \`trellis role create\``,
     );
-  return { ...answer, warnings: [...(answer.warnings ?? []), ...warnings] };
+  return { ...answer, warnings: [...(answer.warnings ?? []), ...skipped, ...warnings] };
 }
 
 /** Returns those of `roles` that the host has, even if they are stopped. Throws if the operator named another. */
@@ -181,16 +192,13 @@ function refuseBound(node: NodeApi, host: HostView, taken: readonly string[]): v
   });
 }
 
-/** Refuses to combine a dedicated role with other roles on the same host. */
-function refuseDedicated(node: NodeApi, host: HostView, added: readonly string[]): void {
-  const { roles } = node.envView();
-  const all = [...new Set([...host.roles, ...added])];
-  const dedicated = all.find((name) => roles.get(name)?.isDedicated === true);
-  if (dedicated === undefined || all.length === 1) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `role ${dedicated} is dedicated, but ${host.name} would have the roles ${all.join(', ')}`,
-    todo: 'use another host, or remove the other roles first',
-  });
+function refuseConflict(node: NodeApi, host: HostView, added: readonly string[]): void {
+  const reason = roleConflict(node.envView(), host, added);
+  if (reason !== null)
+    throw new ClusterError('CONFLICT', {
+      reason,
+      todo: 'use another host, or remove the other roles first',
+    });
 }
 
 function create(

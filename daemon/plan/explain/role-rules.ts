@@ -1,4 +1,4 @@
-/** Checks what roles demand of their hosts (`strict` and `identical`), and that they are not named after environments. */
+/** Checks what roles demand of their hosts and of other roles, and that they are not named after environments. */
 import type { Role } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
@@ -8,7 +8,7 @@ import { ClusterError } from '../../errors.ts';
 const memoryTolerance = 0.05;
 
 export function hasDemands(role: Role): boolean {
-  return role.isStrict === true || role.isIdentical === true;
+  return Boolean(role.isStrict ?? role.isIdentical ?? role.conflicts ?? role.requires);
 }
 
 /** Throws CONFLICT if the plan deploys something to a role whose demands are not met. Changes of hosts always pass. */
@@ -22,7 +22,7 @@ export function refuseUnmetRoles(inputs: PlanInputs, before: PlanInputs | undefi
 
 /** Offline and drained hosts count, so that an outage never blocks a fix. */
 function unmetDemand(
-  { name, minHosts, isStrict, isIdentical }: Role,
+  { name, minHosts, isStrict, isIdentical, conflicts = [], requires = [] }: Role,
   inputs: PlanInputs,
 ): { readonly reason: string; readonly todo: string } | null {
   const hosts = inputs.hosts.filter(({ roles }) => roles.includes(name));
@@ -31,6 +31,20 @@ function unmetDemand(
       reason: `role ${name} requires ${minHosts} hosts, but has ${hosts.length} in ${inputs.env}`,
       todo: `run \`trellis role add ${name} --host HOST\`, or remove \`strict\` from the role`,
     };
+  const missing = requires.find((role) => !inputs.hosts.some(({ roles }) => roles.includes(role)));
+  if (missing !== undefined)
+    return {
+      reason: `role ${name} requires role ${missing}, which no host in ${inputs.env} has`,
+      todo: `run \`trellis role add ${missing} --host HOST\``,
+    };
+  for (const host of hosts) {
+    const rival = conflicts.find((role) => role !== name && host.roles.includes(role));
+    if (rival !== undefined)
+      return {
+        reason: `role ${name} conflicts with role ${rival}, but ${host.name} has both`,
+        todo: `run \`trellis role rm ${rival} --host ${host.name}\``,
+      };
+  }
   // A host that has not reported its hardware has no CPUs in the plan.
   const [first, ...others] = isIdentical === true ? hosts.filter(({ cpu }) => cpu > 0) : [];
   const other = first && others.find((host) => !isSameHardware(first, host));

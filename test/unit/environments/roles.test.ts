@@ -40,3 +40,41 @@ test('a role that is named like an environment gets a warning, from a file and f
   expect(await apply(world, 'web: {}, staging: {}')).toMatchObject({ plan: warningOf('staging') });
   expect(await world.call('role/create', { role: 'qa' })).toMatchObject(warningOf('qa'));
 });
+
+test('a role is not deployed while a role that it requires has no host, or a host has a conflicting role', async () => {
+  const world = await worldWith(['prod', 'prod']);
+  await expect(apply(world, 'web: { requires: [cache] }')).rejects.toThrow('requires role cache');
+  await world.call('role/add', { roles: ['cache'], hosts: ['h2'] });
+  await apply(world, 'web: { requires: [cache] }');
+  await expect(apply(world, 'web: { conflicts: [cache] }')).rejects.toThrow('h2 has both');
+});
+
+test('role add refuses conflicting roles, --all-but skips them, and info gives the reasons', async () => {
+  const world = await worldWith(['prod']);
+  await apply(
+    world,
+    'web: { conflicts: [build] }, build: {}, ci: { includes: [build] }, edge: { dedicated: true }, mail: {}',
+  );
+  for (const role of ['build', 'ci'])
+    await expect(world.call('role/add', { roles: [role] })).rejects.toThrow(
+      'role web conflicts with role build',
+    );
+  expect(await world.call('role/add', { allBut: ['ci'] })).toMatchObject({
+    warnings: [
+      expect.stringMatching(/^skipped role build: /),
+      expect.stringMatching(/^skipped role edge: .*dedicated/),
+    ],
+  });
+  expect(world.host(0).node.hosts()[0]!.roles).toContain('mail');
+  await world.call('role/rm', { roles: ['mail'] });
+  expect(await world.call('cluster/info', {})).toMatchObject({
+    availableRoles: ['mail'],
+    unavailableRoles: {
+      build: expect.stringContaining('conflicts'),
+      edge: expect.stringContaining('dedicated'),
+    },
+  });
+  expect(await world.call('role/add', { roles: ['mial'] })).toMatchObject({
+    warnings: [expect.stringContaining('existing roles: build, ci')],
+  });
+});
