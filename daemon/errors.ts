@@ -49,7 +49,17 @@ export const errorTable = {
   DAEMON_UNREACHABLE: {
     exit: 1,
     http: 503,
-    text: 'cannot connect to the daemon at {socket}; start it with `trellis daemon`, or set TRELLIS_SOCKET',
+    text: 'cannot connect to the daemon at {socket}; start it with `trellis daemon`, set TRELLIS_SOCKET, or reach another machine with `trellis context add`',
+  },
+  CONTEXT_UNREACHABLE: {
+    exit: 1,
+    http: 503,
+    text: 'no host of context {context} is usable:{reasons}',
+  },
+  CONNECTION_LOST: {
+    exit: 1,
+    http: 503,
+    text: 'lost the connection to {url} ({reason}); check `trellis history` before you repeat a change',
   },
   DAEMON_STARTING: {
     exit: 1,

@@ -34,7 +34,8 @@ function devicesOf(service: ServiceReading): readonly string[] | undefined {
     const [source = ''] = text.split(':');
     if (isHostSpecific(source)) service.project.bound.add(source);
     // CDI devices are named by vendor and have no path to check.
-    if (source.startsWith('/') && service.project.files.kind(source) === 'missing')
+    const { files } = service.project;
+    if (source.startsWith('/') && !files.isRemote && files.kind(source) === 'missing')
       service.warn(item, 'devices', `${source} ${missingPathWarning}`);
     return text;
   });

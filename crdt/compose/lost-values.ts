@@ -51,6 +51,7 @@ const otherForms = [
  */
 export function filesWithout(files: ProjectFiles): ProjectFiles {
   return {
+    isRemote: files.isRemote,
     text: (path) => files.text(path),
     bytes: (path) => files.bytes?.(path) ?? null,
     rights: (path) => files.rights?.(path) ?? null,

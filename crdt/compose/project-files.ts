@@ -1,5 +1,7 @@
 /** Gives the Compose reader access to the project directory. Paths are absolute or relative to that directory. */
 export interface ProjectFiles {
+  /** Set if the project directory is not on a host of the cluster, so that the hosts' own paths cannot be inspected. */
+  readonly isRemote?: boolean | undefined;
   /** Returns the contents of a file, or null if it does not exist. */
   text(path: string): string | null;
   /** Returns the exact contents of a file, or null if it cannot be read. */

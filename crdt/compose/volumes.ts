@@ -241,8 +241,8 @@ function resolveHostPath(service: ServiceReading, mount: Mount): MountBacking | 
   // Absolute paths inside the project directory count as relative. They come from `${PWD}/data` or from `docker compose
   // config`.
   const source = written.startsWith('/') ? (files.inside(written) ?? plainPath(written)) : written;
-  const kind = files.kind(source);
   const isOwn = source.startsWith('.');
+  const kind = files.isRemote && !isOwn ? 'other' : files.kind(source);
   if (isOwn && kind === 'missing' && (looksLikeFile(source, target) || !isMade)) {
     service.error(at, 'volumes', `${source}: no such file`);
     return null;

@@ -20,6 +20,7 @@ export interface Parsed {
     readonly isConfirmed: boolean;
     readonly isHelp: boolean;
     readonly socket: string | null;
+    readonly context?: string | undefined;
     readonly confirmedEnv?: string | undefined;
   };
 }
@@ -55,6 +56,7 @@ export function parseArgs(table: readonly Command[], argv: readonly string[]): P
     isConfirmed: scan.values.get('yes') === true,
     isHelp: scan.values.get('help') === true,
     socket: (scan.values.get('socket') as string | undefined) ?? null,
+    context: scan.values.get('context') as string | undefined,
     confirmedEnv: scan.values.get('confirm-env') as string | undefined,
   };
   const params: Record<string, unknown> = {};

@@ -1,10 +1,11 @@
-/** The CLI's client for the daemon's unix socket. The message types are in operations/wire.ts. */
+/** The CLI's client for the daemon's API. The message types are in operations/wire.ts. */
 import { statSync } from 'node:fs';
 import {
   request,
   type IncomingMessage,
   type ClientRequest,
   type OutgoingHttpHeaders,
+  type RequestOptions,
 } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { ClusterError, errorTable, reasonOf, type ErrorCode } from '../errors.ts';
@@ -35,6 +36,18 @@ export interface Client {
   call(call: string, params: Params, hooks?: CallHooks): Promise<unknown>;
   /** Opens a bidirectional stream to an operation. Throws ClusterError if the daemon rejects the request. */
   open(call: string, params: Params): Promise<DuplexCall>;
+  /** Closes the connections that would keep the process alive. */
+  close?(): void;
+}
+
+/** How requests reach a daemon. */
+export interface Transport {
+  request(options: RequestOptions): ClientRequest;
+  /** Explains why a request got no response. */
+  explain(error: unknown): ClusterError;
+  /** Explains why a response ended early. */
+  explainLoss?(error: unknown): ClusterError;
+  close?(): void;
 }
 
 export interface DuplexCall {
@@ -60,16 +73,37 @@ class RemoteError extends ClusterError {
  * operators are logged in on this host. If `env` names a link, the daemon forwards every call to that cluster.
  */
 export function makeClient(socket: string, operator?: string, env?: unknown): Client {
-  const where = typeof env === 'string' ? { 'trellis-env': encodeURIComponent(env) } : {};
-  const who = operator === undefined || operator === '' ? {} : { 'trellis-operator': operator };
+  const transport: Transport = {
+    request: (options) => request({ ...options, socketPath: socket }),
+    explain: (error) => unreachableError(socket, error),
+  };
+  return clientOver(transport, { operator, env });
+}
+
+export function clientOver(
+  transport: Transport,
+  {
+    operator,
+    token,
+    env,
+  }: {
+    readonly operator?: string | undefined;
+    readonly token?: string | undefined;
+    readonly env?: unknown;
+  },
+): Client {
+  const common = {
+    ...(typeof env === 'string' && { 'trellis-env': encodeURIComponent(env) }),
+    ...(operator && { 'trellis-operator': operator }),
+    ...(token && { authorization: `Bearer ${token}` }),
+  };
   const post = (call: string, headers: OutgoingHttpHeaders): ClientRequest =>
-    request({
-      socketPath: socket,
+    transport.request({
       path: `/api/v1/${call}`,
       method: 'POST',
-      headers: { ...who, ...where, ...headers },
+      headers: { ...common, ...headers },
     });
-  const unreachable = (error: unknown) => unreachableError(socket, error);
+  const unreachable = (error: unknown): ClusterError => transport.explain(error);
   return {
     async call(call, params, hooks = {}) {
       const body = JSON.stringify(params);
@@ -77,7 +111,7 @@ export function makeClient(socket: string, operator?: string, env?: unknown): Cl
         const outgoing = post(call, {
           'content-type': 'application/json',
           'content-length': Buffer.byteLength(body),
-          accept: 'application/x-ndjson, application/json',
+          accept: 'application/x-ndjson; beat=yes, application/json',
           connection: 'close',
         });
         if (hooks.timeoutMs !== undefined)
@@ -90,7 +124,7 @@ export function makeClient(socket: string, operator?: string, env?: unknown): Cl
       });
       const type = response.headers['content-type'] ?? '';
       return type.startsWith('application/x-ndjson')
-        ? readStreamedResponse(response, hooks)
+        ? readStreamedResponse(responseLines(response, transport), hooks)
         : readJsonResponse(response);
     },
     async open(call, params) {
@@ -110,7 +144,7 @@ export function makeClient(socket: string, operator?: string, env?: unknown): Cl
       });
       outgoing.on('error', (error) => reject(unreachable(error)));
       outgoing.end();
-      return wrapDuplex(await promise);
+      return wrapDuplex(await promise, transport);
     },
   };
 }
@@ -120,9 +154,12 @@ function protocolError(reason: string, cause?: unknown): ClusterError {
 }
 
 /** Passes progress and data lines to the hooks, and returns the data of the result line. */
-async function readStreamedResponse(response: IncomingMessage, hooks: CallHooks): Promise<unknown> {
+async function readStreamedResponse(
+  lines: AsyncIterable<ServerLine>,
+  hooks: CallHooks,
+): Promise<unknown> {
   let result: unknown;
-  for await (const line of responseLines(response)) {
+  for await (const line of lines) {
     if (line.type === 'progress') {
       const { message, code } = readProgress(line);
       hooks.onProgress?.(message, line.plan, code);
@@ -154,7 +191,7 @@ function isErrorBody(body: unknown): body is { error: WireError } {
   return typeof error === 'object' && error !== null && 'code' in error && 'message' in error;
 }
 
-function wrapDuplex(connection: Duplex): DuplexCall {
+function wrapDuplex(connection: Duplex, transport: Transport): DuplexCall {
   return {
     send: (line) => connection.writable && connection.write(`${JSON.stringify(line)}\n`),
     drained: () =>
@@ -167,7 +204,7 @@ function wrapDuplex(connection: Duplex): DuplexCall {
         };
         connection.on('drain', done).on('close', done);
       }),
-    lines: responseLines(connection),
+    lines: responseLines(connection, transport),
     close: () => void connection.destroy(),
   };
 }
@@ -176,16 +213,24 @@ function wrapDuplex(connection: Duplex): DuplexCall {
  * Parses a response as newline-delimited JSON, up to and including its result line. Throws for an error line, and if a
  * line exceeds the size limit, so the buffer cannot grow without bound.
  */
-async function* responseLines(source: AsyncIterable<unknown>): AsyncGenerator<ServerLine> {
+async function* responseLines(
+  source: AsyncIterable<unknown>,
+  transport: Transport,
+): AsyncGenerator<ServerLine> {
   const tooLong = (): Error =>
     protocolError("a line in the daemon's response exceeds the size limit");
-  for await (const text of splitLines(source, { bytesMax: wireLineBytesMax, tooLong })) {
-    const line = JSON.parse(text) as ServerLine;
-    if (line.type === 'error') throw new RemoteError(line.error);
-    yield line;
-    if (line.type === 'result') return;
+  try {
+    for await (const text of splitLines(source, { bytesMax: wireLineBytesMax, tooLong })) {
+      const line = JSON.parse(text) as ServerLine;
+      if (line.type === 'error') throw new RemoteError(line.error);
+      yield line;
+      if (line.type === 'result') return;
+    }
+  } catch (error) {
+    throw error instanceof ClusterError ? error : (transport.explainLoss?.(error) ?? error);
   }
-  throw protocolError('the daemon closed the connection before finishing its response');
+  const reason = 'the daemon closed the connection before finishing its response';
+  throw transport.explainLoss?.(new Error('the response is incomplete')) ?? protocolError(reason);
 }
 
 /** Whether the path exists. A path in a directory that this user cannot access is assumed to exist. */
@@ -202,7 +247,7 @@ function isSystemdService(): boolean {
   return pathExists('/run/systemd/system') && units.some(pathExists);
 }
 
-function unreachableError(socket: string, error: unknown): ClusterError {
+export function unreachableError(socket: string, error: unknown): ClusterError {
   const code = (error as { code?: string }).code;
   if (code === 'EACCES' || code === 'EPERM') {
     const refused = new ClusterError('DAEMON_UNREACHABLE', { socket }, error);

@@ -4,6 +4,7 @@
  */
 import { findCommand, findFlag, subcommands } from './args.ts';
 import type { Client } from './client.ts';
+import { readContexts } from './contexts/saved.ts';
 import { plainText } from './plain-text.ts';
 import { globalFlags, type Command, type Completer, type Flag, type Positional } from './spec.ts';
 import { commands } from './table.ts';
@@ -31,7 +32,11 @@ export async function complete(
     terminal.out(':files\n');
     return 0;
   }
-  const names = wanted.completer === null ? [] : await fetchCandidates(wanted.completer, client);
+  const source =
+    wanted.completer === 'context'
+      ? readContexts(terminal.env).map(({ name }) => name)
+      : wanted.completer;
+  const names = source === null ? [] : await fetchCandidates(source, client);
   const found = [...wanted.fixed, ...names].filter(({ word }) => word.startsWith(wanted.typed));
   for (const { word, meaning } of found) {
     terminal.out(`${wanted.before}${word}${meaning === '' ? '' : `\t${meaning}`}\n`);

@@ -15,13 +15,53 @@ const sectionTitles: Readonly<Record<Section, string>> = {
   tools: 'Tools',
 };
 
-/** Formats the list of all commands that `trellis help` prints. */
+const heading = [
+  'Trellis runs containers on a cluster of Docker hosts.',
+  '',
+  'Usage: trellis COMMAND [ARGUMENTS] [FLAGS]',
+  '',
+];
+
+const commonCommands: Readonly<Record<string, string>> = {
+  init: 'Create a cluster on this host',
+  invite: 'Print the command that adds another host',
+  'context add': 'Connect to a cluster from a laptop or CI',
+  login: 'Log in as an operator',
+  apply: 'Deploy a Compose file or a desired-state file',
+  down: 'Remove a project, and keep its data',
+  status: 'Show the health of the cluster',
+  ps: 'List instances and their status',
+  logs: 'Show or search logs',
+  exec: 'Run a command in a container',
+  'site add': 'Publish a service under a domain, with HTTPS',
+  ui: 'Print a login link for the web UI',
+};
+
+/** Formats `trellis help`, which fits on two screens of 80 by 24: the common commands, and the first word of all others. */
 export function overview(table: readonly Command[], style: Style): string {
   const lines = [
-    'Trellis runs containers on a cluster of Docker hosts. You can run these commands on any host.',
+    ...heading,
+    style.bold('Common commands'),
+    ...columns(Object.entries(commonCommands)),
     '',
   ];
-  lines.push('Usage: trellis COMMAND [ARGUMENTS] [FLAGS]', '');
+  const groups = [...Map.groupBy(table, ({ words }) => words[0]!)];
+  for (const section of sections) {
+    const names = groups.flatMap(([name, [first]]) => (first!.section === section ? name : []));
+    lines.push(style.bold(sectionTitles[section]));
+    for (const [line] of names.join(', ').matchAll(/\S.{0,76}(?= |$)/g)) lines.push(`  ${line}`);
+  }
+  const more = columns([
+    ['trellis help COMMAND', 'Subcommands, flags and examples'],
+    ['trellis help --all', 'All commands, and the global flags'],
+    ['trellis help file', 'The fields of a desired-state file'],
+  ]);
+  return `${[...lines, '', style.bold('More help'), ...more].join('\n')}\n`;
+}
+
+/** Formats `trellis help --all`. */
+export function allCommands(table: readonly Command[], style: Style): string {
+  const lines = [...heading];
   for (const section of sections) {
     lines.push(style.bold(sectionTitles[section]));
     const rows = table

@@ -8,7 +8,7 @@ import { unreadable } from './unreadable.ts';
 export function passphraseFromFile(run: Run, file = run.params['passphraseFile']): string | null {
   if (typeof file !== 'string') return null;
   const text = readTextFile(file);
-  if ((statSync(file).mode & 0o077) !== 0) {
+  if (process.platform !== 'win32' && (statSync(file).mode & 0o077) !== 0) {
     run.terminal.note(`note: ${file} is accessible to other users; restrict it with chmod 600`);
   }
   const line = firstLine(text);

@@ -1,14 +1,15 @@
 /** Runs one CLI command, from parsing its arguments to returning its exit code. */
 import { accessSync, constants } from 'node:fs';
 import { homedir } from 'node:os';
-import { asClusterError, errorTable, type ClusterError } from '../errors.ts';
+import { asClusterError, errorTable, ClusterError } from '../errors.ts';
 import { parseArgs, type Parsed } from './args.ts';
 import { makeClient, type Client, type Params } from './client.ts';
+import { type Context, localContext, selectContext } from './contexts/saved.ts';
 import { Interrupted, interruptedExit } from './interrupted.ts';
 import { plainText } from './plain-text.ts';
 import { show, callOperation } from './show.ts';
 import { socketPath } from './socket.ts';
-import type { Run } from './spec.ts';
+import type { Command, Run } from './spec.ts';
 import { rejectReservedCommand } from './reserved-commands.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
@@ -70,7 +71,17 @@ async function dispatch(
     terminal.out(commandHelp(commands, command, terminal.style));
     return 0;
   }
+  const context = contextFor(command, globals, terminal);
+  const client =
+    context === undefined
+      ? connect(globals.socket ?? socket(), params['env'])
+      : new (await import('./contexts/context-client.ts')).ContextClient(
+          context,
+          terminal,
+          params['env'],
+        );
   const options = {
+    context: context?.name,
     isJson: globals.isJson,
     isConfirmed: globals.isConfirmed,
     socket: globals.socket ?? socket(),
@@ -81,7 +92,7 @@ async function dispatch(
     params,
     options,
     terminal,
-    client: withChainWarnings(connect(options.socket, params['env']), terminal, globals),
+    client: withChainWarnings(client, terminal, globals),
   };
   try {
     return command.handler === undefined
@@ -90,7 +101,29 @@ async function dispatch(
   } catch (error) {
     const { withCliParamNames } = await import('./param-names.ts');
     throw withCliParamNames(error, command);
+  } finally {
+    client.close?.();
   }
+}
+
+/** Returns the context that a command runs in. Throws if the command acts on the machine where it is typed. */
+function contextFor(
+  { words, isSocketOnly }: Command,
+  globals: Parsed['globals'],
+  { env }: Terminal,
+): Context | undefined {
+  if (['context', 'daemon', 'dev', 'help', 'completion'].includes(words[0]!)) return undefined;
+  const context = selectContext(env, globals);
+  if (context === undefined || !(isSocketOnly || ['leave', 'lock'].includes(words[0]!)))
+    return context;
+  const todo =
+    words[0] === 'ui'
+      ? 'open https://HOST:8443/ in a browser, and log in with your passphrase'
+      : 'run it on a host, or add `--context local` for this machine';
+  throw new ClusterError('CONFLICT', {
+    reason: `\`trellis ${words.join(' ')}\` cannot run through context ${context.name}`,
+    todo,
+  });
 }
 
 async function parsed(argv: readonly string[], terminal: Terminal): Promise<Parsed> {
@@ -123,7 +156,11 @@ async function runPlain(run: Run): Promise<number> {
   for (const argv of (isInteractive && command.offers?.(data as never)) || []) {
     const answer = await run.terminal.ask(`Run \`trellis ${argv.join(' ')}\` now? [y/N] `);
     const exit = /^y(es)?$/i.test(answer.trim())
-      ? await runCli(argv, run.terminal, () => run.client)
+      ? await runCli(
+          ['--context', run.options.context ?? localContext, ...argv],
+          run.terminal,
+          () => run.client,
+        )
       : 0;
     if (exit !== 0) return exit;
   }

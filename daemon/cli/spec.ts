@@ -16,6 +16,7 @@ export type Completer =
   | ObjectKind
   | 'host'
   | 'env'
+  | 'context'
   | 'project'
   | 'instance'
   | 'edit'
@@ -121,6 +122,8 @@ export interface GlobalOptions {
   readonly isJson: boolean;
   readonly isConfirmed: boolean;
   readonly socket: string;
+  /** The name of the context, if the daemon is on another machine. */
+  readonly context?: string | undefined;
 }
 
 export interface Handler {
@@ -147,6 +150,7 @@ export interface Command {
    * the daemon.
    */
   readonly call?: string;
+  readonly isSocketOnly?: boolean | undefined;
   /** Parameters that the command always sends. */
   readonly fixed?: Params;
   /** Formats the response as text. If omitted, the response is printed as indented JSON. */
@@ -203,6 +207,13 @@ export const globalFlags: readonly Flag[] = [
     kind: 'string',
     value: 'ENV',
     summary: 'With --yes, confirm an edit that the previous environment has not tested',
+  },
+  {
+    name: 'context',
+    kind: 'string',
+    value: 'NAME',
+    complete: 'context',
+    summary: 'Cluster to connect to (default: TRELLIS_CONTEXT, or the default context)',
   },
   {
     name: 'socket',

@@ -10,6 +10,7 @@ import { cliCommands } from './command.ts';
 import { adviceCommands } from './commands/advice.ts';
 import { clusterCommands } from './commands/cluster.ts';
 import { containerCommands } from './commands/containers.ts';
+import { contextCommands } from './commands/contexts.ts';
 import { desiredCommands } from './commands/desired.ts';
 import { hostCommands } from './commands/hosts.ts';
 import { jobCommands } from './commands/jobs.ts';
@@ -22,6 +23,7 @@ import { environmentCommands } from './commands/environments.ts';
 
 export const commands = cliCommands(
   clusterCommands,
+  contextCommands,
   operatorCommands,
   hostCommands,
   desiredCommands,

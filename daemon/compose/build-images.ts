@@ -27,7 +27,7 @@ export async function buildImages(
   const env = run.params['env'] === undefined ? {} : { env: run.params['env'] };
   const params = { ...env, images: [...new Set(images)] };
   const answer = await run.client.call('image/find', params, progressHooks(run));
-  const { endpoint, found } = answer as ImagesFound;
+  const { endpoint, found, architecture } = answer as ImagesFound;
   const there = new Set(found.map(({ image }) => image));
   const wanted = builds.filter(({ isFallback, image }) => !isFallback || !there.has(image));
   if (there.size > 0)
@@ -36,14 +36,17 @@ export async function buildImages(
     );
   if (wanted.length === 0) return [];
   checkBuildSources({ builds: wanted, fileName, directory });
-  if (endpoint === null) {
-    const reason = 'the daemon runs without a container engine, which is required to build images';
-    throw new ClusterError('ENGINE_UNREACHABLE', { endpoint: '(none)', reason });
-  }
-  checkEngineAccess(endpoint);
+  // In a context, the user's own Docker builds the images, for the CPU architecture of the hosts.
+  const engine =
+    run.options.context === undefined
+      ? { DOCKER_HOST: usableEndpoint(endpoint) }
+      : {
+          DOCKER_DEFAULT_PLATFORM:
+            run.terminal.env['DOCKER_DEFAULT_PLATFORM'] ?? `linux/${architecture ?? 'amd64'}`,
+        };
   for (const build of wanted) {
     run.terminal.note(`building ${build.image} from ${formatBuildContext(build)}`);
-    await buildImage(run, build, directory, endpoint);
+    await buildImage(run, build, directory, engine);
   }
   return [...new Set(wanted.map(({ image }) => image))];
 }
@@ -78,13 +81,18 @@ function isFile(name: string): boolean {
 }
 
 /** Checks that the current user can access the Docker socket. The daemon may run as root while the CLI does not. */
-function checkEngineAccess(endpoint: string): void {
-  if (!endpoint.startsWith('unix://')) return;
+function usableEndpoint(endpoint: string | null): string {
+  if (endpoint === null) {
+    const reason = 'the daemon runs without a container engine, which is required to build images';
+    throw new ClusterError('ENGINE_UNREACHABLE', { endpoint: '(none)', reason });
+  }
+  if (!endpoint.startsWith('unix://')) return endpoint;
   const socket = endpoint.slice('unix://'.length);
   try {
     accessSync(socket, constants.W_OK);
+    return endpoint;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EACCES') return; // For other errors, `docker build` reports the cause itself.
+    if ((error as NodeJS.ErrnoException).code !== 'EACCES') return endpoint; // For other errors, `docker build` reports the cause itself.
     throw new ClusterError(
       'CONFLICT',
       {
@@ -148,7 +156,7 @@ export function buildArguments(build: ImageBuild): readonly string[] {
 }
 
 /**
- * Builds one image with `docker build` on the daemon's container engine at `endpoint`, resolving relative paths against
+ * Builds one image with `docker build` on the container engine that the variables in `engine` select, resolving relative paths against
  * `directory`. Rejects with TOOL_MISSING or BUILD_FAILED; with JSON output, the latter includes the last lines of the
  * build.
  */
@@ -156,14 +164,14 @@ async function buildImage(
   run: Run,
   build: ImageBuild,
   directory: string,
-  endpoint: string,
+  engine: Terminal['env'],
 ): Promise<void> {
   const { terminal, options } = run;
   // On a terminal, Docker draws its own progress display. Otherwise its output is relayed line by line.
   const isDrawn = terminal.isOutTty && process.stderr.isTTY;
   const child = spawn('docker', buildArguments(build), {
     cwd: directory,
-    env: { ...environment(endpoint, terminal.env), ...build.secrets },
+    env: { ...environment(terminal.env), ...engine, ...build.secrets },
     stdio: ['pipe', isDrawn ? 2 : 'pipe', isDrawn ? 2 : 'pipe'],
   });
   const last: string[] = [];
@@ -185,10 +193,9 @@ async function buildImage(
   if (code !== 0) throw failed(build, code, { last, isSeen: !options.isJson });
 }
 
-function environment(endpoint: string, own: Terminal['env']): Terminal['env'] {
+function environment(own: Terminal['env']): Terminal['env'] {
   return {
     ...own,
-    DOCKER_HOST: endpoint,
     ...(own['DOCKER_BUILDKIT'] === undefined && needsBuildKitOptIn(own)
       ? { DOCKER_BUILDKIT: '1' }
       : {}),

@@ -3,6 +3,7 @@
  * location with where the project was last applied from.
  */
 import { mkdirSync, existsSync, realpathSync, statSync } from 'node:fs';
+import { sep } from 'node:path';
 import type { Variables } from '../../crdt/compose/variables.ts';
 import type { DesiredInput, ProjectImages, ProjectInput } from './file-input.ts';
 import type { Run } from '../cli/spec.ts';
@@ -17,7 +18,8 @@ import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { withoutUndefined } from '../../crdt/compose/reading.ts';
 
 export async function composeInput(run: Run, file: ComposeFile): Promise<DesiredInput> {
-  const files = projectDirectory(file.directory);
+  const isRemote = run.options.context !== undefined;
+  const files = projectDirectory(file.directory, isRemote);
   const client = {
     params: run.params,
     isApplied: run.command.words.join(' ') === 'apply' && run.params['dryRun'] !== true,
@@ -26,11 +28,14 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
     call: (name, params) => run.client.call(name, params),
     placeOf: (ground, made, services) => {
       const directory = file.isPipe ? null : file.directory;
-      const project = projectInput(ground, made, { directory, services });
+      const project = projectInput(ground, made, { directory, services }, isRemote);
       return { project, refusal: renamedProjectError(made.name, project) };
     },
   } satisfies Parameters<typeof readProject>[0];
-  const made = await readProject(client, file);
+  const made = await readProject(client, {
+    ...file,
+    directory: file.directory.replaceAll(sep, '/'),
+  });
   const { images } = made;
   return {
     ...made,
@@ -61,8 +66,13 @@ type Made = Pick<ComposeProject, 'name' | 'isNamed' | 'text'>;
 type Origin = NonNullable<NonNullable<ProjectGround['project']>['origin']>;
 type PreviousProject = NonNullable<ProjectInput['formerly']>;
 
-function projectInput(info: ProjectGround, project: Made, here: Here): ProjectInput {
-  const origin = otherOrigin(info.project, project, here.directory);
+function projectInput(
+  info: ProjectGround,
+  project: Made,
+  here: Here,
+  isRemote: boolean,
+): ProjectInput {
+  const origin = otherOrigin(info.project, project, here.directory, isRemote);
   if (origin === null)
     return { ...here, isOthers: false, ...previousProject(info, project, here.directory) };
   const { directory, host } = origin;
@@ -151,6 +161,7 @@ function otherOrigin(
   project: ProjectGround['project'],
   made: Made,
   directory: string | null,
+  isRemote: boolean,
 ): Origin | null {
   const { origin, images } = project ?? {};
   if (origin === undefined || directory === null) return null;
@@ -161,7 +172,9 @@ function otherOrigin(
     isGone(origin.directory) &&
     similarityOf(imagesIn(made), images) === 'none';
   if (isOther) return origin;
-  return origin.isSelf && isSameDirectory(origin.directory, directory) ? null : origin;
+  return (origin.isSelf || isRemote) && isSameDirectory(origin.directory, directory)
+    ? null
+    : origin;
 }
 
 /** Whether two paths are the same directory. A directory that no longer exists is assumed to have been moved here. */

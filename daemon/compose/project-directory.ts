@@ -1,7 +1,14 @@
 /** Reads files from the directory of a Compose file, and archives those that must be uploaded to the cluster. */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import {
+  lstatSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  statSync,
+} from 'node:fs';
 import path from 'node:path';
 import type { PackError, ProjectFiles, FilePermissions } from '../../crdt/compose/project-files.ts';
 import { decodeLeniently } from '../../crdt/file/file-text.ts';
@@ -9,7 +16,7 @@ import { ClusterError, reasonOf } from '../errors.ts';
 import type { Run } from '../cli/spec.ts';
 import { Salting, type ProjectSalt } from './salt.ts';
 import { sendBlob } from './send-blob.ts';
-import { tarOf } from './tar.ts';
+import { tarOf, type TarEntry } from './tar.ts';
 
 /** The maximum total size of the local files that one project uploads to the cluster. */
 const packedBytesMax = 16 << 20;
@@ -24,7 +31,7 @@ interface ProjectDirectory extends ProjectFiles {
   send(run: Run, text: string): Promise<void>;
 }
 
-export function projectDirectory(directory: string): ProjectDirectory {
+export function projectDirectory(directory: string, isRemote = false): ProjectDirectory {
   const packed = new Map<string, { readonly hash: string } | PackError>();
   const bytes = new Map<string, Uint8Array>();
   const salting = new Salting();
@@ -39,12 +46,13 @@ export function projectDirectory(directory: string): ProjectDirectory {
     const bytesLeft = packedBytesMax - sizes;
     const archive =
       rights === undefined || Object.keys(rights).length === 0
-        ? archiveOf(at(name), bytesLeft)
+        ? (isRemote ? portableArchiveOf : archiveOf)(at(name), bytesLeft)
         : packWithPermissions(at(name), rights);
     if ('refusal' in archive) return archive;
     return archive.length > bytesLeft ? tooLarge : keep(archive);
   };
   return {
+    isRemote,
     follow: (project) => {
       salting.follow(project);
       packed.clear();
@@ -69,7 +77,7 @@ export function projectDirectory(directory: string): ProjectDirectory {
       }
     },
     inside: (name) => {
-      const below = path.relative(directory, name);
+      const below = path.relative(directory, name).replaceAll(path.sep, '/');
       return below === '..' || below.startsWith('../') ? null : `./${below}`;
     },
     kind: (name) => kindOf(at(name)),
@@ -154,4 +162,33 @@ function archiveOf(file: string, bytesMax: number): Buffer | PackError {
       refusal: `cannot be read: ${error?.message ?? made.stderr.toString().trim().slice(0, 200)}`,
     };
   return made.stdout;
+}
+
+/** Packs the same bytes as `archiveOf` without GNU tar, which macOS and Windows lack. It supports no special files. */
+function portableArchiveOf(file: string, bytesMax: number): Uint8Array | PackError {
+  const [top, entries, pending] = [realpathSync(file), [] as TarEntry[], ['']];
+  try {
+    for (let totalBytes = 0; pending.length > 0;) {
+      const name = pending.pop()!;
+      const at = path.join(top, name);
+      const stats = lstatSync(at);
+      totalBytes += stats.isFile() ? 512 + stats.size : 512;
+      if (totalBytes > bytesMax) return tooLarge;
+      // Windows has no modes. Like Docker, make everything executable.
+      const mode = process.platform === 'win32' ? 0o755 : stats.mode & 0o7777;
+      const entry = { path: name, bytes: null, rights: { mode, uid: stats.uid, gid: stats.gid } };
+      if (stats.isFile()) entries.push({ ...entry, bytes: readFileSync(at) });
+      else if (stats.isSymbolicLink())
+        entries.push({ ...entry, link: readlinkSync(at).replaceAll(path.sep, '/') });
+      else if (stats.isDirectory()) {
+        entries.push(entry);
+        const names = readdirSync(at).toSorted((a, b) => Buffer.from(b).compare(Buffer.from(a)));
+        for (const one of names) pending.push(path.posix.join(name, one));
+      } else if (!stats.isSocket())
+        return { refusal: `contains ${name}, which is a device or a pipe` };
+    }
+    return tarOf(entries);
+  } catch (error) {
+    return { refusal: `cannot be read: ${reasonOf(error)}` };
+  }
 }

@@ -3,23 +3,39 @@
  * hash.
  */
 import type { Run } from '../cli/spec.ts';
-import { ClusterError } from '../errors.ts';
+import type { Params } from '../cli/client.ts';
 
 const chunkBytes = 1 << 20;
 
-export async function sendBlob(run: Run, hash: string, bytes: Uint8Array): Promise<void> {
-  const link = await run.client.open('file/put', { hash, env: run.params['env'] });
-  try {
-    for (let from = 0; from < bytes.length; from += chunkBytes) {
-      const piece = Buffer.from(bytes.subarray(from, from + chunkBytes)).toString('base64');
-      if (!link.send({ type: 'input', bytes: piece })) await link.drained();
-    }
+export function sendBlob(run: Run, hash: string, bytes: Uint8Array): Promise<void> {
+  return sendStream(run, 'file/put', { hash }, [bytes]);
+}
+
+export async function sendStream(
+  run: Run,
+  call: string,
+  params: Params,
+  source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+): Promise<void> {
+  const link = await run.client.open(call, { ...params, env: run.params['env'] });
+  let isOpen = true;
+  const send = async (): Promise<void> => {
+    for await (const bytes of source)
+      for (let from = 0; from < bytes.length; from += chunkBytes) {
+        if (!isOpen) return;
+        const piece = Buffer.from(bytes.subarray(from, from + chunkBytes)).toString('base64');
+        if (!link.send({ type: 'input', bytes: piece })) await link.drained();
+      }
     link.send({ type: 'end' });
+  };
+  const receive = async (): Promise<void> => {
     for await (const line of link.lines) if (line.type === 'result') return;
-    throw new ClusterError('INTERNAL', {
-      reason: 'the daemon did not confirm the file upload',
-    });
+  };
+  try {
+    // Read while sending, because the daemon may refuse the upload halfway.
+    await Promise.all([send(), receive()]);
   } finally {
+    isOpen = false;
     link.close();
   }
 }

@@ -7,8 +7,10 @@ import type { FilePermissions } from '../../crdt/compose/project-files.ts';
 export interface TarEntry {
   /** The path under `content`, such as 'conf/app.ini', or '' for `content` itself. */
   readonly path: string;
-  /** The file's contents, or null for a directory. */
+  /** The file's contents, or null for a directory or a symbolic link. */
   readonly bytes: Uint8Array | null;
+  /** The target of a symbolic link. */
+  readonly link?: string;
   readonly rights?: FilePermissions;
 }
 
@@ -20,8 +22,9 @@ const directoryMode = 0o755;
 
 /** Builds a tar archive. Directories must be listed before their contents. */
 export function tarOf(entries: readonly TarEntry[]): Uint8Array {
-  const pieces = entries.flatMap(({ path, bytes, rights = {} }) => {
+  const pieces = entries.flatMap(({ path, bytes, link, rights = {} }) => {
     const name = path === '' ? 'content' : `content/${path}`;
+    if (link !== undefined) return headers(name, { type: '2', sizeBytes: 0, rights, link });
     if (bytes === null) return headers(`${name}/`, { type: '5', sizeBytes: 0, rights });
     return [...headers(name, { type: '0', sizeBytes: bytes.length, rights }), padded(bytes)];
   });
@@ -63,31 +66,39 @@ export function extraEntryText(name: string, head: Uint8Array): string | null {
 }
 
 interface Kind {
-  readonly type: '0' | '5' | 'L';
+  readonly type: '0' | '2' | '5' | 'K' | 'L';
+  readonly link?: string;
   readonly sizeBytes: number;
   readonly rights: FilePermissions;
 }
 
 /** Builds an entry's header blocks. A name that is too long goes in a separate GNU long name entry first. */
 function headers(name: string, kind: Kind): readonly Uint8Array[] {
-  const bytes = new TextEncoder().encode(name);
-  const own = header(bytes.subarray(0, nameBytesMax), kind);
-  if (bytes.length <= nameBytesMax) return [own];
-  const long = new Uint8Array(bytes.length + 1);
-  long.set(bytes);
-  const link = new TextEncoder().encode('././@LongLink');
-  return [header(link, { type: 'L', sizeBytes: long.length, rights: {} }), padded(long), own];
+  return [...longName(kind.link ?? '', 'K'), ...longName(name, 'L'), header(name, kind)];
 }
 
-function header(name: Uint8Array, { type, sizeBytes, rights }: Kind): Uint8Array {
+function longName(name: string, type: 'K' | 'L'): readonly Uint8Array[] {
+  const bytes = new TextEncoder().encode(`${name}\0`);
+  if (bytes.length <= nameBytesMax + 1) return [];
+  return [header('././@LongLink', { type, sizeBytes: bytes.length, rights: {} }), padded(bytes)];
+}
+
+function header(name: string, { type, sizeBytes, rights, link = '' }: Kind): Uint8Array {
   const block = new Uint8Array(blockBytes);
-  const put = (at: number, text: string): void => block.set(new TextEncoder().encode(text), at);
+  const put = (at: number, text: string): void =>
+    block.set(new TextEncoder().encode(text).subarray(0, nameBytesMax), at);
   const octal = (value: number, digits: number): string => value.toString(8).padStart(digits, '0');
-  block.set(name);
+  // IDs from a directory service can exceed seven octal digits, and are then binary.
+  const putId = (at: number, id: number): void =>
+    id < 8 ** 7
+      ? put(at, octal(id, 7))
+      : new DataView(block.buffer).setBigUint64(at, (1n << 63n) + BigInt(id));
+  put(0, name);
+  put(157, link);
   const { mode = type === '5' ? directoryMode : fileMode, uid = 0, gid = 0 } = rights;
   put(100, octal(mode, 7));
-  put(108, octal(uid, 7));
-  put(116, octal(gid, 7));
+  putId(108, uid);
+  putId(116, gid);
   put(124, octal(sizeBytes, 11));
   put(136, octal(0, 11));
   put(148, ' '.repeat(8));

@@ -94,14 +94,6 @@ export default section('cluster', {
     answer: typed<{ readonly env: string }>(),
     messages: typed<string>(),
   }),
-  'link store': command({
-    summary: 'Check for or store an image layer or file that a linked cluster sends',
-    ...internal,
-    access: 'operator',
-    answer: typed<{ readonly isStored: boolean }>(),
-    messages: typed<null>(),
-    input: typed<ClientLine>(),
-  }),
   'link forward': command({
     summary: 'Run an operation in a linked cluster',
     ...internal,

@@ -4,13 +4,11 @@ import { publishedBlobs, publishedFeed } from '../promotion/service.ts';
 import { forwardOperation } from './forward.ts';
 import { linkOperations } from './operations.ts';
 import { serveOperations } from './serve.ts';
-import { storeOperation } from './upload.ts';
 
 export default definePlugin({
   operations: (tools) => [
     ...linkOperations,
     ...serveOperations(tools, { feed: publishedFeed, blobs: publishedBlobs }),
     forwardOperation(tools),
-    storeOperation,
   ],
 });

@@ -12,7 +12,7 @@ import { pushPrefix, putOf, recordPush } from '../../daemon/operations/images/im
 import { imageUsers, removalPuts } from '../../daemon/operations/images/unused-images.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
-import { convertImage } from './convert.ts';
+import { convertImage } from '../../daemon/operations/images/convert-image.ts';
 import type { Uploads } from './uploads.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
 

@@ -37,11 +37,13 @@ const compose = [
   'compose-ports',
   'compose-projects',
   'compose-secrets',
+  'contexts',
   'environments',
   'guides',
 ];
 const commands = [
   'commands',
+  'contexts',
   'dev',
   'guides',
   'lease-commands',
@@ -68,6 +70,7 @@ const joining = [
 
 export const areas: Readonly<Record<string, readonly string[]>> = {
   '.ci': [],
+  '.github': [],
   bootstrap: joining,
   'bootstrap/local-cluster': ['dev', 'systemd', 'testbed', ...journeys],
   'bootstrap/sample': ['guides', 'quick/readme-tour'],

@@ -121,7 +121,7 @@ async function findRclone(): Promise<string> {
 }
 
 /** Unpacks the package instead of installing it, which would start a server on this machine. */
-function unpackSshd(): Promise<string> {
+export function unpackSshd(): Promise<string> {
   return cached(
     'sshd',
     `mkdir -p "$1/lib"; cd "$1"; apt-get -qq -o APT::Sandbox::User=root download openssh-server libwrap0

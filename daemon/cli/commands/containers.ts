@@ -256,14 +256,26 @@ export const containerCommands = section('services', {
   }),
   'image push': command({
     summary: 'Push a local image to the cluster',
-    about: "Hosts then fetch the image's layers from each other, so no registry is needed.",
+    about:
+      "Hosts then fetch the image's layers from each other, so no registry is needed. In a context, the image comes from the Docker on your machine.",
     ...mutation('operator'),
     timeLimitMs: transferTimeLimitMs,
     positionals: [imageArg],
-    flags: [...editFlags, ...labelFlags],
+    flags: [
+      ...editFlags,
+      ...labelFlags,
+      {
+        name: 'manifest',
+        kind: 'string',
+        only: 'api',
+        pattern: [/^[0-9a-f]{64}$/],
+        summary: "Use the image with this manifest from `image/store`, instead of the engine's",
+      },
+    ],
     examples: ['trellis image push demo/site:7.1'],
     answer: typed<ImageRow & EditAnswer>(),
     view: imagePush,
+    handler: () => import('../handlers/image-push.ts'),
   }),
   'image ls': command({
     summary: 'List the images stored in the cluster',
@@ -293,6 +305,16 @@ export const containerCommands = section('services', {
     isMutation: false,
     positionals: [{ ...imagesArg, countMax: 1_000 }],
     answer: typed<ImagesFound>(),
+  }),
+  'image store': command({
+    summary: 'Check for or store an image layer or file that a client or a linked cluster sends',
+    access: 'operator',
+    privilege: 'none',
+    isMutation: false,
+    timeLimitMs: transferTimeLimitMs,
+    answer: typed<{ readonly isStored: boolean }>(),
+    messages: typed<null>(),
+    input: typed<ClientLine>(),
   }),
   'image fetch': command({
     summary: 'Pull an image from its registry so that this host can provide it to the cluster',

@@ -389,6 +389,7 @@ export const toolCommands = section('tools', {
       { name: 'COMMAND', param: 'words', isMany: true, isOptional: true, complete: 'help' },
     ],
     flags: [
+      { name: 'all', kind: 'boolean', summary: 'List all commands' },
       {
         name: 'schema',
         kind: 'boolean',
@@ -398,6 +399,7 @@ export const toolCommands = section('tools', {
     ],
     examples: [
       'trellis help',
+      'trellis help --all',
       'trellis help host drain',
       'trellis help file services.ports',
       'trellis help file --schema > trellis.schema.json',

@@ -75,7 +75,14 @@ async function withImages(run: Run, input: DesiredInput, params: Params): Promis
   // Builds can be slow, so validate the file with a dry run first.
   await callWithFile(run, input, { ...params, ...before, dryRun: true });
   const { buildImages } = await import('../../compose/build-images.ts');
-  for (const image of await buildImages(run, images)) looks[image] = 'built';
+  const built = await buildImages(run, images);
+  if (run.options.context !== undefined) {
+    const { uploadImage } = await import('../../compose/upload-image.ts');
+    const uploaded: Record<string, string> = {};
+    for (const image of built) uploaded[image] = await uploadImage(run, image);
+    return { looks, uploaded };
+  }
+  for (const image of built) looks[image] = 'built';
   return Object.keys(looks).length === 0 ? {} : { looks };
 }
 

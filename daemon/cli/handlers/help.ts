@@ -1,7 +1,7 @@
 /** Implements `trellis help [COMMAND]` and `trellis help file [FIELD]`. */
 import { ClusterError } from '../../errors.ts';
 import { findCommand, parseArgs } from '../args.ts';
-import { commandHelp, groupHelp, overview } from '../help.ts';
+import { allCommands, commandHelp, groupHelp, overview } from '../help.ts';
 import { rejectReservedCommand } from '../reserved-commands.ts';
 import type { Run } from '../spec.ts';
 
@@ -19,9 +19,9 @@ export async function run(run: Run): Promise<number> {
   return 0;
 }
 
-function helpText({ commands, terminal }: Run, words: readonly string[]): string {
+function helpText({ commands, terminal, params }: Run, words: readonly string[]): string {
   const { style } = terminal;
-  if (words.length === 0) return overview(commands, style);
+  if (words.length === 0) return (params['all'] === true ? allCommands : overview)(commands, style);
   const found = findCommand(commands, words);
   if (found !== null && found.taken === words.length) {
     return commandHelp(commands, found.command, style);

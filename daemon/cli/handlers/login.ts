@@ -19,8 +19,8 @@ export async function run(run: Run): Promise<number> {
 /** Fails if there are several operators to choose from, so that the user is not prompted for a passphrase in vain. */
 async function assertOneOperator(run: Run): Promise<void> {
   const rows = (await run.client.call('operator/ls', {}).catch((error: unknown) => {
-    // A linked cluster lists its operators only after the login.
-    if (error instanceof ClusterError && error.code === 'LINK_LOGIN_REQUIRED') return [];
+    // Over HTTPS, a cluster lists its operators only after the login.
+    if (error instanceof ClusterError && error.code.endsWith('LOGIN_REQUIRED')) return [];
     throw error;
   })) as readonly OperatorRow[];
   const active = rows.filter(({ state }) => state === 'active');

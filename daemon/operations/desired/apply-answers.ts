@@ -114,6 +114,8 @@ export interface ImageToBuild {
 export interface ImagesFound {
   /** The endpoint of this host's container engine, or null if the daemon runs without one. */
   readonly endpoint: string | null;
+  /** The CPU architecture that most hosts have, such as 'amd64'. */
+  readonly architecture?: string | null;
   /** The images that are available, and where each was found. */
   readonly found: readonly {
     readonly image: string;

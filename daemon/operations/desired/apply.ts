@@ -14,7 +14,7 @@ import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
 import { findHost } from '../find-host.ts';
 import { dataDiskWarnings } from '../data/data-disk-warnings.ts';
 import { replicationNotes, withSpaceWarnings } from '../data/replication-notes.ts';
-import { pullPoliciesParam } from '../images/apply-images.ts';
+import { pullPoliciesParam, uploadedParam } from '../images/apply-images.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { overlay } from '../planning/plan-after.ts';
 import { portWarnings } from '../services/port-warnings.ts';
@@ -85,6 +85,7 @@ export const applyOperations: readonly Operation[] = [
   handle(desiredCommands.apply, {
     params: {
       ...planShape,
+      uploaded: uploadedParam,
       was: textParam.optional(),
       directory: z.string().min(1).max(directoryCharsMax).optional(),
       profiles: z.array(z.string().min(1).max(200)).max(profilesMax).optional(),

@@ -1,8 +1,12 @@
 /**
  * `file put` uploads an archive of a service's files, so that the configuration can refer to it by its hash. `file
  * salt` finds a project's salt: the random text at the start of each archive, which keeps anyone from guessing the
- * contents from the hash.
+ * contents from the hash. `image store` uploads the parts of an image.
  */
+import { Readable } from 'node:stream';
+import { createGunzip } from 'node:zlib';
+import { z } from 'zod';
+import { containerCommands } from '../../cli/commands/containers.ts';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation, StreamIo, OperationContext } from '../operation.ts';
@@ -16,7 +20,7 @@ import { saltIn } from '../../compose/salt.ts';
 import { extraEntryBytes } from '../../compose/tar.ts';
 import type { NodeApi } from '../../node-api.ts';
 
-const bytesMax = 32 << 20;
+const archiveBytesMax = 32 << 20;
 
 export const fileOperations: readonly Operation[] = [
   handle(desiredCommands['file put'], async (context, given) => {
@@ -24,11 +28,24 @@ export const fileOperations: readonly Operation[] = [
     const { io, blobs } = context;
     if (io === null)
       throw new ClusterError('INVALID', { reason: 'the content must be sent as a stream' });
-    const stored = await blobs.put(bytesOf(io));
+    const stored = await blobs.put(bytesOf(io, archiveBytesMax));
     if (stored.hash === given.hash) return stored;
     throw new ClusterError('INVALID', {
       reason: `the uploaded content has hash ${stored.hash}, expected ${given.hash}`,
     });
+  }),
+  handle(containerCommands['image store'], {
+    params: {
+      hash: z.string().regex(/^[0-9a-f]{64}$/),
+      hasContent: z.boolean(),
+      isGzip: z.boolean().default(false),
+    },
+    run: async ({ blobs, io }, { hash, hasContent, isGzip }) => {
+      // The store refuses what the disk has no space for.
+      const bytes = hasContent && io !== null && bytesOf(io, Infinity);
+      if (bytes) await blobs.put(isGzip ? Readable.from(bytes).compose(createGunzip()) : bytes);
+      return { isStored: blobs.has(hash as Hash) };
+    },
   }),
   handle(desiredCommands['file salt'], async (context, given) => {
     const names = filesOf(nodeOf(context, given), given.source);
@@ -36,7 +53,7 @@ export const fileOperations: readonly Operation[] = [
   }),
 ];
 
-async function* bytesOf(io: StreamIo): AsyncGenerator<Uint8Array> {
+async function* bytesOf(io: StreamIo, bytesMax: number): AsyncGenerator<Uint8Array> {
   let sizeBytes = 0;
   for await (const line of io.input) {
     const { type, ...rest } = line as ClientLine;

@@ -65,6 +65,7 @@ interface ApplyParams extends FileParams {
   readonly seenPlan?: string | undefined;
   readonly noPush: boolean;
   readonly looks?: PullPolicies | undefined;
+  readonly uploaded?: Readonly<Record<string, string>> | undefined;
   readonly pull: boolean;
   /** Replace the instances of the file's services on all hosts at once. */
   readonly now: boolean;

@@ -13,6 +13,8 @@ import { asClusterError, ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { previousVersionsOf } from '../../plan/rollout/rollout-records.ts';
 import type { UnseenImage } from '../desired/apply-answers.ts';
+import { uploadedImage } from './convert-image.ts';
+import type { ImageRow } from './image-answers.ts';
 import { dependentsOf } from '../services/dependents.ts';
 import { platformWarnings, refuseUnrunnable } from './image-hosts.ts';
 import type { OperationContext } from '../operation.ts';
@@ -33,7 +35,13 @@ export const pullPoliciesParam = z
   )
   .optional();
 
+/** The manifests of the images that the client has sent with `image/store`, by image. */
+export const uploadedParam = z
+  .record(z.string().regex(imagePattern), z.string().regex(/^[0-9a-f]{64}$/))
+  .optional();
+
 interface PullOptions {
+  readonly uploaded?: z.output<typeof uploadedParam>;
   readonly looks?: PullPolicies | undefined;
   /** Check the registries again for all tags, except those for which the file sets another pull policy. */
   readonly pull?: boolean;
@@ -42,6 +50,8 @@ interface PullOptions {
 export interface ImagesOfFile {
   /** Images in this host's engine that the cluster does not have, or has only in a version from before a rebuild. */
   readonly here: readonly string[];
+  /** Those of `here` that the client has uploaded, which are not in the engine. */
+  readonly uploads?: readonly ImageRow[];
   /**
    * Images that are already in the cluster or on this host, but whose pull policy requires checking the registry for a
    * newer version.
@@ -69,16 +79,19 @@ export async function imagesOf(
   context: OperationContext,
   node: NodeApi,
   file: DesiredFile,
-  { looks = {}, pull = false }: PullOptions,
+  { looks = {}, pull = false, uploaded }: PullOptions,
 ): Promise<ImagesOfFile> {
   const { runtime } = context;
-  const here: string[] = [];
+  const uploads = await changedUploads(context, node, uploaded);
+  const here = uploads.map(({ reference }) => reference);
   const due: string[] = [];
-  const platforms = new Map<string, string>();
+  const platforms = new Map(uploads.map(({ reference, platform }) => [reference, platform!]));
   const far: string[] = [];
   const held = node.envView().images;
   const images = new Set(
-    file.services.map((service) => service.image).filter((image) => looks[image] !== 'later'),
+    file.services
+      .map((service) => service.image)
+      .filter((image) => looks[image] !== 'later' && !Object.hasOwn(uploaded ?? {}, image)),
   );
   const running = new Set(node.committedPlan()?.inputs.services.map((service) => service.image));
   const formerIds = new Set(
@@ -90,7 +103,7 @@ export async function imagesOf(
     [...images]
       .filter((image) => !held.has(image) && !running.has(image) && !here.includes(image))
       .toSorted(compareText);
-  const all = { here, due, far, platforms };
+  const all = { here, uploads, due, far, platforms };
   if (runtime === null) return { ...all, unseen: unseen(), isLookedFor: false };
   let isLookedFor = true;
   try {
@@ -132,6 +145,20 @@ export async function imagesOf(
       `${words}; run \`trellis apply\` with \`--pull\` to fetch both platforms from the registry`,
     );
   return { ...all, unseen: unseen(), isLookedFor };
+}
+
+async function changedUploads(
+  context: OperationContext,
+  node: NodeApi,
+  uploaded: PullOptions['uploaded'] = {},
+): Promise<readonly ImageRow[]> {
+  const { images } = node.envView();
+  const changed = Object.entries(uploaded).filter(
+    ([image, hash]) => images.get(image)?.manifest !== hash,
+  );
+  return await Promise.all(
+    changed.map(([image, hash]) => uploadedImage(context.blobs, image, hash)),
+  );
 }
 
 function builtImageMissing(image: string): ClusterError {

@@ -37,7 +37,7 @@ export async function importImages(
   context: OperationContext,
   {
     file,
-    found: { here, due, far },
+    found: { here, uploads = [], due, far },
     edit,
   }: { readonly file: DesiredFile; readonly found: ImagesOfFile; readonly edit: Edit },
 ): Promise<ImportedImages> {
@@ -46,7 +46,10 @@ export async function importImages(
   tryDocument(context, edit);
   const node = nodeOf(context);
   const rows: ImageRow[] = [];
-  for (const image of here) rows.push(await pushImage(context, image));
+  for (const image of here)
+    rows.push(
+      uploads.find(({ reference }) => reference === image) ?? (await pushImage(context, image)),
+    );
   const versions = new Map<string, string>();
   for (const image of [...due, ...far]) {
     const users = file.services.filter((service) => service.image === image);

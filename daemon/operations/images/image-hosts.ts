@@ -52,6 +52,15 @@ function withArchitectures(node: NodeApi, hosts: readonly HostView[]): readonly 
   });
 }
 
+/** Returns the CPU architecture that most hosts have, or null if none has reported one. */
+export function commonArchitecture(node: NodeApi): string | null {
+  const groups = Map.groupBy(
+    withArchitectures(node, hostsFor(node, [])),
+    ({ processors }) => processors[0],
+  );
+  return [...groups].toSorted(([, a], [, b]) => b.length - a.length)[0]?.[0] ?? null;
+}
+
 /** Whether the hosts have different CPU architectures, so that a single image cannot run on all of them. */
 export function haveMixedArchitectures(node: NodeApi, hosts: readonly HostView[]): boolean {
   return new Set(withArchitectures(node, hosts).map(({ processors: [own] }) => own)).size > 1;

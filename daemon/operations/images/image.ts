@@ -11,6 +11,8 @@ import type { NodeApi } from '../../node-api.ts';
 import type { ImageRow } from './image-answers.ts';
 import type { ImagesFound } from '../desired/apply-answers.ts';
 import { withImagePorts, expectedImage } from './image-config.ts';
+import { uploadedImage } from './convert-image.ts';
+import { commonArchitecture } from './image-hosts.ts';
 import { handle } from '../handle.ts';
 import { nodeOf, sessionOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
@@ -37,12 +39,18 @@ export const imageOperations: readonly Operation[] = [
   handle(containerCommands['image push'], async (context, given) => {
     const node = nodeOf(context, given);
     sessionOf(context, 'image push');
-    const { row, puts } = given.dryRun
-      ? await previewPush(context, node, given.image)
-      : await pushImage(context, given.image).then(async (row) => ({
-          row,
-          puts: await withImagePorts(context, [putOf(node, row)]),
-        }));
+    const { image, manifest } = given;
+    const { row, puts } =
+      given.dryRun && manifest === undefined
+        ? await previewPush(context, node, image)
+        : await (
+            manifest === undefined
+              ? pushImage(context, image)
+              : uploadedImage(context.blobs, image, manifest)
+          ).then(async (row) => ({
+            row,
+            puts: await withImagePorts(context, [putOf(node, row)]),
+          }));
     return { ...row, ...(await recordPush(context, given, row.reference, puts)) };
   }),
 ];
@@ -82,6 +90,7 @@ async function findImages(
   );
   return {
     endpoint: runtime === null ? null : (await runtime.engine()).endpoint,
+    architecture: commonArchitecture(nodeOf(context, given)),
     found: found.flatMap((one) => (one.at === null ? [] : [{ ...one, at: one.at }])),
   };
 }

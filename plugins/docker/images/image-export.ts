@@ -20,8 +20,10 @@ import { buffer } from 'node:stream/consumers';
 /** The maximum number of JSON entries (configuration, manifests and indexes) kept in memory while reading an export. */
 const jsonEntriesMax = 2_000;
 
+type Store = Pick<Blobs, 'put' | 'path'>;
+
 export interface ExportOptions {
-  readonly blobs: Blobs;
+  readonly blobs: Store;
   readonly signal: AbortSignal;
   /** Reports progress. `what` is 'layer N' in export order, because the real layer order is only known at the end. */
   readonly onProgress: (what: string, doneBytes: number, totalBytes: number) => void;
@@ -63,7 +65,7 @@ export async function exportImage(
  * it needs no export. Otherwise returns null.
  */
 export async function alreadyStored(
-  blobs: Blobs,
+  blobs: Store,
   configHash: Hash | null,
 ): Promise<ImageManifest | null> {
   const path = configHash === null ? null : blobs.path(configHash);
@@ -117,7 +119,7 @@ type Entry = AsyncIterable<Uint8Array> & {
 
 async function takeEntry(
   entry: Entry,
-  { seen, blobs, count }: { seen: Seen; blobs: Blobs; count: (bytes: number) => void },
+  { seen, blobs, count }: { seen: Seen; blobs: Store; count: (bytes: number) => void },
 ): Promise<void> {
   const chunks = entry[Symbol.asyncIterator]();
   const head = await readHead(chunks);
@@ -200,7 +202,7 @@ function findConfig(
   throw imageUnavailable(image, "its configuration is missing from the container engine's export");
 }
 
-async function sizeOf(blobs: Blobs, hash: Hash): Promise<number | null> {
+async function sizeOf(blobs: Store, hash: Hash): Promise<number | null> {
   const path = blobs.path(hash);
   return path === null ? null : (await stat(path)).size;
 }

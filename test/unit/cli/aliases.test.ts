@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { findCommand, parseArgs } from '../../../daemon/cli/args.ts';
 import { completionAtCursor } from '../../../daemon/cli/complete.ts';
-import { commandHelp, overview } from '../../../daemon/cli/help.ts';
+import { commandHelp, allCommands } from '../../../daemon/cli/help.ts';
 import { globalFlags } from '../../../daemon/cli/spec.ts';
 import { commands } from '../../../daemon/cli/table.ts';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
@@ -22,8 +22,8 @@ describe.each([
   });
 
   test('is listed and completed only under its new name', () => {
-    expect(overview(commands, plain)).toContain(name);
-    expect(overview(commands, plain)).not.toContain(alias);
+    expect(allCommands(commands, plain)).toContain(name);
+    expect(allCommands(commands, plain)).not.toContain(alias);
     const [group, word] = alias.split(' ');
     expect(completions(`${group} `)).toContain(name.split(' ')[1]);
     expect(completions(`${group} `)).not.toContain(word);

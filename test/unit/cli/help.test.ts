@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { completionAtCursor } from '../../../daemon/cli/complete.ts';
-import { commandHelp, overview, usage } from '../../../daemon/cli/help.ts';
+import { allCommands, commandHelp, overview, usage } from '../../../daemon/cli/help.ts';
 import { parseArgs } from '../../../daemon/cli/args.ts';
 import { globalFlags } from '../../../daemon/cli/spec.ts';
 import { commands } from '../../../daemon/cli/table.ts';
@@ -10,8 +10,21 @@ import { completionScript } from '../../../daemon/cli/handlers/completion.ts';
 
 const plain = makeStyle(false);
 
+test('the overview fits on two screens, and leads to every command', () => {
+  const text = overview(commands, plain);
+  const lines = text.trimEnd().split('\n');
+  expect(lines.length).toBeLessThanOrEqual(48);
+  expect(lines.filter((line) => line.length > 80)).toEqual([]);
+  expect(text.split(/[\s,]+/)).toEqual(
+    expect.arrayContaining(commands.map(({ words }) => words[0])),
+  );
+  const common = [...text.split('\n\n')[2]!.matchAll(/^ {2}(.+?) {2}/gm)].map(([, name]) => name);
+  expect(common).toContain('apply');
+  expect(commands.map(({ words }) => words.join(' '))).toEqual(expect.arrayContaining(common));
+});
+
 test('every command has help, a summary and examples that parse', () => {
-  const list = overview(commands, plain);
+  const list = allCommands(commands, plain);
   for (const command of commands) {
     const name = command.words.join(' ');
     expect(list, name).toContain(usage(command));

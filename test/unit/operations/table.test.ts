@@ -34,7 +34,7 @@ const internal = new Set([
   'link/forward',
   'link/identify',
   'link/read',
-  'link/store',
+  'image/store',
   'lock/prepare',
   'log/read',
   'log/search',

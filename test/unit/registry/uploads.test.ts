@@ -9,7 +9,7 @@ import { afterAll, beforeEach, expect, test } from 'vitest';
 import { silentLog as log } from '../../../daemon/logger.ts';
 import { BlobStore } from '../../../daemon/store/blobs.ts';
 import type { Blobs } from '../../../plugins/api.ts';
-import { convertImage } from '../../../plugins/registry/convert.ts';
+import { convertImage } from '../../../daemon/operations/images/convert-image.ts';
 import { Uploads } from '../../../plugins/registry/uploads.ts';
 import { eventually } from '../../await.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';

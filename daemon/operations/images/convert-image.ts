@@ -1,17 +1,41 @@
 /** Converts an uploaded manifest or index to the cluster's form: one platform, with uncompressed layers. */
 import { readFile, stat } from 'node:fs/promises';
-import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
-import { ClusterError } from '../../daemon/errors.ts';
-import type { ImageRow } from '../../daemon/operations/images/image-answers.ts';
-import type { Blobs } from '../api.ts';
-import { decodeManifest, diffIdsOf, encodeManifest } from '../docker/images/manifest.ts';
-import { manifestBytesMax, type BlobRef } from '../docker/images/manifest.ts';
-import type { Uploads } from './uploads.ts';
+import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
+import type { Hash } from '../../../crdt/ids.ts';
+import type { Blobs } from '../../../plugins/api.ts';
+import {
+  type BlobRef,
+  decodeManifest,
+  diffIdsOf,
+  encodeManifest,
+  hashOf,
+  manifestBytesMax,
+} from '../../../plugins/docker/images/manifest.ts';
+import { ClusterError } from '../../errors.ts';
+import type { ImageRow } from './image-answers.ts';
+
+/** Finds the stored, uncompressed form of an upload by its digest. */
+interface Uploads {
+  find(digest: string): { readonly hash: Hash } | null | undefined;
+}
+
+/** Verifies an image whose parts a client has sent with `image/store`. Rejects with INVALID. */
+export async function uploadedImage(
+  blobs: Blobs,
+  reference: string,
+  manifest: string,
+): Promise<ImageRow> {
+  const find: Uploads['find'] = (digest) => {
+    const hash = hashOf(digest);
+    return hash !== null && blobs.has(hash) ? { hash } : null;
+  };
+  return { reference, ...(await convertImage(blobs, { find }, `sha256:${manifest}`, [])) };
+}
 
 /** `architectures` has one entry for each host. Rejects with INVALID. */
 export async function convertImage(
   blobs: Blobs,
-  uploads: Pick<Uploads, 'find'>,
+  uploads: Uploads,
   digest: string,
   architectures: readonly unknown[],
 ): Promise<Omit<ImageRow, 'reference'>> {
@@ -30,7 +54,7 @@ export async function convertImage(
   const configBytes = await read(config);
   const { os, architecture } = parse(configBytes);
   if (os !== 'linux' || typeof architecture !== 'string' || !/^\w{1,20}$/.test(architecture))
-    invalid('this registry stores only Linux container images');
+    invalid('the cluster stores only Linux container images');
   const layers = await Promise.all(sent.layers.map(({ hash }) => unpacked(`sha256:${hash}`)));
   if (diffIdsOf(configBytes)?.join() !== layers.map(({ hash }) => hash).join())
     invalid("the layers do not match the image's configuration");

@@ -1,0 +1,13 @@
+/** Implements `trellis image push`. In a context, it first uploads the image from this machine. */
+import { callOperation, show } from '../show.ts';
+import type { Run } from '../spec.ts';
+
+export async function run(run: Run): Promise<number> {
+  const params = { ...run.params };
+  if (run.options.context !== undefined) {
+    const { uploadImage } = await import('../../compose/upload-image.ts');
+    params['manifest'] = await uploadImage(run, String(params['image']));
+  }
+  show(run, await callOperation(run, params));
+  return 0;
+}
