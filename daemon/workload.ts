@@ -35,6 +35,7 @@ import { daemonPlugins } from '../plugins/generated/daemon.ts';
 import type { HostPart, HostContext } from './plugin.ts';
 import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
 import { defaultConfig } from './config.ts';
+import { scaledTimeouts } from './member/timeouts.ts';
 import { collectBlobs } from './member/blob-collection.ts';
 
 export interface WorkloadOptions extends Omit<
@@ -150,7 +151,10 @@ export class Workload {
       { plugin: inventoryPlugin({ stateDir: context.store.stateDir }) },
       ...parts.filter(({ startsBeforeDocker }) => startsBeforeDocker === true),
       {
-        plugin: dockerPlugin(() => this.find(portForwarder)?.forwarding ?? null),
+        plugin: dockerPlugin(
+          () => this.find(portForwarder)?.forwarding ?? null,
+          scaledTimeouts().engine,
+        ),
         opens: ['fixed'],
       },
       ...parts.filter(({ startsBeforeDocker }) => startsBeforeDocker !== true),
@@ -201,11 +205,10 @@ export class Workload {
   }
 
   #attachLeases(): void {
-    const storage = this.#storage;
     this.#options.leases.attach({
       control: this.#docker?.exclusive ?? null,
       runtime: this.runtime,
-      storage: storage === null ? null : storageControl(storage, this.find(volumeDriver)!),
+      storage: storageControl(this.#storage, this.find(volumeDriver)!),
       requestReconcile: () => this.#reconciler?.request(dockerKey),
     });
   }

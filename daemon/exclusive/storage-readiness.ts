@@ -59,10 +59,15 @@ function storageOf(
   return all.find(({ path }) => mounts.some(({ source }) => `${source}/`.startsWith(`${path}/`)));
 }
 
-export function storageControl(directories: StorageDriver, volumes: VolumeDriver): StorageControl {
+/** `directories` is null until the storage plugin has started. A volume must be mounted for its services even then. */
+export function storageControl(
+  directories: StorageDriver | null,
+  volumes: VolumeDriver,
+): StorageControl {
   const driverOf = (lease: LeaseName): LeasedStorage =>
-    volumes.has(storageIdOf(lease)) ? volumes : directories;
+    volumes.has(storageIdOf(lease)) ? volumes : directories!;
   return {
+    lacksDriver: (lease) => directories === null && !volumes.has(storageIdOf(lease)),
     activate: (lease, epoch) => driverOf(lease).activate(storageIdOf(lease), epoch),
     ended: (lease) => driverOf(lease).ended(storageIdOf(lease)),
     problemOf: (lease) => driverOf(lease).problemOf(storageIdOf(lease)),

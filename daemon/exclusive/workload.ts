@@ -12,6 +12,8 @@ import type { Clock, Log } from '../ports.ts';
 
 /** The storage operations needed to acquire and give up a lease. The storage plugin implements them. */
 export interface StorageControl {
+  /** If true, no other method may be called for the lease. */
+  lacksDriver?(lease: LeaseName): boolean;
   /** Promotes the local replica to primary once the lease is held. Called before any container is started under it. */
   activate(lease: LeaseName, epoch: Epoch, signal: AbortSignal): Promise<void>;
   /** Fetches the final changes after the holder's workload has stopped. Rejects with the reason if it cannot. */
@@ -64,7 +66,7 @@ export class LeaseWorkload {
   readonly #restarting = new Set<LeaseName>();
   /** The epoch of each lease whose storage is being promoted to primary. No container starts until that is done. */
   readonly #activating = new Map<LeaseName, Epoch>();
-  readonly #activated = new Map<LeaseName, Epoch>();
+  readonly #activated = new Map<LeaseName, Epoch | null>();
   /** The guard's requests that are currently being processed. */
   readonly #asked = new Set<string>();
   readonly #ending = new AbortController();
@@ -106,7 +108,7 @@ export class LeaseWorkload {
     for (const lease of this.#activated.keys())
       if (!gates.has(lease)) {
         this.#activated.delete(lease);
-        this.#storage?.ended(lease);
+        this.#storageOf(lease)?.ended(lease);
       }
     this.#control?.setGates(this.#open());
   }
@@ -133,7 +135,7 @@ export class LeaseWorkload {
    * failed start and its backoff, so that the lease is acquired as soon as, for example, a missing directory appears.
    */
   storageProblem(lease: LeaseName): string | null {
-    return isStorage(lease) ? (this.#storage?.problemOf(lease) ?? null) : null;
+    return this.#storageOf(lease)?.problemOf(lease) ?? null;
   }
 
   /** Gracefully restarts all containers under a lease that this host holds. */
@@ -158,6 +160,10 @@ export class LeaseWorkload {
     try {
       await this.#control.stopAll(name, this.#ending.signal);
       return await work();
+    } catch (error) {
+      // The storage may have been left unmounted, so nothing starts until it has been activated again.
+      if (this.#activated.has(name)) this.#activated.set(name, null);
+      throw error;
     } finally {
       this.#restarting.delete(name);
       this.#resume(name);
@@ -219,17 +225,22 @@ export class LeaseWorkload {
   #open(): Map<LeaseName, HeldGate> {
     return new Map(
       [...this.#options.gates()].map(([lease, { epoch, mayStart }]) => {
-        const isReady =
-          this.#storage === null || !isStorage(lease) || this.#activated.get(lease) === epoch;
+        const isReady = this.#storageOf(lease) === null || this.#activated.get(lease) === epoch;
         const isStopping = this.#stopping.has(lease) || this.#restarting.has(lease);
         return [lease, { epoch, mayStart: mayStart && isReady && !isStopping }];
       }),
     );
   }
 
+  #storageOf(lease: LeaseName): StorageControl | null {
+    return lease.startsWith('storage/') && !this.#storage?.lacksDriver?.(lease)
+      ? this.#storage
+      : null;
+  }
+
   #activate(lease: LeaseName, epoch: Epoch): void {
-    const storage = this.#storage;
-    if (storage === null || !isStorage(lease)) return;
+    const storage = this.#storageOf(lease);
+    if (storage === null) return;
     if (this.#activated.get(lease) === epoch || this.#activating.get(lease) === epoch) return;
     this.#activating.set(lease, epoch);
     storage
@@ -261,7 +272,7 @@ export class LeaseWorkload {
     this.#options.requestReconcile();
     // Also check that the local replica is up to date, because the current lease holder stops its workload as soon as
     // this host reports that it is ready.
-    const behind = () => (isStorage(name) ? (this.#storage?.behindOf(name) ?? null) : null);
+    const behind = () => this.#storageOf(name)?.behindOf(name) ?? null;
     const check = (): string | null => this.unpreparedReason(name) ?? behind();
     let why = check();
     while (why !== null && clock.monotonicMs() < dueMs && !this.#ending.signal.aborted) {
@@ -293,7 +304,7 @@ export class LeaseWorkload {
   async #settle(name: LeaseName, id: string, from: string): Promise<void> {
     let why = '';
     try {
-      await this.#storage?.settle(name, from, this.#ending.signal);
+      await this.#storageOf(name)?.settle(name, from, this.#ending.signal);
     } catch (error) {
       why = reasonOf(error);
     }
@@ -312,10 +323,6 @@ export class LeaseWorkload {
       (error: unknown) => log.debug('guard.not-told', { command: kind, error: reasonOf(error) }),
     );
   }
-}
-
-function isStorage(lease: LeaseName): boolean {
-  return lease.startsWith('storage/');
 }
 
 function reasonOf(error: unknown): string {

@@ -43,7 +43,7 @@ import { LatestFile } from '../store/latest-file.ts';
 import { every } from '../every.ts';
 import { readFileSync } from 'node:fs';
 import { bootIdPath } from '../../crdt/facts/boot-id.ts';
-import { defaultConfig } from '../config.ts';
+import { scaledTimeouts } from './timeouts.ts';
 import type { Paths } from '../paths.ts';
 import type { Membership } from './membership-file.ts';
 
@@ -294,6 +294,7 @@ export class LocalMember {
     const { membership, store, listen, leases, clock, random, log } = this.#options;
     const { clusterId } = membership;
     const { identity, storage, stateDir } = store;
+    const { config, limits } = scaledTimeouts();
     const network = createNetwork({
       seed: identity.seed,
       clusterId,
@@ -303,7 +304,8 @@ export class LocalMember {
       nameOf: (peer) => node.allHosts().find((host) => host.node === peer)?.name ?? null,
       roster: () => [...node.replica.roster.members().keys()],
       log,
-      config: defaultConfig,
+      config,
+      limits,
       random,
     });
     const dataFile = new LatestFile(join(stateDir, 'kept-data.json'));
@@ -313,7 +315,7 @@ export class LocalMember {
       keys: identity.keyPair,
       incarnation: identity.incarnation,
       ports: { clock, random, network, storage, crypto: systemCrypto, log },
-      config: defaultConfig,
+      config,
       signer: {
         sign: (session, bytes) => this.sessions.sign(session, bytes),
         retire: (session) => this.logins.retire(session),

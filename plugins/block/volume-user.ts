@@ -1,7 +1,7 @@
 /** Keeps one volume attached and mounted on this host for as long as the host holds its lease. */
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, realpath, rm, rmdir } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { readJson } from '../shared/atomic-file.ts';
 import { reasonOf } from '../shared/reason.ts';
@@ -31,7 +31,7 @@ const stepMs = 1_000;
 export class VolumeUser {
   readonly use: VolumeUse;
   /** Resolves when the volume is mounted. Rejects if it is stopped before that. */
-  readonly ready: Promise<void>;
+  ready: Promise<void>;
   readonly #saved: JsonStateFile<Saved>;
   readonly #stopping = new AbortController();
   readonly #running: Promise<unknown>;
@@ -92,7 +92,7 @@ export class VolumeUser {
       this.#stopping.signal.throwIfAborted();
       try {
         if (this.#saved.now.generation === 0) {
-          if (!isClosed) await detach(array, file);
+          if (!isClosed) await close(array, file);
           isClosed = true;
           await this.#attachment.start();
         }
@@ -113,9 +113,8 @@ export class VolumeUser {
     if (path !== null && (status?.isBroken !== false || !(await isWritable(array))))
       return await this.use.whileStopped(async () => {
         [this.#isMounted, this.#fileSystemBytes] = [false, 0];
-        await this.#saved.remove();
         this.#attachment = new Attachment({ ...this.use, history: this.#saved });
-        await this.#attach();
+        await (this.ready = this.#saved.remove().then(() => this.#attach()));
       });
     if (status !== null && status.sizeBytes !== this.#fileSystemBytes) {
       await (path === null ? growLastPartition(array) : runSlow('resize2fs', array.device));
@@ -135,8 +134,20 @@ export class VolumeUser {
   }
 }
 
-/** Unmounts a volume wherever it is mounted, and disconnects it. */
+/** Ends this host's use of a volume, and leaves its mount point as an ordinary directory. */
 export async function detach(array: RaidArray, file: string): Promise<void> {
+  await close(array, file);
+  if ((await optionsOf(placeholderOf(array))) !== null)
+    await runSlow('umount', '--lazy', placeholderOf(array));
+}
+
+/** Names the read-only tmpfs under a volume. While the volume is remounted, it keeps services from writing to the host's disk. */
+function placeholderOf({ device }: RaidArray): string {
+  return `${basename(device)}-placeholder`;
+}
+
+/** Unmounts a volume wherever it is mounted, and disconnects it. */
+async function close(array: RaidArray, file: string): Promise<void> {
   if ((await mountOptions(array)) !== null) await runSlow('umount', '--all-targets', array.device);
   await array.close();
   await rm(file, { force: true });
@@ -146,6 +157,8 @@ async function mount(array: RaidArray, path: string): Promise<void> {
   if ((await mountOptions(array)) !== null) return;
   await mkdir(path, { recursive: true });
   if ((await readdir(path)).length > 0) throw new Error(`${path} is not empty`);
+  if ((await optionsOf(placeholderOf(array))) === null)
+    await runSlow('mount', '-t', 'tmpfs', '-o', 'ro', placeholderOf(array), path);
   // A container may have kept the file system mounted. Exit code 1 means that e2fsck has corrected something.
   const check = '[ -e "/sys/fs/ext4/${0##*/}" ] || e2fsck -p "$0" >&2 || [ $? = 1 ]';
   await runSlow('sh', '-c', check, await realpath(array.device)).catch((error: unknown) => {
@@ -166,10 +179,12 @@ async function mount(array: RaidArray, path: string): Promise<void> {
 }
 
 async function mountOptions({ device }: RaidArray): Promise<string | null> {
-  if (!existsSync(device)) return null;
-  const source = `${await realpath(device)} `;
+  return existsSync(device) ? await optionsOf(await realpath(device)) : null;
+}
+
+async function optionsOf(source: string): Promise<string | null> {
   const mounts = (await readFile('/proc/self/mounts', 'utf8')).split('\n');
-  return mounts.find((line) => line.startsWith(source))?.split(' ')[3] ?? null;
+  return mounts.find((line) => line.startsWith(`${source} `))?.split(' ')[3] ?? null;
 }
 
 async function isWritable(array: RaidArray): Promise<boolean> {

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HeldGate } from '../../../daemon/exclusive/link.ts';
 import { LeaseWorkload, type StorageControl } from '../../../daemon/exclusive/workload.ts';
+import { storageControl } from '../../../daemon/exclusive/storage-readiness.ts';
 import type { Clock } from '../../../daemon/ports.ts';
 import { eventually } from '../../await.ts';
 
@@ -55,6 +56,28 @@ test('the lease of storage without a service also counts as held once its files 
   await nextTick();
   expect([...workload.startable()]).toEqual([[lease, 3]]);
   expect(workload.isSettled).toBe(true);
+});
+
+test('a volume is mounted before its services start, even if the storage plugin starts late', () => {
+  const control = (isVolume: boolean) =>
+    storageControl(null, { has: () => isVolume, activate: () => new Promise(quiet) } as never);
+  expect(rig(control(true)).workload.startable().size).toBe(0);
+  expect(rig(control(false)).workload.startable().size).toBe(1);
+});
+
+test('services stay stopped after failed work on their storage, until it is active again', async () => {
+  const mounted = Promise.withResolvers<void>();
+  const { workload } = rig({});
+  await nextTick();
+  const control = { setGates: quiet, askLater: quiet, startNow: quiet, stopAll: quiet };
+  workload.attach(control as never, { activate: () => mounted.promise } as never);
+  await expect(
+    workload.whileStopped(lease, () => Promise.reject(new Error('unmounted'))),
+  ).rejects.toThrow('unmounted');
+  expect(workload.startable().size).toBe(0);
+  mounted.resolve();
+  await nextTick();
+  expect(workload.startable().size).toBe(1);
 });
 
 test('a host releases the lease if it cannot activate the storage', async () => {

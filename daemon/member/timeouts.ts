@@ -1,0 +1,51 @@
+/** The timeouts for other daemons and the container engine, which TRELLIS_TIMEOUT_FACTOR lengthens for slow hosts or networks. Leases have their own profiles. */
+import { defaultDockerConfig, type DockerConfig } from '../../plugins/docker/config.ts';
+import { type Config, defaultConfig, makeConfig } from '../config.ts';
+import { ClusterError } from '../errors.ts';
+import { defaultLimits, type NetworkLimits } from '../net/limits.ts';
+
+const factorMax = 10;
+
+/** Throws USAGE if the factor is invalid. */
+export function scaledTimeouts(text = process.env['TRELLIS_TIMEOUT_FACTOR']): {
+  readonly config: Config;
+  readonly limits: Partial<NetworkLimits>;
+  readonly engine: Partial<DockerConfig>;
+} {
+  const factor = Number(text || 1);
+  if (!Number.isInteger(factor) || factor < 1 || factor > factorMax)
+    throw new ClusterError('USAGE', {
+      reason: `TRELLIS_TIMEOUT_FACTOR must be a whole number from 1 to ${factorMax}`,
+      command: 'daemon',
+    });
+  const scaled = <Name extends string>(
+    values: Record<NoInfer<Name>, number>,
+    ...names: Name[]
+  ): object => Object.fromEntries(names.map((name) => [name, factor * values[name]]));
+  return {
+    config: makeConfig(
+      scaled(
+        defaultConfig,
+        'probeIntervalMs',
+        'probeTimeoutMs',
+        'suspicionTimeoutMsMin',
+        'suspicionTimeoutMsMax',
+      ),
+    ),
+    engine: scaled(
+      defaultDockerConfig,
+      'pingIntervalMs',
+      'pingTimeoutMs',
+      'callTimeoutMs',
+      'startTimeoutMs',
+    ),
+    limits: scaled(
+      defaultLimits,
+      'handshakeMsMax',
+      'dialTimeoutMs',
+      'writeStallMs',
+      'unansweredMs',
+      'verifyMs',
+    ),
+  };
+}
