@@ -12,6 +12,7 @@ import { asClusterError, ClusterError, errorTable, reasonOf } from './errors.ts'
 import { stopContainers } from './exclusive/stop-containers.ts';
 import { formatJournalLine, isJournalStream, type LogLevel } from './journal.ts';
 import { leasePortDefault } from './lease/guard-start.ts';
+import { scaledTimeouts } from './member/timeouts.ts';
 import { createLog } from './logger.ts';
 import type { LoginLinkAnswer } from './operations/operators/operator-answers.ts';
 import { addressPort } from './net/format-address.ts';
@@ -40,7 +41,7 @@ const usage = `trellis daemon: Run this host's daemon in the foreground
   --log-level LEVEL    Log level: debug, info, warn or error (default: info)
   --version            Print the version and exit
 
-Environment: TRELLIS_STATE, TRELLIS_RUN, TRELLIS_SOCKET, TRELLIS_NO_GUARD, DOCKER_HOST.`;
+Environment: TRELLIS_STATE, TRELLIS_RUN, TRELLIS_SOCKET, TRELLIS_NO_GUARD, TRELLIS_TIMEOUT_FACTOR, DOCKER_HOST.`;
 
 async function main(argv: readonly string[]): Promise<void> {
   const { values } = parse(argv);
@@ -63,6 +64,8 @@ async function main(argv: readonly string[]): Promise<void> {
     for (const reason of failures.flat()) log.error('secrets.not-restored', { reason });
     process.exit(failures.flat().length === 0 ? 0 : 1);
   }
+  // Reject an invalid factor now, and not only when the host joins a cluster.
+  scaledTimeouts();
   const notifyReady = readinessNotifier(process.env, log);
   surviveStrayErrors(log);
   const daemon = new Daemon({

@@ -77,7 +77,7 @@ export interface NetworkOptions {
   readonly config: Config;
   /** The source of jitter for reconnection delays. */
   readonly random: Random;
-  /** Overrides for the default limits, used by tests. */
+  /** Overrides for the default limits. */
   readonly limits?: Partial<NetworkLimits>;
 }
 

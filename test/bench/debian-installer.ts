@@ -1,4 +1,4 @@
-/** The peer for bare-metal installation: Debian's preseeded installer, followed by the join command. */
+/** The peer for bare-metal installation: Debian 12's preseeded installer, followed by the join command. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { cached } from '../testbed/cached-files.ts';
@@ -10,6 +10,7 @@ const preseed = (server: string): string =>
 mirror/http/hostname string ${server}
 mirror/http/directory string /debian
 mirror/http/proxy string
+mirror/suite string bookworm
 passwd/root-password-crypted password $6$none
 passwd/make-user boolean false
 clock-setup/ntp boolean false
@@ -34,10 +35,10 @@ debian-installer/exit/poweroff boolean true`.replaceAll(/^/gm, 'd-i ') + '\n';
 /** Returns the seconds from power-on until the machine is a ready member. */
 export async function timeDebianInstaller(lan: MetalLan): Promise<number> {
   const home = await cached(
-    'debian-installer',
+    'debian-12-installer',
     `mkdir "$1"; cd "$1"; url=http://deb.debian.org/debian
-    curl -fsSLo deb $url/$(curl -fsSL $url/dists/trixie/main/binary-amd64/Packages.xz | xz -d | grep -o 'pool/.*debian-installer-13-netboot-amd64_.*')
-    dpkg-deb -x deb .; mv usr/lib/debian-installer/images/13/amd64/text/debian-installer/amd64/* .; rm -r deb usr`,
+    curl -fsSLo deb $url/$(curl -fsSL $url/dists/bookworm/main/binary-amd64/Packages.xz | xz -d | grep -o 'pool/.*debian-installer-12-netboot-amd64_.*')
+    dpkg-deb -x deb .; mv usr/lib/debian-installer/images/12/amd64/text/debian-installer/amd64/* .; rm -r deb usr`,
   );
   // The testbed has no route to Debian's archive, so the router passes requests to this process through a Unix socket.
   const archive = createServer(({ url }, response) => {
@@ -57,11 +58,12 @@ export async function timeDebianInstaller(lan: MetalLan): Promise<number> {
   const guest = await MetalGuest.create(lan.cluster.bed, 9, { SYSTEM: '16G' });
   try {
     const startedMs = performance.now();
-    const options = `auto=true priority=critical hostname=debian domain=test netcfg/get_nameservers=${lan.router.ip} url=http://${lan.router.ip}/preseed DEBIAN_FRONTEND=text --- console=ttyS0 ${emulationOptions.join(' ')}`;
+    const options = `auto=true priority=critical language=en country=US locale=C.UTF-8 keymap=us hostname=debian domain=test netcfg/get_nameservers=${lan.router.ip} url=http://${lan.router.ip}/preseed DEBIAN_FRONTEND=text --- console=ttyS0 ${emulationOptions.join(' ')}`;
     await guest.powerOn({
       more: ['-kernel', `${home}/linux`, '-initrd', `${home}/initrd.gz`, '-append', options],
     });
-    await guest.waitFor(/reboot: Power down/, 0, minutes(60));
+    const [, prompt] = await guest.waitFor(/reboot: Power down|(Prompt: )/, 0, minutes(90));
+    if (prompt) throw new Error(`the installer asks a question: ${guest.output.slice(-500)}`);
     await guest.powerCut();
     await guest.powerOn();
     await guest.waitFor(/# /);

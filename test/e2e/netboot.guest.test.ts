@@ -55,7 +55,7 @@ async function boot(contents?: string[], [link, address] = ['eth0', mac]) {
 }
 
 beforeAll(async () => {
-  lan = await MetalLan.create(2);
+  lan = await MetalLan.create(2, 1);
   client = await lan.cluster.bed.grow({ engine: true });
   await lan.trellis('role add provisioner --host h1 --host h2');
 }, minutes(15));

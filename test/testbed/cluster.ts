@@ -22,6 +22,8 @@ export interface ClusterOptions extends TestbedOptions {
   readonly envs?: readonly ['prod', ...string[]];
   /** Turns encryption off in the first environment, for tests of the plain path. */
   readonly isPlain?: boolean;
+  /** Environment variables for the daemons. */
+  readonly daemonEnv?: Readonly<Record<string, string>>;
 }
 
 /**
@@ -41,6 +43,7 @@ export interface CliResult {
 
 export class TestCluster {
   readonly bed: Testbed;
+  #daemonEnv: Readonly<Record<string, string>> = {};
   readonly #daemons = new Map<LocalHost, HostProcess>();
 
   constructor(bed: Testbed) {
@@ -50,6 +53,7 @@ export class TestCluster {
   /** Creates a cluster on the first host, and joins the others one at a time. Resolves when all hosts are ready. */
   static async create(options: ClusterOptions): Promise<TestCluster> {
     const cluster = new TestCluster(await Testbed.create(options));
+    cluster.#daemonEnv = options.daemonEnv ?? {};
     try {
       const others = cluster.bed.hosts.slice(1);
       await Promise.all([
@@ -112,7 +116,10 @@ export class TestCluster {
   /** Starts `trellis daemon` on the host and waits until it responds. */
   async startDaemon(index: number, args: readonly string[] = []): Promise<HostProcess> {
     const host = this.bed.host(index);
-    const daemon = await host.spawn(['trellis', 'daemon', ...args], { label: 'trellis' });
+    const daemon = await host.spawn(['trellis', 'daemon', ...args], {
+      label: 'trellis',
+      env: this.#daemonEnv,
+    });
     this.keepDaemon(host, daemon);
     // The deadline is long enough for three daemons to start at once on a busy machine.
     await eventually(() => this.ask(index, 'cluster/info'), {

@@ -10,6 +10,9 @@ import { TestCluster } from './cluster.ts';
 /** With random addresses, the emulator would translate every program again at each start. */
 export const emulationOptions = ['norandmaps', 'mitigations=off'];
 
+/** An emulated daemon stalls for seconds. With the default timeouts, it would spend its time on reconnecting. */
+const guestTimeoutFactor = 8;
+
 export const minutes = (count: number): number => count * 60_000;
 
 /** Returns a directory with Debian's signed package lists, and a few more packages than the tests' systems need. */
@@ -38,9 +41,12 @@ export class MetalLan {
     this.router = router;
   }
 
-  static async create(hosts: number): Promise<MetalLan> {
+  static async create(hosts: number, timeoutFactor = guestTimeoutFactor): Promise<MetalLan> {
     await debianClone();
-    const cluster = await TestCluster.create({ hosts });
+    const cluster = await TestCluster.create({
+      hosts,
+      daemonEnv: { TRELLIS_TIMEOUT_FACTOR: `${timeoutFactor}` },
+    });
     const lan = new MetalLan(cluster, await cluster.bed.grow({ engine: false }));
     await lan.router.mustExec('ip address add fd44::1/64 dev eth0 nodad');
     await lan.setRouter([]);
@@ -82,6 +88,7 @@ export class MetalLan {
       '\uFEFF#!/bin/sh -e',
       'systemctl mask serial-getty@ttyS0',
       'systemctl add-wants multi-user.target trellis-shell@ttyS0',
+      `mkdir -p /etc/trellis; echo TRELLIS_TIMEOUT_FACTOR=${guestTimeoutFactor} >/etc/trellis/daemon.env`,
       script,
     ];
     this.cluster.bed.host(0).writeFile('/root/prepare.sh', lines.join('\r\n'));
