@@ -75,11 +75,7 @@ async function dispatch(
   const client =
     context === undefined
       ? connect(globals.socket ?? socket(), params['env'])
-      : new (await import('./contexts/context-client.ts')).ContextClient(
-          context,
-          terminal,
-          params['env'],
-        );
+      : await connectToContext(context, terminal, params['env']);
   const options = {
     context: context?.name,
     isJson: globals.isJson,
@@ -104,6 +100,15 @@ async function dispatch(
   } finally {
     client.close?.();
   }
+}
+
+async function connectToContext(
+  context: Context,
+  terminal: Terminal,
+  env: unknown,
+): Promise<Client> {
+  const { ContextClient } = await import('./contexts/context-client.ts');
+  return new ContextClient(context, terminal, env);
 }
 
 /** Returns the context that a command runs in. Throws if the command acts on the machine where it is typed. */

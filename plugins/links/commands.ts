@@ -3,7 +3,6 @@ import { command, section, typed } from '../../daemon/cli/command.ts';
 import { dryRunFlag, mutation, reads } from '../../daemon/cli/flags.ts';
 import { table } from '../../daemon/cli/layout.ts';
 import { addressesMax, clusterIdPattern, type LinkChanged, type LinksAnswer } from './answers.ts';
-import type { ClientLine } from '../../daemon/operations/wire.ts';
 
 const nameArg = { name: 'NAME', param: 'name', isName: true } as const;
 const pattern = [

@@ -1,5 +1,5 @@
 import { execSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterAll, expect, test } from 'vitest';
 import { projectDirectory } from '../../../daemon/compose/project-directory.ts';
@@ -27,7 +27,8 @@ test('a context packs files to the same hash as GNU tar on a host', () => {
 });
 
 test('a context refuses a pipe, and a large file without reading it', () => {
-  execSync('mkdir odd; mkfifo odd/pipe; truncate -s 10G large', { cwd: dir });
+  execSync('mkdir odd; mkfifo odd/pipe; touch large', { cwd: dir });
+  truncateSync(`${dir}/large`, 10 * 2 ** 30);
   expect(pack('./odd', true)).toEqual({ refusal: 'contains pipe, which is a device or a pipe' });
   expect(pack('./large', true)).toMatchObject({ isTooLarge: true });
 });
