@@ -73,6 +73,11 @@ describe('a pool', slow, () => {
     ['meta length gt 1000 drop', 'fail', 'does not respond to large packets'],
     ['drop', 'fail', 'cannot connect'],
   ])('is checked by doctor, behind the rule "%s"', async (rule, result, detail) => {
+    // The tunnel between new hosts takes a moment to come up.
+    await eventually(
+      async () => /ok +pool h2/.test((await cluster.trellis(0, ['doctor'])).stdout),
+      soon,
+    );
     await host(1).mustExec(
       `nft 'table ip path { chain in { type filter hook input priority 0; tcp dport 7444 ${rule}; }; }'`,
     );
