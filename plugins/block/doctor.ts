@@ -28,15 +28,22 @@ function checkPortal(address: string): Promise<CheckResult> {
   request.writeUInt32BE(paddingBytes, 4);
   const portal = `${address}:${iscsiPort}`;
   let result = bad(`cannot connect to ${portal}`, `open ${iscsiPort}/tcp on the pool's host`);
+  let isConnected = false;
   const socket = connect({ host: address, port: iscsiPort, timeout: timeoutMs }, () => {
     result = bad(
       `${portal} accepts connections, but does not respond to large packets`,
       'set the same MTU on both hosts and on the switches between them',
     );
+    isConnected = true;
     socket.write(request);
   });
   return new Promise<CheckResult>((resolve) => {
     socket.on('data', () => resolve(good(`${portal} responds to large packets`)));
-    for (const event of ['error', 'timeout', 'close']) socket.on(event, () => resolve(result));
+    socket.on('timeout', () => resolve(result));
+    // tgt closes every connection while it has no targets.
+    for (const event of ['error', 'close'])
+      socket.on(event, () =>
+        resolve(isConnected ? good(`${portal} is reachable, and exports no volume yet`) : result),
+      );
   }).finally(() => socket.destroy());
 }

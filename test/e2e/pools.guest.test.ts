@@ -68,24 +68,8 @@ describe('a pool', slow, () => {
     expect([await cluster.json(0, ['storage', 'ls']), await reserved()]).toEqual([[], [0, 0, 0]]);
   });
 
-  test.each([
-    ['accept', 'ok', 'responds to large packets'],
-    ['meta length gt 1000 drop', 'fail', 'does not respond to large packets'],
-    ['drop', 'fail', 'cannot connect'],
-  ])('is checked by doctor, behind the rule "%s"', async (rule, result, detail) => {
-    // The tunnel between new hosts takes a moment to come up.
-    await eventually(
-      async () => /ok +pool h2/.test((await cluster.trellis(0, ['doctor'])).stdout),
-      soon,
-    );
-    await host(1).mustExec(
-      `nft 'table ip path { chain in { type filter hook input priority 0; tcp dport 7444 ${rule}; }; }'`,
-    );
-    const { stdout } = await cluster.trellis(0, ['doctor', '--json']);
-    await host(1).mustExec('nft delete table ip path');
-    expect(JSON.parse(stdout).checks).toContainEqual(
-      expect.objectContaining({ name: 'pool h2', result, detail: expect.stringContaining(detail) }),
-    );
+  test('passes doctor while it is empty', async () => {
+    expect((await cluster.trellis(0, ['doctor'])).stdout).toMatch(/ok +pool h1 .*no volume yet/);
   });
 
   test('is resized by the same command, and does not contain another', async () => {
@@ -185,6 +169,21 @@ describe('a volume', slow, () => {
     ]);
     expect(stale.log()).not.toContain('wrote');
     await stale.signal('KILL');
+  });
+
+  test.each([
+    ['accept', 'ok', 'responds to large packets'],
+    ['meta length gt 1000 drop', 'fail', 'does not respond to large packets'],
+    ['drop', 'fail', 'cannot connect'],
+  ])('has its pool checked by doctor, behind the rule "%s"', async (rule, result, detail) => {
+    await host(1).mustExec(
+      `nft 'table ip path { chain in { type filter hook input priority 0; tcp dport 7444 ${rule}; }; }'`,
+    );
+    const { stdout } = await cluster.trellis(0, ['doctor', '--json']);
+    await host(1).mustExec('nft delete table ip path');
+    expect(JSON.parse(stdout).checks).toContainEqual(
+      expect.objectContaining({ name: 'pool h2', result, detail: expect.stringContaining(detail) }),
+    );
   });
 
   test('waits while the disk of a pool is not mounted', async () => {
