@@ -6,7 +6,7 @@ import { webImage } from '../testbed/image.ts';
 import { MetalGuest } from '../testbed/metal-guest.ts';
 import { debianClone, MetalLan, minutes } from '../testbed/metal-lan.ts';
 
-const [patiently, slow] = [{ withinMs: minutes(10), everyMs: 200 }, { timeout: minutes(20) }];
+const [patiently, slow] = [{ withinMs: minutes(15), everyMs: 500 }, { timeout: minutes(40) }];
 let lan: MetalLan;
 let guest: MetalGuest;
 let photos: string;

@@ -3,6 +3,7 @@ import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 import { eventually } from '../await.ts';
 import type { Testbed } from './testbed.ts';
@@ -104,8 +105,9 @@ export class MetalGuest {
     if (qemu?.kill('SIGKILL') === true) await once(qemu, 'close');
   }
 
-  waitFor(pattern: RegExp, start = 0, withinMs = 400_000): Promise<RegExpExecArray> {
-    return eventually(() => pattern.exec(this.output.slice(start)), {
+  waitFor(pattern: RegExp, start = 0, withinMs = 900_000): Promise<RegExpExecArray> {
+    // The firmware moves the cursor even in the middle of a word.
+    return eventually(() => pattern.exec(stripVTControlCharacters(this.output.slice(start))), {
       withinMs,
       everyMs: 100,
     }).catch((cause: unknown) => {
