@@ -53,12 +53,19 @@ export class Reconciler {
 
   constructor(plugins: readonly Started[], options: ReconcilerOptions) {
     this.#options = options;
-    this.#loops = plugins.map(({ name, running }) => new PluginLoop(name, running, options));
+    this.#loops = plugins.map((one) => this.#createLoop(one));
+  }
+
+  /** A periodic run takes along the plugins whose own is near, so that an idle host rarely computes its desired state. */
+  #createLoop(plugin: Started): PluginLoop {
+    return new PluginLoop(plugin, this.#options, () =>
+      this.#request(this.#loops.filter((loop) => loop.name === plugin.name || loop.isNearlyDue())),
+    );
   }
 
   /** Adds a plugin that started after the others. */
-  add({ name, running }: Started): void {
-    const loop = new PluginLoop(name, running, this.#options);
+  add(plugin: Started): void {
+    const loop = this.#createLoop(plugin);
     this.#loops.push(loop);
     loop.request();
   }
@@ -70,7 +77,14 @@ export class Reconciler {
 
   /** Requests a run of the plugins whose names pass the filter. */
   requestSome(filter: (plugin: string) => boolean): void {
-    for (const loop of this.#loops) if (filter(loop.name)) loop.request();
+    this.#request(this.#loops.filter(({ name }) => filter(name)));
+  }
+
+  #request(loops: readonly PluginLoop[]): void {
+    // The runs that start now share one desired state, because computing it costs more than most runs.
+    let view: DesiredView | null | undefined;
+    const shared = (): DesiredView | null => (view ??= this.#options.view());
+    for (const loop of loops) loop.request(shared);
   }
 
   /** Returns the failures from each plugin's most recent run. */
@@ -116,6 +130,8 @@ export function withReconcile(
   };
 }
 
+type ViewSource = ReconcilerOptions['view'];
+
 class PluginLoop {
   readonly name: string;
   readonly #running: RunningPlugin;
@@ -131,16 +147,26 @@ class PluginLoop {
   #timer: Timer | null = null;
   #attempt = 0;
   #restUntilMs = 0;
+  #periodicAtMs = Infinity;
+  readonly #onPeriod: () => void;
 
-  constructor(name: string, running: RunningPlugin, options: ReconcilerOptions) {
+  constructor({ name, running }: Started, options: ReconcilerOptions, onPeriod: () => void) {
+    this.#onPeriod = onPeriod;
     this.name = name;
     this.#running = running;
     this.#options = options;
   }
 
-  request(): void {
+  isNearlyDue(): boolean {
+    const { clock, config } = this.#options;
+    return this.#periodicAtMs - clock.monotonicMs() <= config.reconcileIntervalMs / 2;
+  }
+
+  /** `view` provides the desired state if the run starts at once. */
+  request(view?: ViewSource): void {
     this.#isDue = true;
-    this.#pump();
+    this.#periodicAtMs = Infinity;
+    this.#pump(view);
   }
 
   /**
@@ -164,7 +190,7 @@ class PluginLoop {
     if (first === 'late') log.warn('reconcile.does-not-end', { plugin: this.name });
   }
 
-  #pump(): void {
+  #pump(view: ViewSource = () => this.#options.view()): void {
     if (this.#current !== null || !this.#isDue || this.#isStopped) return;
     this.#timer?.cancel();
     const { clock } = this.#options;
@@ -174,14 +200,14 @@ class PluginLoop {
       return;
     }
     this.#isDue = false;
-    this.#current = this.#run();
+    this.#current = this.#run(view);
   }
 
-  async #run(): Promise<void> {
+  async #run(view: ViewSource): Promise<void> {
     const { clock } = this.#options;
     const planKey = this.#options.planKey();
     const beganMs = clock.monotonicMs();
-    const outcome = await this.#reconcile();
+    const outcome = await this.#reconcile(view());
     const endedMs = clock.monotonicMs();
     if (this.#running.isHeavy === true)
       this.#restUntilMs = endedMs + Math.min(restMsMax, 2 * (endedMs - beganMs - quickMsMax));
@@ -200,8 +226,7 @@ class PluginLoop {
     this.#pump();
   }
 
-  async #reconcile(): Promise<ReconcileOutcome> {
-    const view = this.#options.view();
+  async #reconcile(view: DesiredView | null): Promise<ReconcileOutcome> {
     if (view === null) return { changes: [], failures: [] };
     this.#abort = new AbortController();
     const limit = this.#options.clock.setTimer(runLimitMs, () => this.#abort.abort());
@@ -222,11 +247,15 @@ class PluginLoop {
   #scheduleNext(): void {
     if (this.#isStopped || this.#isDue) return;
     const { config, random, clock } = this.#options;
+    if (this.#attempt === 0) {
+      this.#periodicAtMs = clock.monotonicMs() + config.reconcileIntervalMs;
+      this.#timer = clock.setTimer(config.reconcileIntervalMs, this.#onPeriod);
+      return;
+    }
     const backoffMs = Math.min(
       config.reconcileBackoffMsMax,
       config.reconcileBackoffMsMin * 2 ** Math.min(this.#attempt - 1, 10),
     );
-    const delayMs = this.#attempt === 0 ? config.reconcileIntervalMs : backoffMs;
-    this.#timer = clock.setTimer(delayMs * (0.75 + 0.5 * random.next()), () => this.request());
+    this.#timer = clock.setTimer(backoffMs * (0.75 + 0.5 * random.next()), () => this.request());
   }
 }

@@ -43,7 +43,7 @@ class Fake {
 
 function world(...plugins: Fake[]) {
   const clock = new ManualClock();
-  const state = { planKey: 'p1' as string | null, view: {} as DesiredView | null };
+  const state = { planKey: 'p1' as string | null, view: {} as DesiredView | null, views: 0 };
   const outcomes: string[] = [];
   const reconciler = new Reconciler(plugins, {
     clock,
@@ -54,7 +54,7 @@ function world(...plugins: Fake[]) {
       reconcileBackoffMsMin: 1_000,
       reconcileBackoffMsMax: 8_000,
     }),
-    view: () => state.view,
+    view: () => (state.views++, state.view),
     planKey: () => state.planKey,
     onOutcome: (plugin) => outcomes.push(plugin),
   });
@@ -217,4 +217,17 @@ describe('reconciler', () => {
     await clock.advance(100_000);
     expect([kind.runs, rude.runs]).toEqual([1, 1]);
   });
+});
+
+test('plugins that run together, on request or periodically, share one desired state', async () => {
+  const [a, b] = [new Fake('a'), new Fake('b')];
+  const { reconciler, clock, state } = world(a, b);
+  reconciler.request();
+  await settled();
+  expect(state.views).toBe(1);
+  await clock.advance(5_000);
+  reconciler.request('b');
+  await settled();
+  await clock.advance(35_000);
+  expect([a.runs, b.runs, state.views]).toEqual([2, 3, 3]);
 });
