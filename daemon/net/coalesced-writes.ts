@@ -3,7 +3,7 @@
  * with Nagle's algorithm off each becomes a packet. That doubles the packet count, when headers already make up two
  * thirds of a heartbeat.
  */
-import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface';
+import type { ConnectionEncrypter, MessageStream, Stream } from '@libp2p/interface';
 import { noise } from '@libp2p/noise';
 import { cacheCipherKeys } from './cipher-keys.ts';
 
@@ -28,4 +28,22 @@ function coalesceWrites<T extends MessageStream>(connection: T): T {
   const send = connection.send.bind(connection);
   connection.send = (data) => send(data.subarray());
   return connection;
+}
+
+interface YamuxStream {
+  readonly recvWindow: number;
+  readonly recvWindowCapacity: number;
+  sendWindowUpdate(): void;
+}
+
+/**
+ * Patches an established stream to update its receive window only when half of it is used. The library otherwise answers
+ * every frame with an encrypted message of its own.
+ */
+export function coalesceWindowUpdates(stream: Stream): void {
+  const yamux = stream as unknown as YamuxStream;
+  const update = yamux.sendWindowUpdate.bind(yamux);
+  yamux.sendWindowUpdate = () => {
+    if (yamux.recvWindowCapacity <= yamux.recvWindow / 2) update();
+  };
 }

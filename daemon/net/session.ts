@@ -5,6 +5,7 @@
 import type { Connection, Stream } from '@libp2p/interface';
 import { FramedStream } from './framed-stream.ts';
 import { decodeHello, encodeHello, incompatibility, type Hello } from './hello.ts';
+import { coalesceWindowUpdates } from './coalesced-writes.ts';
 
 export interface Session {
   readonly connection: Connection;
@@ -34,6 +35,7 @@ export async function openSession(
   const stream = await connection.newStream(protocol, { signal: options.signal });
   const framed = new FramedStream(stream, options.frameBytesMax);
   await framed.send([encodeHello(options.hello)], helloStallMs);
+  coalesceWindowUpdates(stream);
   return receiveHello(connection, framed, true, options);
 }
 
@@ -46,6 +48,7 @@ export async function acceptSession(
   const framed = new FramedStream(stream, options.frameBytesMax);
   const session = await receiveHello(connection, framed, false, options);
   await framed.send([encodeHello(options.hello)], helloStallMs);
+  coalesceWindowUpdates(stream);
   return session;
 }
 
