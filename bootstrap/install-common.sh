@@ -158,6 +158,42 @@ require_minimums() {
   fi
 }
 
+# ---- ufw and firewalld -------------------------------------------------------------------------------------------
+
+# Opens the ports of Trellis in an active ufw or firewalld, unless the administrator has a rule for the peer port.
+open_ports() {
+  [ "$keep_firewall" = 0 ] || return 0
+  if have ufw && LANGUAGE=en LC_ALL=C ufw status 2>/dev/null | grep -q '^Status: active'; then
+    ! ufw show added | grep -qE '\<7440\>|\<Trellis\>' || return 0
+    on_failure close_ports
+    printf '[Trellis]\ntitle=Trellis\ndescription=Cluster traffic and API\nports=7440,7441,8443/tcp|7442/udp\n' >/etc/ufw/applications.d/trellis
+    ufw allow Trellis >/dev/null || fail 1 'ufw refused the rule; open the ports yourself, and add --keep-firewall'
+    say 'opened ports 7440, 7441, 7442/udp and 8443 in ufw; to undo this, run: ufw delete allow Trellis'
+  elif have firewall-cmd && firewall-cmd -q --state 2>/dev/null; then
+    ! firewall-cmd --list-all-zones | grep -qw 7440 || return 0
+    on_failure close_ports
+    for port in 7440/tcp 7441/tcp 7442/udp 8443/tcp; do
+      ! firewall-cmd -q --query-port="$port" || continue
+      echo "$port" >>"$prefix/firewalld-ports"
+      # A reload would briefly remove the engine's rules, so change both configurations.
+      { firewall-cmd -q --add-port="$port" && firewall-cmd -q --permanent --add-port="$port"; } ||
+        fail 1 'firewalld refused the rule; open the ports yourself, and add --keep-firewall'
+    done
+    say 'opened ports 7440, 7441, 7442/udp and 8443 in the default zone of firewalld'
+  fi
+}
+
+close_ports() {
+  if [ -e /etc/ufw/applications.d/trellis ]; then
+    ufw delete allow Trellis >/dev/null && rm /etc/ufw/applications.d/trellis
+  fi
+  [ -e "$prefix/firewalld-ports" ] || return 0
+  while read -r port; do
+    firewall-cmd -q --remove-port="$port" && firewall-cmd -q --permanent --remove-port="$port"
+  done <"$prefix/firewalld-ports"
+  rm "$prefix/firewalld-ports"
+}
+
 # ---- the bundle --------------------------------------------------------------------------------------------------
 
 # place_bundle DIR: moves the unpacked bundle into place and links the `trellis` command.

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs Trellis on the first host of a cluster, from a source checkout or a bundle, or uninstalls it.
 #
-#   install.sh [--bundle FILE] [--name CLUSTER] [--advertise IP] [--no-engine] [--force]
+#   install.sh [--bundle FILE] [--name CLUSTER] [--advertise IP] [--no-engine] [--keep-firewall] [--force]
 #   install.sh uninstall [--engine]
 #   install.sh units                  rewrite the systemd units without starting anything
 #
@@ -34,6 +34,7 @@ read_options() {
   advertise=
   no_engine=0
   force=0
+  keep_firewall=0
   while [ $# -gt 0 ]; do
     case $1 in
       --bundle) bundle=${2-}; shift ;;
@@ -41,6 +42,7 @@ read_options() {
       --advertise) advertise=${2-}; shift ;;
       --no-engine) no_engine=1 ;;
       --force) force=1 ;;
+      --keep-firewall) keep_firewall=1 ;;
       -h | --help) usage ;;
       *) fail 2 "unknown option $1; see install.sh --help" ;;
     esac
@@ -115,6 +117,7 @@ install_host() {
   place_bundle "$staging/trellis"
   ensure_engine
   ensure_programs
+  [ -e "$state/cluster.json" ] || open_ports
   start_service
   if [ -n "$name" ]; then
     make_cluster || fail 1 'could not create the cluster; see the error above'
@@ -155,6 +158,7 @@ uninstall_host() {
   stop_service
   stop_servers
   stop_balancer
+  close_ports
   if [ "$(readlink "$link" 2>/dev/null | cut -c "1-${#prefix}")" = "$prefix" ]; then rm -f "$link"; fi
   rm -rf "$state" "$run" "$etc"
   if [ "$no_engine" = 1 ]; then
