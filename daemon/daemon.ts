@@ -58,6 +58,8 @@ import {
 import { stopContainers } from './exclusive/stop-containers.ts';
 import { daemonPlugins } from '../plugins/generated/daemon.ts';
 import { hintsOf } from './member/peer-addresses.ts';
+import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
+import { shortfalls } from '../crdt/facts/minimums.ts';
 import { mountKey } from './api/mount.ts';
 
 /**
@@ -375,6 +377,7 @@ export class Daemon implements Lifecycle, MachineControl {
     const { logins, node, ownFact } = life.member;
     if (login !== null) await initEnvironment(node, logins.begin(login));
     await ownFact.whenReady(readyWithinMs);
+    this.#auditShortfalls(node);
     return life;
   }
 
@@ -478,8 +481,9 @@ export class Daemon implements Lifecycle, MachineControl {
   }
 
   #makeApi(): Api {
-    const { clock, log, version } = this.#settings;
+    const { clock, log, version, https } = this.#settings;
     return createApi({
+      https,
       bus: this.#bus,
       tokens: this.#tokens,
       version,
@@ -496,6 +500,25 @@ export class Daemon implements Lifecycle, MachineControl {
       mount: (segment) => this.#life?.workload.find(mountKey(segment)) ?? null,
       metrics: () => collectMetrics(this.#life, this.#api.counters()),
       isReady: () => this.#isReady,
+    });
+  }
+
+  /** Records that this host became a member below the minimum requirements, as the installers allow with `--force`. */
+  #auditShortfalls(node: NodeApi): void {
+    const inventory = node.fact('inventory', node.self.node)?.value as InventoryFact | undefined;
+    // A host without an engine is supported.
+    const found = (inventory === undefined ? [] : shortfalls(inventory)).filter(
+      ({ what }) => what !== 'engine' || inventory?.engine.state === 'ok',
+    );
+    if (found.length === 0) return;
+    this.#state.audit.append({
+      group: 'host',
+      command: 'below-minimums',
+      via: 'socket',
+      operator: null,
+      session: null,
+      params: Object.fromEntries(found.map(({ what, have }) => [what, have])),
+      outcome: 'ok',
     });
   }
 

@@ -153,6 +153,11 @@ export const errorTable = {
     http: 403,
     text: 'operator {operator} is not allowed to {action}; ask an admin for permission',
   },
+  FEATURE_DISABLED: {
+    exit: 3,
+    http: 403,
+    text: "this host's daemon runs with --{flag}; use another host, or run `trellis` on the host itself",
+  },
   WRONG_ENVIRONMENT: {
     exit: 3,
     http: 403,

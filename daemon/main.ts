@@ -35,6 +35,8 @@ const usage = `trellis daemon: Run this host's daemon in the foreground
   --no-guard           Do not start the guard process, if it runs separately or there are no exclusive services
   --no-hosts-file      Do not modify /etc/hosts (service names then resolve only in containers)
   --no-tasks           Refuse tasks and the commands of checks
+  --no-ui              Do not serve the web UI
+  --no-api             Serve only other hosts over HTTPS: no API, web UI, metrics or image registry
   --auto-init          Create a single-host cluster if this host is not in a cluster yet
   --stop-containers    Stop the containers and exit; systemd runs this during shutdown
   --restore-secrets    Restore the secrets of containers and exit; run this at boot, before the container engine
@@ -82,6 +84,7 @@ async function main(argv: readonly string[]): Promise<void> {
       maySpawn: values['no-guard'] !== true && (process.env['TRELLIS_NO_GUARD'] ?? '') === '',
     },
     hostsFile: values['no-hosts-file'] === true ? null : '/etc/hosts',
+    https: values['no-api'] === true ? 'no-api' : values['no-ui'] === true ? 'no-ui' : 'all',
     refusesTasks: values['no-tasks'] === true,
   });
   stopOnSignals(daemon, log);
@@ -112,6 +115,8 @@ function parse(argv: readonly string[]) {
         'no-guard': { type: 'boolean' },
         'no-hosts-file': { type: 'boolean' },
         'no-tasks': { type: 'boolean' },
+        'no-ui': { type: 'boolean' },
+        'no-api': { type: 'boolean' },
         'auto-init': { type: 'boolean' },
         'stop-containers': { type: 'boolean' },
         'restore-secrets': { type: 'boolean' },

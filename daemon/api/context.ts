@@ -17,6 +17,8 @@ export interface ApiContext {
   readonly version: string;
   readonly clock: Clock;
   readonly log: Log;
+  /** The flag that limits what is served over HTTPS, if any. */
+  readonly https?: 'all' | 'no-ui' | 'no-api';
   node(): NodeApi | null;
   /**
    * Returns the session for a request over the unix socket: that of the given operator, or otherwise the most recent

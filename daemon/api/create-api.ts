@@ -21,6 +21,7 @@ import { serveUpgrades } from './upgrade.ts';
 import { once } from 'node:events';
 import type { SecureContextOptions } from 'node:tls';
 import { clientAddress } from './client-address.ts';
+import { isDisabled } from './disabled.ts';
 
 const uploadMsMax = 3_600_000;
 const defaultLimits = {
@@ -140,7 +141,7 @@ function withMounts(next: RequestListener, context: ApiContext, limitMs: number)
     const allowUpload = (): void => clearTimeout(timer);
     request.once('close', allowUpload);
     const mount = context.mount?.(request.url?.split(/[/?]/, 2)[1] ?? '');
-    if (!mount) return next(request, response);
+    if (!mount || isDisabled(context, request.url)) return next(request, response);
     response.setHeaders(new Map(Object.entries(securityHeaders)));
     const address = clientAddress(context, request);
     mount({ request, response, address, bus: context.bus, allowUpload }).catch((error: unknown) => {

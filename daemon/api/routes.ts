@@ -26,6 +26,7 @@ import { addWebUi, pagePath } from './web-ui.ts';
 import { trackMethods, type WrongMethod } from './served-methods.ts';
 import { routeCall } from './linked-calls.ts';
 import { clientAddress } from './client-address.ts';
+import { isDisabled } from './disabled.ts';
 
 /**
  * Maximum request body size for authenticated callers. `trellis apply` uploads large files separately, in requests that
@@ -151,6 +152,8 @@ export function callerOf({ context, via }: RouteOptions, request: IncomingMessag
       session: context.socketSession(typeof operator === 'string' ? operator : undefined),
     };
   }
+  if (isDisabled(context, request.url))
+    throw new ClusterError('FEATURE_DISABLED', { flag: context.https });
   const { method = 'GET', headers } = request;
   const path = pathOf(request.url);
   const address = clientAddress(context, request);

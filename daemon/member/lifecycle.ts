@@ -39,6 +39,7 @@ export interface DaemonSettings extends MemberSettings {
   readonly api: { readonly address: string; readonly port: number };
   readonly hostsFile: string | null;
   readonly refusesTasks: boolean;
+  readonly https: 'all' | 'no-ui' | 'no-api';
   readonly guard: GuardOptions;
 }
 

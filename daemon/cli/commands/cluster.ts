@@ -99,6 +99,12 @@ export const clusterCommands = section('cluster', {
         summary: 'Do not start the guard process, which manages leases',
       },
       { name: 'no-hosts-file', kind: 'boolean', summary: 'Do not modify /etc/hosts' },
+      { name: 'no-ui', kind: 'boolean', summary: 'Do not serve the web UI' },
+      {
+        name: 'no-api',
+        kind: 'boolean',
+        summary: 'Serve only other hosts over HTTPS: no API, web UI, metrics or image registry',
+      },
       { name: 'no-tasks', kind: 'boolean', summary: 'Refuse tasks and the commands of checks' },
       {
         name: 'auto-init',
