@@ -284,6 +284,11 @@ export const hostCommands = section('hosts', {
         choices: ['joining', 'ready', 'suspect', 'dead', 'draining', 'drained', 'left'],
         default: 'ready',
       },
+      {
+        name: 'healthy',
+        kind: 'boolean',
+        summary: "Also wait until the host's instances run and pass their health checks",
+      },
       timeoutFlag,
     ],
     examples: ['trellis host wait h3 --for ready --timeout 60s'],

@@ -1,6 +1,9 @@
 /** Waits until a host reaches a state, for `trellis host wait` and for `--wait` on host commands. */
 import type { HostState, WaitedAnswer } from './host-answers.ts';
-import { hostState } from './host-rows.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import { firstOf } from '../../../crdt/listed.ts';
+import { instanceOf } from '../../plan/data/volume-data.ts';
+import { hostFactOf, hostState, instanceRows } from './host-rows.ts';
 import { drainedHosts, formatRemaining, todosOf } from './remaining-instances.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../time-zones.ts';
@@ -17,22 +20,30 @@ const unknownHost = 'not known';
  */
 export async function waitForHost(
   context: OperationContext,
-  given: { env?: string | undefined; host: string; state: HostState; timeoutMs: number },
+  given: {
+    env?: string | undefined;
+    host: string;
+    state: HostState;
+    healthy?: boolean;
+    timeoutMs: number;
+  },
 ): Promise<WaitedAnswer> {
   const node = memberOf(context, given);
   const startedMs = context.clock.monotonicMs();
   let seen = '';
+  let pending: readonly string[] = [];
   const current = (): HostState | null => {
     const host = node.hosts().find(({ name, id }) => name === given.host || id === given.host);
     const state = host === undefined ? null : hostState(node, host);
-    const words = state ?? unknownHost;
+    pending = given.healthy === true && state === given.state ? unhealthyOn(node, host!) : [];
+    const words = pending.length > 0 ? `waiting for ${firstOf(pending)}` : (state ?? unknownHost);
     if (words !== seen) context.progress(`${host?.name ?? given.host} is ${words}`);
     seen = words;
     return state;
   };
   await until(context, {
     timeoutMs: given.timeoutMs,
-    check: () => (current() === given.state ? true : null),
+    check: () => (current() === given.state && pending.length === 0 ? true : null),
     timedOut: () =>
       seen === unknownHost
         ? new ClusterError('NOT_FOUND', {
@@ -42,11 +53,37 @@ export async function waitForHost(
           })
         : {
             what: `waiting for ${given.host} to be ${given.state} (it is ${seen})`,
-            todo: timeoutAdvice(context, node, given.host),
+            todo:
+              pending.length > 0
+                ? `run \`trellis ps --host ${given.host}\``
+                : timeoutAdvice(context, node, given.host),
           },
   });
   const waitedMs = Math.round(context.clock.monotonicMs() - startedMs);
   return { host: given.host, state: given.state, waitedMs };
+}
+
+/** Lists what keeps a host from being healthy: instances that are not ready, or a plan that it has yet to apply. */
+function unhealthyOn(node: NodeApi, host: HostView): readonly string[] {
+  const committed = node.committedPlan();
+  if (committed === null) return [];
+  const { services, hosts } = committed.inputs;
+  const planned = hosts.find(({ id }) => id === host.id)?.roles ?? [];
+  const isUnplanned = services.some(
+    ({ role, count }) =>
+      count.perRole === undefined && host.roles.includes(role) && !planned.includes(role),
+  );
+  if (isUnplanned || hostFactOf(node, host)?.plan !== committed.pointerHash)
+    return ['the latest plan'];
+  const rows = instanceRows(node, { host });
+  const missing = committed.plan.placements
+    .filter((one) => one.host === host.id)
+    .map(instanceOf)
+    .filter((name) => !rows.some(({ instance }) => instance === name));
+  const unready = rows.filter(
+    ({ condition }) => !['running', 'standby', 'stopped', 'done'].includes(condition),
+  );
+  return [...missing, ...unready.map(({ instance }) => instance)];
 }
 
 /**
