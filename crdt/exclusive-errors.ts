@@ -66,6 +66,11 @@ function serviceErrors(service: Service, followed: Storage | undefined): Exclusi
     report('count', 'an exclusive service has exactly one instance: remove `count`');
   if (!isExclusive && service.lease !== undefined && differsFromDefaults(service.lease))
     report('lease', 'requires `exclusive: true`, or `follows` with exclusive storage');
+  if (isExclusive && (placement.prefer ?? followed?.placement.prefer) !== undefined)
+    report(
+      'placement',
+      '`prefer` is not for exclusive services or their storage; use policy score or order',
+    );
   if (!isExclusive && !sharedPolicies.includes(placement.policy))
     report(
       'placement',

@@ -10,6 +10,7 @@ import type { LeafPut, LeafReader, LeafValue } from './document/leaves.ts';
 import { isServiceNumber } from './addresses/numbers.ts';
 import { segmentsOf } from './document/pointer.ts';
 import { pluginSchemas } from '../plugins/generated/schema.ts';
+import { hostServiceOf, hostServicesLevel } from './containers/host-services.ts';
 import { approvalLevel } from './approval.ts';
 
 /** The feature level assumed for a host, document, plan or object that does not specify one. */
@@ -94,6 +95,7 @@ const fieldLevels: readonly FieldLevel[] = [
   { of: 'settings', path: ['approval'], level: approvalLevel },
   { of: 'settings', path: ['approvals'], level: approvalLevel },
   { of: 'settings', path: ['acme', 'dnsSecret'], level: 7 },
+  { of: 'settings', path: ['failover'], level: 7 },
   { of: 'settings', path: ['seenBy'], level: 7 },
   { of: 'settings', path: ['outgoing'], level: 7 },
   { of: 'settings', path: ['hosts', '*', 'drain'], level: 5 },
@@ -106,6 +108,12 @@ const fieldLevels: readonly FieldLevel[] = [
   ),
   { of: 'service', path: ['ports', '*', 'host'], level: 4, isFor: isServiceNumber },
   { of: 'service', path: ['publish', '*'], level: 4, isFor: isHostAddress },
+  {
+    of: 'service',
+    path: ['image'],
+    level: hostServicesLevel,
+    isFor: (image) => hostServiceOf(image) !== null,
+  },
   raised(['health', 'retries'], (value) => Number(value) > 100),
   raised(['health', 'intervalMs'], (value) => Number(value) > 3_600_000),
   raised(['health', 'timeoutMs'], (value) => Number(value) > 3_600_000),

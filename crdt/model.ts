@@ -27,6 +27,8 @@ export interface EnvView extends ObjectMaps, PluginSettings {
    */
   readonly addresses?: ReadonlyMap<string, number>;
   readonly autoApply: 'off' | 'safe';
+  /** Set if the regular services of a dead host wait until an operator drains it. */
+  readonly failover?: 'manual';
   /** The hosts that an operator chose to vote on leases, sorted, or null if they are chosen automatically. */
   readonly voters: readonly HostId[] | null;
   /**

@@ -55,6 +55,8 @@ export interface Service extends ContainerSettings {
   readonly placement: {
     readonly policy: PlacementPolicy;
     readonly where: Readonly<Record<string, string>>;
+    /** Metadata of the hosts that are filled first. */
+    readonly prefer?: Readonly<Record<string, string>>;
     /** Host names in order of preference, for the `order` and `pinned` policies. */
     readonly hosts?: readonly string[];
     /**
@@ -155,6 +157,8 @@ export interface UpdateSettings {
   readonly onFailure?: 'rollback' | 'halt';
   /** A command that runs in the new image once per rollout, before any instance is replaced. */
   readonly before?: readonly string[];
+  /** A command that must succeed in each new container once it is ready. */
+  readonly verify?: readonly string[];
 }
 
 /**
@@ -266,6 +270,8 @@ export interface Role {
   readonly minHosts: number;
   /** Whether a host with this role is barred from having other roles. */
   readonly isDedicated: boolean;
+  /** The kernel parameters of the role's hosts. */
+  readonly sysctls?: Readonly<Record<string, string>>;
   /** Set if nothing is deployed to the role while it has fewer than `minHosts` hosts. */
   readonly isStrict?: true;
   /** Set if nothing is deployed to the role while the hardware of its hosts differs. */

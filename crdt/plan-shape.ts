@@ -43,6 +43,7 @@ const host = z.looseObject({
   isAlive: z.boolean(),
   isDrained: z.boolean(),
   withheld: text.optional(),
+  busyPorts: z.array(count).optional(),
   address: z.union([z.ipv4(), z.ipv6()]).optional(),
   cpu: z.number().nonnegative(),
   memoryBytes: z.number().nonnegative(),

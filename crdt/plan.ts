@@ -123,6 +123,8 @@ export interface PlanHost {
   readonly isDrained: boolean;
   /** Why the host gets no new instances although it is reachable. It keeps those that it has. */
   readonly withheld?: string;
+  /** The TCP ports that services publish and on which a process on this host already listens. */
+  readonly busyPorts?: readonly number[];
   readonly cpu: number;
   readonly memoryBytes: number;
   /** The size of the container engine's file system. Omitted if it is unknown. */

@@ -29,6 +29,7 @@ export interface Settings extends PluginSettings {
   readonly needs?: number;
   readonly window?: string;
   readonly approval?: 'plans';
+  readonly failover?: 'manual';
 }
 
 const votersMax = 7;
@@ -91,6 +92,7 @@ export function readSettings(leaves: ReadonlyMap<string, LeafValue>): Settings {
     ...(Object.assign({}, ...ofPlugins) as PluginSettings),
     ...(needs === firstLevel ? {} : { needs }),
     ...(window === undefined ? {} : { window }),
+    ...(leaves.get('/failover') === 'manual' && { failover: 'manual' as const }),
     ...(leaves.get(approvalPointer) === 'plans' && { approval: 'plans' as const }),
   };
   return { hosts, images, numbers, addresses, autoApply, voters, isFrozen, ...more };

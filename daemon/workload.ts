@@ -37,6 +37,7 @@ import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
 import { defaultConfig } from './config.ts';
 import { scaledTimeouts } from './member/timeouts.ts';
 import { collectBlobs } from './member/blob-collection.ts';
+import { withHostServices } from '../plugins/docker/host-services/plugin.ts';
 
 export interface WorkloadOptions extends Omit<
   HostContext,
@@ -151,9 +152,8 @@ export class Workload {
       { plugin: inventoryPlugin({ stateDir: context.store.stateDir }) },
       ...parts.filter(({ startsBeforeDocker }) => startsBeforeDocker === true),
       {
-        plugin: dockerPlugin(
-          () => this.find(portForwarder)?.forwarding ?? null,
-          scaledTimeouts().engine,
+        plugin: withHostServices(
+          dockerPlugin(() => this.find(portForwarder)?.forwarding ?? null, scaledTimeouts().engine),
         ),
         opens: ['fixed'],
       },
@@ -253,9 +253,10 @@ export class Workload {
       const changed = [...new Set([...before.keys(), ...now.keys()])].filter(
         (field) => before.get(field) !== now.get(field),
       );
-      for (const part of this.#parts)
-        if (changed.some((field) => this.#reads(part, field as keyof DesiredView)))
-          this.#reconciler?.request(part.plugin.name);
+      const affected = this.#parts
+        .filter((part) => changed.some((field) => this.#reads(part, field as keyof DesiredView)))
+        .map(({ plugin }) => plugin.name);
+      this.#reconciler?.requestSome((name) => affected.includes(name));
     });
   }
 

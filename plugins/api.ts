@@ -378,6 +378,8 @@ export interface Replacement {
    * configured image.
    */
   readonly nextImage?: Pick<DesiredInstance, 'image' | 'clusterImage' | 'settings'>;
+  /** A command that must succeed in the new container once it is ready. */
+  readonly verify?: readonly string[];
   /**
    * A pre-rollout command that must succeed in a separate container before this spec is started on any host. It runs
    * once per rollout, which `lease` and `number` identify. Omitted if there is no such command or it has already
@@ -517,6 +519,8 @@ export interface RoutePort {
    * sending as soon as they learn that an instance is healthy, so the inbound route must exist before then.
    */
   readonly inbound?: readonly string[];
+  /** The addresses in `local` and `inbound` that belong to servers outside the cluster, not to containers. */
+  readonly external?: readonly string[];
   /** The host port on which the user chose to publish this service port, if any. */
   readonly fixed?: FixedPort;
   /**

@@ -15,6 +15,7 @@ export const plugins: readonly string[] = [
   'secrets', // The vault and the delivery of secrets
   'logs', // The stored log of all hosts, and syslog
   'accounts', // Users, SSH keys and sudo on hosts
+  'sysctls', // Kernel parameters of roles
   'backups', // Backups of storage with restic
   'notifications', // Notifications about findings
   'metrics', // The history of usage and availability, and metrics for Prometheus

@@ -9,6 +9,7 @@ import { narrowPortsLevel } from '../levels.ts';
 import type { Service, ServicePort, ImageEntry } from '../objects.ts';
 import type { PlanHost } from '../plan.ts';
 import { portText } from './bind-addresses.ts';
+import { isContainer } from '../containers/host-services.ts';
 
 export interface Claimant {
   readonly image: string;
@@ -39,8 +40,8 @@ export type ClaimsOf = (service: Service) => readonly HostClaim[];
  * Whether a service uses host networking without listing any ports. It is then assumed to use the ports that its image
  * declares, if those are known.
  */
-export function hasImagePorts({ networkMode, ports = [] }: Claimant): boolean {
-  return networkMode === 'host' && ports.length === 0;
+export function hasImagePorts({ networkMode, image, ports = [] }: Claimant): boolean {
+  return networkMode === 'host' && ports.length === 0 && isContainer({ image });
 }
 
 /**

@@ -54,6 +54,14 @@ const parts: PartsOf<Placement> = {
     default: placementDefault.where,
     privilege: 'none',
   },
+  prefer: {
+    about:
+      'Metadata of the hosts that get new instances first. Other hosts are used when these are full or offline. Not for exclusive services or storage, which have the `score` policy.',
+    example: '{ disk: ssd }',
+    form: textMap(readWhere),
+    level: 7,
+    privilege: 'none',
+  },
   hosts: {
     about: 'Host names in order of preference, for the `order` and `pinned` policies.',
     example: '[h1, h2]',
@@ -96,9 +104,10 @@ export const placementForm: Form<Placement, PlacementSpec> = group<Placement, Pl
     check: checkPolicy,
     // Drop `hosts` and `key` if the placement policy does not use them. Concurrent configuration changes can leave them
     // behind.
-    settle: ({ policy, where, hosts, key }) => ({
+    settle: ({ policy, where, prefer = {}, hosts, key }) => ({
       policy,
       where,
+      ...(Object.keys(prefer).length > 0 && { prefer }),
       ...(hosts !== undefined && policiesWithHosts.includes(policy) ? { hosts } : {}),
       ...(key !== undefined && policiesWithKey.includes(policy) ? { key } : {}),
     }),

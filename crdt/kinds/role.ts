@@ -6,6 +6,7 @@ import { readHostAddress } from '../addresses/host-address.ts';
 import { listForm } from './lists.ts';
 import { providerForm } from './provider.ts';
 import { labelPattern } from '../file/field-reader.ts';
+import { sysctlsForm } from './sysctls.ts';
 
 export interface RoleSpec
   extends
@@ -13,7 +14,14 @@ export interface RoleSpec
     Partial<
       Pick<
         Role,
-        'minHosts' | 'isDedicated' | 'includes' | 'conflicts' | 'requires' | 'signers' | 'provider'
+        | 'minHosts'
+        | 'isDedicated'
+        | 'includes'
+        | 'conflicts'
+        | 'requires'
+        | 'signers'
+        | 'provider'
+        | 'sysctls'
       >
     > {
   readonly isStrict?: boolean;
@@ -180,6 +188,23 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
       level: 7,
       change: 'nothing',
       privilege: 'none',
+    },
+    sysctls: {
+      title: 'kernel parameters',
+      promotion: 'travels',
+      about:
+        "Kernel parameters (sysctls) for the role's hosts. A parameter that you remove returns to its previous value.",
+      example: "{ vm.max_map_count: '262144' }",
+      form: sysctlsForm,
+      level: 7,
+      change: 'nothing',
+      privilege: (sysctls: Readonly<Record<string, string>>, { name }: RoleSpec) =>
+        Object.entries(sysctls).map(([item, detail]) => ({
+          what: 'sets kernel parameters',
+          item,
+          detail,
+          role: name,
+        })),
     },
     signers: {
       title: 'signers',

@@ -13,24 +13,13 @@ import {
 } from '../file/field-reader.ts';
 import { join, type FileErrors, type FileNode } from '../file/file-tree.ts';
 import { filesLevel } from '../files/model.ts';
-import { imageNameError } from '../containers/image-name.ts';
+import { hostServiceErrors, imageForm, imageGrants } from './image.ts';
 import type { Service } from '../objects.ts';
 import { serviceNames } from '../file/other-names.ts';
 import { longPairs } from '../file/short-forms.ts';
 import { countForm, type CountSpec } from './count.ts';
 import type { Form, Kind, Named, PartsOf, ObjectSpec } from './field.ts';
-import {
-  flag,
-  isText,
-  isTexts,
-  mark,
-  nameOf,
-  oneLeaf,
-  oneOf,
-  textMap,
-  time,
-  whole,
-} from './forms.ts';
+import { flag, isTexts, mark, nameOf, oneLeaf, oneOf, textMap, time, whole } from './forms.ts';
 import { group } from './group.ts';
 import { healthForm, type HealthSpec } from './health.ts';
 import { leaseForm, type LeaseSpec } from './lease.ts';
@@ -71,30 +60,6 @@ interface PartialFields {
  */
 const secondsMax = 2 ** 39;
 const variablesMax = 512;
-const imageCharsShown = 100;
-
-const image: Form<string> = {
-  type: 'an image name',
-  schema: { type: 'string' },
-  leaves: '',
-  read: (node, path, errors) => {
-    // Use the source text, because an image ID that consists only of digits is also a valid name.
-    const name = node.kind === 'scalar' ? node.text : '';
-    const fault = imageNameError(name);
-    return fault === null ? name : reportInvalid(node, path, errors, fault);
-  },
-  store: (leaves, at, spec) => leaves.set(at, spec),
-  // Reject an invalid stored image name. It would cause a different error on every host, or could alter the path of a
-  // request to the container engine's API.
-  find: (leaves, at) => {
-    const name = leaves.text(at);
-    const fault = name === undefined ? null : imageNameError(name);
-    if (fault !== null) leaves.refuse(`image ${name?.slice(0, imageCharsShown)} ${fault}`);
-    return name;
-  },
-  print: (name) => name,
-  fits: isText,
-};
 
 const command: Form<readonly string[]> = oneLeaf({
   type: 'a list of arguments, or a string that is split into arguments',
@@ -226,12 +191,13 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     image: {
       title: 'image',
       promotion: 'travels',
-      about: 'The container image, from a registry or uploaded with `trellis image push`.',
+      about:
+        'The container image, from a registry or uploaded with `trellis image push`. With feature level 7, `systemd://UNIT` runs a systemd unit instead, and `external://HOST` stands for a server outside the cluster.',
       example: 'demo/site:1',
-      form: image,
+      form: imageForm,
       isRequired: true,
       change: 'restart',
-      privilege: 'none',
+      privilege: imageGrants,
     },
     command: {
       title: 'command',
@@ -536,11 +502,20 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
     const { run, restart } = spec;
     const { fields, path, errors } = file;
     checkBefore(spec, file);
+    for (const [name, words] of hostServiceErrors(spec, serviceKind.fields))
+      errors.add(
+        (fields.get(name) ?? fields.get('image'))!.at,
+        join(path, name),
+        `${path}.${name} ${words}`,
+      );
     const entry = isJobWithRestart(run, restart) ? fields.get('restart') : undefined;
     if (entry !== undefined)
       errors.add(entry.at, join(path, 'restart'), `${path}.restart ${jobRestartError}`);
   },
-  judge: ({ run, restart, isExclusive }, leaves) => {
+  judge: (service, leaves) => {
+    const { run, restart, isExclusive } = service;
+    for (const [name, words] of hostServiceErrors(service, serviceKind.fields))
+      leaves.refuse(`${name} ${words}`);
     if (isJobWithRestart(run, restart)) leaves.refuse(`/restart ${jobRestartError}`);
     if (run !== undefined && isExclusive !== true) leaves.refuse('/run requires /isExclusive');
   },

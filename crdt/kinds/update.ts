@@ -2,7 +2,7 @@
 import { texts, valueOf, reportInvalid } from '../file/field-reader.ts';
 import type { UpdateSettings } from '../objects.ts';
 import type { Form, PartsOf } from './field.ts';
-import { isTexts, oneLeaf, oneOf, time } from './forms.ts';
+import { commandForm, isTexts, oneLeaf, oneOf, time } from './forms.ts';
 import { group } from './group.ts';
 
 const unavailableMax = 10_000;
@@ -86,6 +86,15 @@ const parts: PartsOf<UpdateSettings> = {
       read: (node, path, errors) => texts(node, path, errors, { hasTemplates: true }),
       isGood: isTexts,
     }),
+    isFreeText: true,
+    privilege: 'none',
+  },
+  verify: {
+    about:
+      'A command, such as a smoke test or a cache warm-up, that runs in each new container once it is ready. The rollout fails unless it succeeds within a minute.',
+    example: '[./manage, check]',
+    form: commandForm,
+    level: 7,
     isFreeText: true,
     privilege: 'none',
   },

@@ -13,6 +13,7 @@ const settingPrivileges: Readonly<Record<string, string>> = {
   '/approval': 'none',
   '/approvals': 'none',
   '/autoApply': 'none',
+  '/failover': 'none',
   '/exposed': 'none',
   '/frozen': 'none',
   '/hosts': 'none',

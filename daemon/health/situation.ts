@@ -299,10 +299,11 @@ function boundIn(node: NodeApi): ReadonlySet<string> {
   if (inputs === undefined || node.hosts().every(({ liveness }) => liveness !== 'dead'))
     return new Set();
   const onStorage = servicesOnStorage(inputs);
+  const isManual = node.envView().failover === 'manual';
   return new Set(
     inputs.services
       .filter((service) => leaseNameOfService(service.id, inputs) === null)
-      .filter((service) => onStorage.has(service.id) || !mayFailOver(service))
+      .filter((service) => isManual || onStorage.has(service.id) || !mayFailOver(service))
       .map(({ name }) => name),
   );
 }

@@ -4,7 +4,7 @@ import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import { firstLevel, capacityLevel } from '../../crdt/levels.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../crdt/model.ts';
-import type { Placement, PlanHost } from '../../crdt/plan.ts';
+import type { Placement, PlanHost, PlanInputs } from '../../crdt/plan.ts';
 import type { CommittedPlan } from '../node-api.ts';
 import { slotKey, type FailoverHost, type SeenInstance } from './failover/failover-input.ts';
 import { matchesKnownHosts } from './host-validation.ts';
@@ -17,6 +17,8 @@ import { containerSettings } from '../../crdt/containers/container-settings.ts';
 import { keyOf } from './placement/order.ts';
 import { withheldReason } from './withheld.ts';
 import { hostPaths } from './host-paths.ts';
+import { hostServiceOf } from '../../crdt/containers/host-services.ts';
+import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 
 export interface ReportedInstance {
   readonly host: HostView;
@@ -43,6 +45,29 @@ export class HostReports {
     return this.members()
       .map((host) => ({ ...this.#toPlanHost(host), ...this.#withheld(host) }))
       .toSorted((a, b) => compareText(a.id, b.id));
+  }
+
+  /** Adds to each host the ports that services want and on which a process there already listens. */
+  withBusyPorts(inputs: PlanInputs): PlanInputs {
+    const wanted = new Set(
+      inputs.services.flatMap(({ ports, publish }) =>
+        ports.flatMap(({ name, host, protocol }) =>
+          protocol === 'tcp' && publish?.[name] === undefined ? (host ?? []) : [],
+        ),
+      ),
+    );
+    if (wanted.size === 0 || (this.#options.envView().needs ?? firstLevel) < capacityLevel)
+      return inputs;
+    const nodes = new Map(this.members().map(({ id, node }) => [id, node]));
+    const hosts = inputs.hosts.map((host) => {
+      const node = nodes.get(host.id);
+      const { listening } = fieldsOf(node && this.#options.factOf?.('names', node)?.value);
+      const busyPorts = Array.isArray(listening)
+        ? (listening as number[]).filter((port) => wanted.has(port))
+        : [];
+      return busyPorts.length === 0 ? host : { ...host, busyPorts };
+    });
+    return { ...inputs, hosts };
   }
 
   #toPlanHost(host: HostView): PlanHost {
@@ -181,6 +206,7 @@ export class HostReports {
           isSuspect,
           isDead,
           isPlanned,
+          ...(hostServiceOf(instance.image)?.kind === 'external' && { isExternal: true }),
           ...(instance.isLeaving === true ? { isLeaving: true } : {}),
           ports: new Map(instance.ports.map((port) => [port.name, port.container])),
         },

@@ -105,6 +105,7 @@ export class Planning {
       isEligible: eligibilityOf(committed.inputs.roles, committed.inputs.images),
       hasLivePeer: this.#options.hasLivePeer(),
       hasGateway: this.#options.hasGateway(),
+      isManual: this.#options.envView().failover === 'manual',
     });
     this.#failoverDueMs = outcome.nextDeadlineMs;
     for (const event of outcome.events) this.#options.emit(event);
@@ -232,7 +233,11 @@ export class Planning {
   }
 
   #withFiles(given: PlanInputs): PlanInputs {
-    const inputs = withHostAddresses(given, this.#options.hosts(), this.#options.committed());
+    const inputs = withHostAddresses(
+      this.hosts.withBusyPorts(given),
+      this.#options.hosts(),
+      this.#options.committed(),
+    );
     const bound = (inputs.storage ?? []).filter(isHostLocal);
     const members = this.#options.hosts();
     const files = [

@@ -14,6 +14,7 @@ import reboots from '../reboots/daemon.ts';
 import secrets from '../secrets/daemon.ts';
 import logs from '../logs/daemon.ts';
 import accounts from '../accounts/daemon.ts';
+import sysctls from '../sysctls/daemon.ts';
 import backups from '../backups/daemon.ts';
 import notifications from '../notifications/daemon.ts';
 import metrics from '../metrics/daemon.ts';
@@ -43,6 +44,7 @@ export const daemonPlugins = [
   secrets,
   logs,
   accounts,
+  sysctls,
   backups,
   notifications,
   metrics,

@@ -9,6 +9,7 @@ import servers from '../servers/plan.ts';
 import secrets from '../secrets/plan.ts';
 import logs from '../logs/plan.ts';
 import accounts from '../accounts/plan.ts';
+import sysctls from '../sysctls/plan.ts';
 import backups from '../backups/plan.ts';
 import notifications from '../notifications/plan.ts';
 import checks from '../checks/plan.ts';
@@ -26,6 +27,7 @@ export const planHooks = [
   secrets,
   logs,
   accounts,
+  sysctls,
   backups,
   notifications,
   checks,

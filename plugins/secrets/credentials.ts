@@ -21,6 +21,7 @@ import { ClusterError } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { channelSecretError, channelSecretsOf, channelsUsing } from '../notifications/service.ts';
 import { secretOf } from '../notifications/schema.ts';
+import { isContainer } from '../../crdt/containers/host-services.ts';
 
 /** Lists the images that hosts pull themselves because the cluster does not store them, also for a rollback. */
 const pulledImages = memoized(
@@ -32,7 +33,7 @@ const pulledImages = memoized(
       .flatMap(({ former: { id, image, role }, formerImage }) =>
         formerImage === null ? { image, role: roles.get(id) ?? role } : [],
       );
-    return [...services.filter(({ image }) => !stored.has(image)), ...previous];
+    return [...services.filter(({ image }) => !stored.has(image)), ...previous].filter(isContainer);
   },
 );
 

@@ -134,6 +134,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   tasks: 130,
   checks: 160,
   links: 90,
+  hybrid: 300,
   contexts: 180,
   'exclusive-processes': 300,
   database: 400,

@@ -66,6 +66,29 @@ function timeline(
 }
 
 describe('failover of non-exclusive services', () => {
+  test('starts no substitute while failover is manual', () => {
+    const world = running(1, 3, 1);
+    const victim = owner(world, 'site-0');
+    const set = (value: string | null): void => {
+      const puts = [
+        { object: 'settings', pointer: '/needs', value: 7 },
+        { object: 'settings', pointer: '/failover', value },
+      ] as const;
+      for (const put of puts) {
+        world
+          .node((victim + 1) % 3)
+          .edit([put], (result) => expect(result).not.toBeInstanceOf(ClusterError));
+        world.run({ forMs: failoverWithinMs });
+      }
+    };
+    set('manual');
+    world.crash(victim, 'power');
+    world.run({ forMs: 60_000 });
+    expect(world.hostsRunning('site-0')).toEqual([]);
+    set(null);
+    expect(world.hostsRunning('site-0')).toHaveLength(1);
+  });
+
   test('moves an instance within 10 s when its host loses power, and moves only that instance back when the host returns', () => {
     for (const seed of [1, 2, 3, 4, 5]) {
       const world = running(seed, 5, 3);

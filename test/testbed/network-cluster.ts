@@ -9,7 +9,7 @@ import type { SystemdCluster } from './systemd-cluster.ts';
 
 export const networkPackages = {
   packages: ['systemd-timesyncd', 'bind9-dnsutils', 'swaks'],
-  cached: ['keepalived', 'dnsmasq-base', 'chrony', 'exim4-daemon-light'],
+  cached: ['keepalived', 'dnsmasq-base', 'chrony', 'exim4-daemon-light', 'firewalld'],
 };
 
 export interface LanProcess extends AsyncDisposable {

@@ -302,6 +302,7 @@ export const leaseCommands = section('leases', {
       '`voters H1,H2,H3` uses exactly these hosts.\n\n`frozen on` stops automatic moves of exclusive services and pauses rollouts in the whole environment.\n\n' +
       '`auto-apply safe` plans and applies host changes (a new host, a role change, a drain) automatically. With ' +
       '`auto-apply off`, they wait for `trellis plan apply` or the next command that applies a plan, such as `host drain`.\n\n' +
+      '`failover manual` leaves the regular services of a dead host down until you run `trellis host drain` for it. The default is `failover auto`.\n\n' +
       '`approval plans` deploys changes only after a second operator has run `trellis plan approve`. Turning it on, or off with `approval off`, ' +
       'needs that approval too.\n\n' +
       '`approval changes` forbids authors to promote their own changes. `direct yes|admin|no` says who may edit the environment without promoting a change.\n\n' +
@@ -337,6 +338,7 @@ export const leaseCommands = section('leases', {
           'voters',
           'frozen',
           'auto-apply',
+          'failover',
           'approval',
           'level',
           'window',

@@ -60,8 +60,10 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
     ...leaseAlerts(services, host.alerts),
   ];
   const [first] = still;
-  const todo =
-    still.length === 1 && first?.row.todo != null
+  const isManual = seen.world.view.failover === 'manual' && services.length > 0;
+  const todo = isManual
+    ? `failover is manual: bring the host back, or move its services with \`trellis host drain ${name}\``
+    : still.length === 1 && first?.row.todo != null
       ? first.row.todo
       : (own?.todo ??
         `check its power and network; its services recover when it is back. If it is permanently lost: ${hostRemovalAdvice(seen.world, name)}`);

@@ -25,10 +25,26 @@ import { handle, type ParamsOf } from '../handle.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { approvalSetting } from '../planning/approval-setting.ts';
 import { parseWindowSetting } from './window-setting.ts';
+import type { EnvSetting } from '../operation-hooks.ts';
+import { editSettings } from './edit-settings.ts';
 import { assertExists, isHome } from './access.ts';
 
 const coreKeys = ['voters', 'frozen', 'auto-apply', 'level', 'window'] as const;
+const failoverSetting: EnvSetting = {
+  show: ({ failover }) => failover,
+  set: (context, options, words) => {
+    const mode = oneOf('failover', words, ['auto', 'manual']);
+    const put: LeafPut = {
+      object: 'settings',
+      pointer: '/failover',
+      value: mode === 'auto' ? null : mode,
+    };
+    const message = `environment ${nodeOf(context).env}: failover ${mode}`;
+    return editSettings(context, options, { message, puts: [put] }, []);
+  },
+};
 const otherSettings = new Map([
+  ['failover', failoverSetting],
   ['approval', approvalSetting],
   ...operationHooks.flatMap((hooks) => Object.entries(hooks.settings ?? {})),
 ]);

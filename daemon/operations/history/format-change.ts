@@ -58,6 +58,8 @@ const settings: Readonly<Partial<Record<string, (to: LeafValue) => string | null
   frozen: (to) =>
     `leases are ${to === true ? 'frozen: automatic failover is disabled' : 'no longer frozen'}`,
   approval: (to) => `plans ${to === null ? 'no longer need' : 'need'} a second operator's approval`,
+  failover: (to) =>
+    `regular services fail over ${to === null ? 'automatically' : 'only when their host is drained'}`,
   autoApply: (to) =>
     to === 'off' ? 'all plans must be applied manually' : 'safe plans are applied automatically',
   window: (to) =>

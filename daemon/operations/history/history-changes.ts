@@ -114,7 +114,7 @@ const hidden = '(hidden)';
 /** Matches metadata fields, whose names are chosen by users. */
 const metadata = /^\/(hosts\/[^/]+\/meta|placement\/where)\//;
 const setting =
-  /^\/((hosts|images|exposed|numbers|addresses|acks|seenBy)\/.*|reboots\/(release|window)|approval|approvesChanges|direct|autoApply|voters|frozen|needs|window)$/s;
+  /^\/((hosts|images|exposed|numbers|addresses|acks|seenBy)\/.*|reboots\/(release|window)|approval|approvesChanges|direct|autoApply|failover|voters|frozen|needs|window)$/s;
 
 /**
  * Whether the history hides a value. Every viewer of this host can read the history, so like the audit log it hides

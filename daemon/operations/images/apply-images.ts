@@ -20,6 +20,7 @@ import { platformWarnings, refuseUnrunnable } from './image-hosts.ts';
 import type { OperationContext } from '../operation.ts';
 import type { ImageEntry } from '../../../crdt/objects.ts';
 import { imagePattern } from '../../cli/commands/containers.ts';
+import { isContainer } from '../../../crdt/containers/host-services.ts';
 
 /**
  * Pull policy overrides by image. `built` means that the image was built on this host for this apply and takes
@@ -90,7 +91,7 @@ export async function imagesOf(
   const held = node.envView().images;
   const images = new Set(
     file.services
-      .map((service) => service.image)
+      .flatMap((service) => (isContainer(service) ? service.image : []))
       .filter((image) => looks[image] !== 'later' && !Object.hasOwn(uploaded ?? {}, image)),
   );
   const running = new Set(node.committedPlan()?.inputs.services.map((service) => service.image));

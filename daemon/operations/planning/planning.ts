@@ -180,7 +180,11 @@ function outcomeOf(
 
 function isWorthPlanning(inputs: PlanInputs): boolean {
   if (inputs.approval !== undefined) return true;
-  if (inputs.roles.some(({ address, provider }) => (address ?? provider) !== undefined))
+  if (
+    inputs.roles.some(
+      ({ address, provider, sysctls }) => (address ?? provider ?? sysctls) !== undefined,
+    )
+  )
     return true;
   return objectKinds.some((kind) => kind !== 'role' && listedIn(inputs, kind).length > 0);
 }
@@ -195,7 +199,12 @@ function isSameSituation(a: PlanInputs, b: PlanInputs): boolean {
 
 function situationOf(inputs: PlanInputs): readonly unknown[] {
   const { hosts, numbers, images = [], approval = null } = inputs;
-  const lasting = hosts.map((host) => ({ ...host, isAlive: undefined, withheld: undefined }));
+  const lasting = hosts.map((host) => ({
+    ...host,
+    isAlive: undefined,
+    withheld: undefined,
+    busyPorts: undefined,
+  }));
   return [...objectKinds.map((kind) => listedIn(inputs, kind)), lasting, numbers, images, approval];
 }
 

@@ -390,6 +390,11 @@ const startFailures: Readonly<Record<string, Omit<StartFailure, 'words'>>> = {
     todo: ({ service }) =>
       `there is no working version to roll back to; apply one, or retry with \`trellis service restart ${service}\``,
   },
+  UNIT_FAILED: { isLasting: 'perhaps', todo: ({ service }) => `check \`trellis logs ${service}\`` },
+  TARGET_MISSING: {
+    isLasting: 'perhaps',
+    todo: ({ host }) => `make it available on ${host}, or correct \`image\` in the service's file`,
+  },
   START_FAILED: { isLasting: true, todo: afterEnd },
   ENGINE_REFUSED: { isLasting: 'perhaps', todo: runDoctor },
   GATE_FAULT: { isLasting: 'perhaps', todo: runDoctor },

@@ -40,6 +40,8 @@ export interface FailoverInput {
   /** Whether this host can reach at least one other live member. */
   readonly hasLivePeer: boolean;
   readonly hasGateway: boolean;
+  /** Whether no new substitutes may start. Those that already run are kept. */
+  readonly isManual?: boolean;
 }
 
 export function slotKey(service: string, slot: string): string {

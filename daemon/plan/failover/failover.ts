@@ -200,7 +200,7 @@ export class Failover {
     this.#noteMove(memory, others, isOwnerAlive, input.nowMs);
     if (memory.isTaken) return this.#keeps(placement, memory, isOwnerAlive, evaluation);
     const isElsewhere = seen.some((instance) => instance.host !== input.self);
-    if (isOwnerAlive || isElsewhere || owner === undefined) {
+    if (isOwnerAlive || isElsewhere || owner === undefined || input.isManual === true) {
       memory.vacantSinceMs = null;
       return false;
     }

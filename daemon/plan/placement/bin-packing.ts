@@ -62,7 +62,9 @@ function fill(load: Load, kinds: Kind[], hosts: LoadedHosts): readonly OpenSlot[
     if (kind === null) return placed;
     const index = kind.slots
       .slice(0, triedMax)
-      .findIndex(({ service }) => hosts.fitting(service)(load) && !hosts.isCrowded(service, load));
+      .findIndex(
+        ({ service }) => hosts.fitting(service)(load) && !hosts.isLastResort(service, load),
+      );
     const [slot] = index === -1 ? [] : kind.slots.splice(index, 1);
     if (slot === undefined) {
       unfit.add(kind);

@@ -50,8 +50,8 @@ export interface Wanted extends Seeker {
   /** Whether the planner has already assigned any instance of the service to a host. */
   readonly isPlaced: boolean;
   fits(load: Load): boolean;
-  /** Whether another service on the host might use one of the same ports. Other hosts are preferred if so. */
-  isCrowded(load: Load): boolean;
+  /** Whether the host should be used only if no other fits. */
+  isLastResort(load: Load): boolean;
 }
 
 export class HostList {
@@ -167,7 +167,7 @@ function first(
     const load = hosts[wanted.isPack ? hosts.length - 1 - asked : asked] as Load;
     if (quiet !== null && !mayBeBetter(quiet, load)) break;
     if (!wanted.fits(load)) continue;
-    if (!wanted.isCrowded(load)) {
+    if (!wanted.isLastResort(load)) {
       if (quiet === null || isBetter(load, quiet, wanted)) quiet = load;
     } else if (crowded === null || isBetter(load, crowded, wanted)) crowded = load;
   }

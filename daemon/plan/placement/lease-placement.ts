@@ -123,7 +123,8 @@ export class LeasePlacer {
     const need = this.#hosts.measure.needOf(subject.services);
     const first = from === null ? initialHostOf(subject, this.#hosts.inputs) : undefined;
     const quiet = alive.filter(
-      (load) => !subject.services.some((service) => this.#hosts.isCrowded(service, load)),
+      (load) =>
+        !subject.services.some((service) => this.#hosts.ports.isCrowded(service, load.ports)),
     );
     return (
       quiet.find(({ host }) => host.id === first) ??

@@ -169,13 +169,18 @@ export class LoadedHosts {
       ...seekerOf(service),
       isPlaced: this.isPlaced(service),
       fits: (load) => fits(load) && isWanted(load),
-      isCrowded: (load) => this.isCrowded(service, load),
+      isLastResort: (load) => this.isLastResort(service, load),
     });
   }
 
-  /** Whether another service on the host might use one of the same ports. Other hosts are preferred if so. */
-  isCrowded(service: Service, { ports }: Load): boolean {
-    return this.ports.isCrowded(service, ports);
+  /** Whether other hosts are preferred, because a port may be in use on this one or it lacks the preferred metadata. */
+  isLastResort(service: Service, { ports, host: { busyPorts, meta } }: Load): boolean {
+    const { prefer } = service.placement;
+    return (
+      this.ports.isCrowded(service, ports) ||
+      (busyPorts !== undefined && service.ports.some(({ host = 0 }) => busyPorts.includes(host))) ||
+      (prefer !== undefined && Object.entries(prefer).some(([key, value]) => meta[key] !== value))
+    );
   }
 
   isPlaced({ id }: Service): boolean {

@@ -160,7 +160,7 @@ function moveOf(
   const to = hosts.best(
     service,
     (load) =>
-      count(load) + 2 <= most && ready.isSteady(load.host.id) && !hosts.isCrowded(service, load),
+      count(load) + 2 <= most && ready.isSteady(load.host.id) && !hosts.isLastResort(service, load),
   );
   return to === null ? null : { to: { ...from, host: to.host.id }, from: from.host };
 }

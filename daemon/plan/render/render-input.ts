@@ -32,6 +32,8 @@ export interface LiveInstance extends HostPath {
   readonly isDead: boolean;
   /** Whether the plan places the instance on the host where it runs. */
   readonly isPlanned: boolean;
+  /** Whether `address` is that of a server outside the cluster. */
+  readonly isExternal?: boolean;
   /**
    * Whether the instance is draining, and so gets new traffic only if no other instance is available. Defaults to
    * false.

@@ -34,6 +34,7 @@ export function renderDuringRollout(
       healthTimeoutMs,
       watchMs: isProven ? 0 : watchMs,
       drainMs,
+      ...(update.verify !== undefined && !description.isFormer && { verify: update.verify }),
       ...(goal.change === null ? {} : { change: goal.change.number }),
       ...(isOther && !changing.hasRefused ? { nextImage: imageIn(wanted) } : {}),
       ...(isOther || isProven ? {} : beforeOf(changing, render)),

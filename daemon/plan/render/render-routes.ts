@@ -58,6 +58,7 @@ export function renderRoutes(
       const address = place === undefined ? undefined : serviceAddressOf(input.clusterId, place);
       const local = addressesOf(targets.filter(({ host }) => host === input.self.id));
       const others = targets.filter(({ host }) => host !== input.self.id);
+      const external = addressesOf(own.filter(({ isExternal }) => isExternal));
       const ports = all.flatMap((port): RoutePort[] => {
         const number = numbers.get(`${service.name}/${port.name}`);
         if (number === undefined) return [];
@@ -71,6 +72,7 @@ export function renderRoutes(
             local,
             remote: hostAddressesOf(others),
             inbound,
+            ...(external.length > 0 && { external }),
             ...(isExclusive && { isExclusive }),
             ...fixedOf(service, port, taken),
           },
@@ -81,6 +83,7 @@ export function renderRoutes(
         name: serviceHost(service.name, input.env),
         ...(address !== undefined && { address }),
         ...(address !== undefined &&
+          !live.some(({ isExternal }) => isExternal) &&
           hasOtherPorts(service, input) && {
             otherPorts: { local, remote: aliasesOf(others, address), inbound, isExclusive },
           }),

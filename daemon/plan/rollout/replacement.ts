@@ -15,6 +15,7 @@ import { changesLevel, usesRolloutSteps } from './rollout-records.ts';
 import { leaseNameOfService, storageOf } from '../leases/leases.ts';
 import { usableMemory, reservedMemoryByHost } from '../placement/capacity.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { isContainer } from '../../../crdt/containers/host-services.ts';
 
 interface ReplacementOrder {
   readonly order: 'start-first' | 'stop-first';
@@ -70,6 +71,7 @@ export function maxUnavailableOf({ update }: Pick<Service, 'update'>, instances:
 /** Explains why the old and new instances can never run side by side, or returns null if they can. */
 function stopFirstReason(service: Service, inputs: PlanInputs): string | null {
   const storage = storageOf(service, inputs);
+  if (!isContainer(service)) return 'it has no container';
   if (leaseNameOfService(service.id, inputs) !== null) return exclusiveReason(service);
   if (storage !== undefined && writesToStorage(service)) return `it writes to ${storage.name}`;
   if (inputs.files?.some(({ storage: owner, path }) => owner === service.id && path !== undefined))

@@ -5,6 +5,7 @@
 import { checkReadiness, type ReadinessCheck, type Expected } from './container-readiness.ts';
 import type { DesiredInstance, PluginContext } from '../../api.ts';
 import { pause, type Engine } from '../engine/engine.ts';
+import { runCommand } from '../containers/run-command.ts';
 
 /** A new container counts as failed after its process has exited this many times. */
 const exitsMax = 3;
@@ -118,6 +119,7 @@ export async function runTrial(
   const nowMs = (): number => context.clock.monotonicMs();
   const trial = new Trial({ watchMs, untilMs: nowMs() + limitMs });
   let reported: string | null = null;
+  let verify = instance.replacement?.verify;
   for (;;) {
     signal.throwIfAborted();
     if (!candidate.isWanted()) return 'unwanted';
@@ -125,6 +127,12 @@ export async function runTrial(
     // Check again, because the container may have been stopped on purpose during the inspection.
     if (!candidate.isWanted()) return 'unwanted';
     if (check === null) throw new Error(`the new container of ${instance.instance} was removed`);
+    if (verify !== undefined && check.isRunning && check.fault === null) {
+      const failure = await runCommand(engine, container, verify, signal);
+      if (!candidate.isWanted()) return 'unwanted';
+      if (failure !== null) return { refusal: `update.verify failed: ${failure}` };
+      verify = undefined;
+    }
     const verdict = trial.judge(check, nowMs());
     if (typeof verdict === 'object') return verdict;
     const state = verdict === 'starting' ? verdict : 'watched';

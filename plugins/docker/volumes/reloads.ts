@@ -15,11 +15,9 @@ import type { Expected, ReadinessCheck } from '../rollout/container-readiness.ts
 import type { Batch } from '../containers/tasks.ts';
 import { Trial } from '../rollout/trial.ts';
 import { readFile } from 'node:fs/promises';
-import { summarizeOutput } from '../containers/container-state.ts';
-import { exec } from '../logs/sessions.ts';
+import { runCommand } from '../containers/run-command.ts';
 import { inspectContainer } from '../engine/calls.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
-import { maskPieces } from '../logs/masking.ts';
 
 const pollMs = 200;
 /**
@@ -266,9 +264,6 @@ function needsReload({ files }: ContainerFiles, before: LoadedFiles | null): boo
   );
 }
 
-const commandMsMax = 60_000;
-const outputCharsMax = 4_000;
-
 /** Triggers the reload. Returns why it failed, or null if no failure is known. Rejects if an engine call fails. */
 async function triggerReload(
   engine: Engine,
@@ -292,30 +287,4 @@ async function isProcessOf({ id, pid }: { id: string; pid: number }): Promise<bo
   if (pid <= 1 || process.getuid?.() !== 0) return false;
   const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
   return groups.includes(id);
-}
-
-async function runCommand(
-  engine: Engine,
-  id: string,
-  command: readonly string[],
-  stopping: AbortSignal,
-): Promise<string | null> {
-  const late = AbortSignal.timeout(commandMsMax);
-  const signal = AbortSignal.any([stopping, late]);
-  try {
-    const session = await exec(engine, id, { command, isTty: false, signal });
-    session.end();
-    let output = '';
-    for await (const { bytes } of maskPieces(session.output, engine.masker))
-      output = (output + Buffer.from(bytes).toString('utf8')).slice(-outputCharsMax);
-    const code = await session.exitCode();
-    const last = output.trim().split('\n').at(-1)?.trim() ?? '';
-    if (code === 0) return null;
-    return summarizeOutput(
-      `${command[0]} exited with code ${code}${last === '' ? '' : `: ${last}`}`,
-    );
-  } catch (error) {
-    if (!late.aborted) throw error;
-    return `${command[0]} did not finish within ${commandMsMax / 1_000} s`;
-  }
 }

@@ -13,6 +13,7 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { EnvSetting } from '../../../daemon/operations/operation-hooks.ts';
 import { orderingBalancers } from '../../sites/service.ts';
 import { outgoingKeys, outgoingNetworksMax, trafficKinds } from '../schema/outgoing.ts';
+import { isContainer } from '../../../crdt/containers/host-services.ts';
 
 type Key = (typeof outgoingKeys)[number];
 
@@ -79,6 +80,7 @@ function consequences(node: NodeApi, deny: readonly string[]): readonly string[]
       ...named(
         'pulling',
         [...view.services.values()]
+          .filter(isContainer)
           .map(({ image }) => image)
           .filter((image) => !view.images.has(image)),
       ),

@@ -211,7 +211,11 @@ export function localAddresses(
   otherPorts: readonly OtherPorts[],
 ): string[] {
   const ports = [...routes.map(({ port }) => port), ...otherPorts];
-  return [...new Set(ports.flatMap((port) => [...port.local, ...inboundOf(port)]))];
+  // An external server is no container, and its network must not be treated as a bridge.
+  const external = new Set(routes.flatMap(({ port }) => port.external ?? []));
+  return [
+    ...new Set(ports.flatMap((port) => [...port.local, ...inboundOf(port)])).difference(external),
+  ];
 }
 
 /**

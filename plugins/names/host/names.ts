@@ -174,6 +174,7 @@ export class RunningNames implements RunningPlugin {
       ports: routes.length,
       ...this.#leads,
       taken: [...taken].filter((key) => routes.some((route) => keyOf(route) === key)).toSorted(),
+      listening: fixedListeners(listening),
       faults: run.failures
         .slice(0, failuresMax)
         .map(({ item, code, message }) => ({ item, code, message })),
@@ -438,4 +439,13 @@ async function keepHairpin(
   const bridges = bridgesOf(interfaces, containers).map(({ name }) => name);
   const changed = await setHairpin(bridges, signal);
   if (changed.length > 0) run.changes.push(`enabled hairpin mode for ${changed.join(', ')}`);
+}
+
+/** Returns the TCP ports that the planner should avoid. Ephemeral ports are left out, because they change often. */
+function fixedListeners(listening: Iterable<string>): readonly number[] {
+  return [...listening]
+    .flatMap((key) => (key.startsWith('tcp/') ? Number(key.slice(4)) : []))
+    .filter((port) => port < 32_768)
+    .toSorted((a, b) => a - b)
+    .slice(0, openMax);
 }

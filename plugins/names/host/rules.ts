@@ -109,6 +109,7 @@ export function renderRules(inputs: RuleInputs): RuleSet {
     ...own.post,
     ...bridges.flatMap((bridge) => sameBridgeRules(chains.post, bridge)),
     ...fixed.post,
+    ...externalRules(chains.post, routes),
   ];
   return {
     nat: [
@@ -131,6 +132,13 @@ export function renderRules(inputs: RuleInputs): RuleSet {
     more: own.chains,
     jumps: jumpsOf(chains),
   };
+}
+
+/** Masquerades connections to external servers, whose replies would otherwise bypass this host. */
+function externalRules(chain: string, routes: readonly UsableRoute[]): string[] {
+  return [...new Set(routes.flatMap(({ port }) => port.external ?? []))]
+    .filter(isIpv4)
+    .map((address) => `-A ${chain} -d ${address}/32 -m conntrack --ctstate DNAT -j MASQUERADE`);
 }
 
 function isUsable({ name, subnet }: Pick<Bridge, 'name' | 'subnet'>): boolean {

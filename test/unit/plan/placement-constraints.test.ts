@@ -96,3 +96,26 @@ test('places a service on the same host as the service whose network it shares',
     expect(planned([client, vpn], hosts).places).toEqual([`s0@h${1 - full}`, `s1@h${1 - full}`]);
   }
 });
+
+test.each([0, 1])('fills the hosts with the preferred metadata first: h%i', (index) => {
+  const placement = { policy: 'spread', where: {}, prefer: { disk: 'ssd' } } as const;
+  const service = serviceOf(0, { ...times(2), placement });
+  const hosts = (isAlive: boolean) =>
+    [0, 1].map((n) => hostOf(n, n === index ? { meta: { disk: 'ssd' }, isAlive } : {}));
+  expect(planned([service], hosts(true)).places).toEqual([`s0@h${index}`, `s0@h${index}`]);
+  expect(planned([service], hosts(false)).places).toEqual([`s0@h${1 - index}`, `s0@h${1 - index}`]);
+});
+
+test.each([0, 1])('avoids a host on which a published port is in use: h%i', (index) => {
+  const port = {
+    name: 'http',
+    container: 80,
+    host: 8080,
+    protocol: 'tcp',
+    expose: 'public',
+  } as const;
+  const service = serviceOf(0, { ...times(1), ports: [port] });
+  const hosts = [0, 1].map((n) => hostOf(n, n === index ? { busyPorts: [8080] } : {}));
+  expect(planned([service], hosts).places).toEqual([`s0@h${1 - index}`]);
+  expect(planned([service], [hosts[index]!]).places).toEqual([`s0@h${index}`]);
+});

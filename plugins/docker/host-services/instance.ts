@@ -1,0 +1,145 @@
+/** One instance of a service without a container, with its part in rollouts. */
+import type { FailedRevision, InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import type { DesiredInstance, PluginContext } from '../../api.ts';
+import { Trial } from '../rollout/trial.ts';
+import { targetOf } from '../status/health-targets.ts';
+import type { Prober, Target } from '../status/health.ts';
+import { driverFor, type Driver, type Observed } from './drivers.ts';
+
+const startEveryMs = 10_000;
+
+export class HostInstance {
+  /** The configuration that was last started. */
+  applied: DesiredInstance;
+  driver: Driver;
+  readonly #clock: PluginContext['clock'];
+  readonly #prober: Prober;
+  #observed: Observed = { state: 'created', address: null, run: '' };
+  #sinceMs: number;
+  #startDueMs = 0;
+  #isDue = false;
+  #trial: Trial | null = null;
+  #refused: FailedRevision | null = null;
+
+  constructor(applied: DesiredInstance, clock: PluginContext['clock'], prober: Prober) {
+    this.applied = applied;
+    this.driver = driverFor(applied.image);
+    this.#clock = clock;
+    this.#prober = prober;
+    this.#sinceMs = clock.wallMs();
+  }
+
+  async inspect(): Promise<void> {
+    const observed = await this.driver.inspect(this.applied.isEnabled);
+    if (observed.run !== this.#observed.run) this.#sinceMs = this.#clock.wallMs();
+    this.#observed = observed;
+  }
+
+  /** Acts on the result of the last inspection. */
+  async converge(desired: DesiredInstance): Promise<void> {
+    const { isEnabled, replacement } = desired;
+    const isRunning = this.#observed.state === 'running';
+    const isOutdated = desired.spec !== this.applied.spec;
+    const isServing = isRunning && isEnabled && this.#refused?.revision !== this.applied.revision;
+    this.#isDue = isOutdated && isServing && replacement?.mayBegin === false;
+    if (this.#isDue) return;
+    if (isOutdated) return this.#replace(desired);
+    this.applied = desired;
+    this.#judge();
+    if (!isEnabled) this.#startDueMs = 0;
+    if (!isEnabled && isRunning) await this.#control('stop');
+    if (isEnabled && !isRunning && this.#clock.monotonicMs() >= this.#startDueMs)
+      await this.#control('start');
+  }
+
+  async #replace(desired: DesiredInstance): Promise<void> {
+    if (desired.image !== this.applied.image) {
+      await this.driver.release();
+      this.driver = driverFor(desired.image);
+    }
+    this.applied = desired;
+    const { watchMs = 0, healthTimeoutMs = 0 } = desired.replacement ?? {};
+    const limitMs = Math.max(healthTimeoutMs, desired.health?.startPeriodMs ?? 0);
+    const isTried = desired.replacement !== undefined && desired.isFormer !== true;
+    this.#trial = isTried
+      ? new Trial({ watchMs, untilMs: this.#clock.monotonicMs() + limitMs })
+      : null;
+    if (isTried) this.#refused = null;
+    await this.#control(desired.isEnabled ? 'restart' : 'stop');
+  }
+
+  async #control(verb: Parameters<Driver['control']>[0]): Promise<void> {
+    if (verb !== 'stop') this.#startDueMs = this.#clock.monotonicMs() + startEveryMs;
+    await this.driver.control(verb);
+    await this.inspect();
+  }
+
+  /** Decides whether a new configuration has become ready or has failed. */
+  #judge(): void {
+    const { isEnabled, revision = '', replacement } = this.applied;
+    if (!isEnabled) this.#trial = null;
+    const { state, health, healthAnswer, reason } = this.fact();
+    const isReady = state === 'running' && (health === 'none' || health === 'healthy');
+    const fault = isReady
+      ? null
+      : (reason?.replace(/^\w+: /, '') ?? healthAnswer ?? 'it is still starting');
+    const check = {
+      fault,
+      isRunning: state !== 'failed',
+      isDone: false,
+      isOver: false,
+      restarts: 0,
+      startedAt: '',
+    };
+    const verdict = this.#trial?.judge(check, this.#clock.monotonicMs());
+    if (verdict === 'starting' || verdict === 'watched') return;
+    this.#trial = null;
+    const change = replacement?.change;
+    if (typeof verdict === 'object')
+      this.#refused = {
+        revision,
+        reason: verdict.refusal,
+        ...(change !== undefined && { change }),
+      };
+  }
+
+  healthTarget(): Target | null {
+    const { state, address, run } = this.#observed;
+    if (state !== 'running') return null;
+    return targetOf(this.applied, {
+      id: run,
+      address: address ?? '127.0.0.1',
+      startedMs: this.#sinceMs,
+    });
+  }
+
+  fact(): InstanceFact {
+    const { service, serviceId, slot, instance, image, spec, revision, ports } = this.applied;
+    const { run: _run, ...observed } = this.#observed;
+    const { health = 'starting', answer = null } = this.#prober.of(instance) ?? {};
+    return {
+      service,
+      serviceId,
+      slot,
+      instance,
+      image,
+      spec,
+      ...observed,
+      containerId: image,
+      health: this.healthTarget() === null ? 'none' : health,
+      ports: ports.map(({ name, container, host = null }) => ({
+        name,
+        container,
+        host,
+        number: null,
+      })),
+      lease: null,
+      sinceMs: this.#sinceMs,
+      restarts: 0,
+      ...(answer !== null && { healthAnswer: answer }),
+      ...(revision !== undefined && { revision }),
+      ...(this.#isDue && { isDue: true }),
+      ...(this.#refused !== null && { refused: this.#refused }),
+    };
+  }
+}
