@@ -1,4 +1,5 @@
 /** Takes emulated PCs from blank disks to members, and through updates, with real firmware, iPXE, GRUB and Linux. */
+import { stripVTControlCharacters } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { SystemList } from '../../plugins/metal/answers.ts';
 import { eventually } from '../await.ts';
@@ -179,7 +180,7 @@ describe('the boot loader', slow, () => {
       printf 'committed=b\\ntry=a\\nseconds=20\\n####' | dd of=SYSTEM bs=1 seek=$at conv=notrunc`);
     await copy.powerOn();
     await copy.waitFor(/slot=b ready/);
-    expect(copy.output).toMatch(symptom);
+    expect(stripVTControlCharacters(copy.output)).toMatch(symptom);
   });
 });
 
