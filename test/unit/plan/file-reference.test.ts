@@ -117,7 +117,9 @@ function fileWith(field: FieldReference): string {
   if (names.length > 1) {
     const isList = ['ports', 'dependsOn', 'files', 'secrets', 'variants'].includes(above);
     const example = `${above}: ${isList ? `[${value}]` : value}`;
-    value = mapWith(section, { name: above, example });
+    // Unlike the rest of `placement`, this field is only for regular services.
+    const name = field.path === 'services.placement.prefer' ? field.name : above;
+    value = mapWith(section, { name, example });
   }
   const others = 'data: { role: web, path: /srv/data }';
   return `apiVersion: trellis/v1
