@@ -145,6 +145,9 @@ test('an IPv6 address grows from one host to two, moves, and is removed', async 
   await cluster.json(0, ['address', 'set', 'six', address6, '--wait']);
   await cluster.json(0, ['role', 'add', 'six', '--host', 'h2']);
   const [first, second] = await settledPair(cluster, address6);
+  // A new peer must not restart the instance, which would drop the address for a second.
+  const log = await run(0, 'journalctl -u trellis-address -o cat');
+  expect(log.match(/fd44__100\) Entering BACKUP STATE \(init\)/g)).toHaveLength(1);
   await cluster.json(0, ['role', 'rm', 'six', '--host', cluster.host(first).name]);
   expect(await soleHolder(cluster, address6, first)).toBe(second);
   await run(first, `busybox ping -c 1 -W 10 ${address6}`);

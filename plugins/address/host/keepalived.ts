@@ -63,12 +63,9 @@ exec keepalived --dont-fork --dont-respawn --log-console --no-syslog --vrrp -f "
 }
 
 export function keepalivedConfig(instances: readonly Instance[], dirs: UnitDirs): string {
-  // A host without peers falls back to multicast. The groups for experiments keep that away from other VRRP routers.
   return `global_defs {
   router_id trellis
   vrrp_version 3
-  vrrp_mcast_group4 224.0.0.254
-  vrrp_mcast_group6 ff02::114
   vrrp_garp_master_refresh 30
   vrrp_higher_prio_send_advert true
   script_user root
@@ -85,10 +82,9 @@ function instanceText(instance: Instance, { stateDir, runDir }: UnitDirs): strin
   const name = address.replaceAll(/\W/g, '_');
   const helper = (verb: string): string =>
     `/bin/sh '${stateDir}/helper.sh' ${verb} '${runDir}' ${address}`;
-  const transport =
-    peers.length === 0
-      ? `mcast_src_ip ${source}`
-      : `unicast_src_ip ${source}\n  check_unicast_src\n  unicast_peer {\n    ${peers.join('\n    ')}\n  }`;
+  // keepalived drops the address when it switches between unicast and multicast, so a host without peers needs a
+  // placeholder. No VRRP router listens to the multicast groups for experiments.
+  const placeholder = address.includes(':') ? 'ff02::114' : '224.0.0.254';
   return `track_file yield_${name} {
   file "${stateDir}/${address}.yield"
   weight 0
@@ -106,7 +102,11 @@ vrrp_instance address_${name} {
   virtual_router_id ${instance.routerId}
   priority ${instance.priority}
   advert_int 0.25
-  ${transport}
+  unicast_src_ip ${source}
+  check_unicast_src
+  unicast_peer {
+    ${peers.join('\n    ') || placeholder}
+  }
   virtual_ipaddress {
     ${address} dev ${instance.device}
   }
