@@ -23,7 +23,7 @@ const file = `apiVersion: trellis/v1
 roles:
   infra: { address: ${address} }
 services:
-  web: { role: infra, image: demo/web:1, ports: [{ name: http, container: 80, host: 20080 }] }
+  web: { role: infra, image: demo/web:1, count: 2, ports: [{ name: http, container: 80, host: 20080 }] }
 sites:
   shop.test: { service: web, lb: infra, tls: "off" }
   "*.apps.test": { service: web, lb: infra, tls: "off" }
