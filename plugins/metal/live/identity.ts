@@ -43,16 +43,26 @@ export async function writeIdentity(
   await runSlow('ssh-keygen', '-qt', 'ed25519', '-N', '', '-C', name, '-f', key);
 }
 
-/** Removes Trellis's state and units, the containers, the logs and the keys from a data partition. Images and user files stay. */
-export async function clearIdentity(data: string, slot: SystemSlot): Promise<void> {
+/**
+ * Removes Trellis's state and units, the containers, the logs and the keys from a data partition. Images and user files stay, and so
+ * do the daemon's settings, with the clone's `address` in place of the source's.
+ */
+export async function clearIdentity(
+  data: string,
+  slot: SystemSlot,
+  address: string,
+): Promise<void> {
   const script = `cd "$0"
     rm -rf "$2/ready" "$2/upper" "$2/work"
     cd keep
-    find var/lib/trellis var/lib/trellis-pool var/lib/containerd etc/trellis etc/systemd/network -mindepth 1 -delete
+    old=$(sed -n 's/[.]/[.]/g; s,^Address=\\(.*\\)/.*,\\1,p' etc/systemd/network/50-trellis.network || :)
+    find etc/trellis -mindepth 1 ! -path etc/trellis/daemon.env ! -path etc/trellis/guard.env -delete
+    find etc/trellis -type f -exec sed -Ei 's/--advertise[= ]+[][:alnum:].:,[-]+//g;'"\${old:+s/\\b$old\\b/$3/g}" {} +
+    find var/lib/trellis var/lib/trellis-pool var/lib/containerd etc/systemd/network -mindepth 1 -delete
     rm -rf var/lib/docker/containers var/lib/docker/network var/lib/docker/engine-id var/log/journal/*
     cd "../$1/upper"
     rm -rf etc/ssh/ssh_host_* etc/systemd/*/trellis* etc/systemd/system/*/trellis* var/spool/trellis-* \\
       var/lib/dbus/machine-id var/lib/systemd/random-seed var/lib/systemd/credential.secret
     [ ! -e etc/fstab ] || sed -i /x-trellis/d etc/fstab`;
-  await runSlow('sh', '-ec', script, data, slot, slot === 'a' ? 'b' : 'a');
+  await runSlow('sh', '-ec', script, data, slot, slot === 'a' ? 'b' : 'a', address);
 }

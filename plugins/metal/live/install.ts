@@ -90,7 +90,7 @@ export async function installSystem(
     progress('replacing the identity of the clone');
     await withData(mark, async () => {
       slot = lastBooted();
-      await clearIdentity(data, slot);
+      await clearIdentity(data, slot, approval.network!.address.split('/')[0]!);
       await writeIdentity(approval, join(data, slot, 'upper'), join(data, 'keep'));
       await writeFile(join(data, 'join.sh'), script, { mode: 0o600 });
     });
