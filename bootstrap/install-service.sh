@@ -23,7 +23,7 @@ start_service() {
   if [ -e "$units/trellis.service" ] || [ -e /etc/init.d/trellis ]; then had_service=1; fi
   on_failure undo_service
   mkdir -p "$etc"
-  [ -z "$daemon_flags" ] || printf 'TRELLIS_DAEMON_FLAGS="%s"\n' "$daemon_flags" >"$etc/daemon.env"
+  [ -z "$daemon_flags" ] || save_daemon_flags
   case $(service_kind) in
     systemd)
       mkdir "$work/units"
@@ -377,4 +377,10 @@ stop_pre() {
 }
 UNIT
   chmod 755 /etc/init.d/trellis
+}
+
+# Replaces the flags in daemon.env, and keeps its other variables.
+save_daemon_flags() {
+  other_lines=$(grep -sv '^TRELLIS_DAEMON_FLAGS=".*"$' "$etc/daemon.env" || :)
+  printf '%s\n' ${other_lines:+"$other_lines"} "TRELLIS_DAEMON_FLAGS=\"$daemon_flags\"" >"$etc/daemon.env"
 }

@@ -25,6 +25,18 @@ test('the OpenRC script starts the daemon with the flags given to the installer'
   }
 });
 
+test('the installer replaces its flags in daemon.env, and keeps other variables', () => {
+  const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-flags-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const script = `${readBootstrapFile('install-service.sh')}
+    etc=$0 daemon_flags=--no-ui; save_daemon_flags
+    printf 'NO_PROXY="a *"' >>$etc/daemon.env
+    daemon_flags=--no-api; save_daemon_flags; cat $etc/daemon.env`;
+  expect(execFileSync('sh', ['-euc', script, dir]).toString()).toBe(
+    'NO_PROXY="a *"\nTRELLIS_DAEMON_FLAGS="--no-api"\n',
+  );
+});
+
 test('a failed upgrade restores the systemd units of the previous release', () => {
   const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-units-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
