@@ -1,6 +1,9 @@
 /** Resolves the daemon's state, runtime and socket paths. The CLI finds the socket by the same rules (`cli/socket.ts`). */
 import { dirname, join } from 'node:path';
 
+/** Written by the initrd of a diskless host. */
+export const rootVolumeFile = '/run/trellis-volume/state.json';
+
 export interface Paths {
   /** Directory for state that survives reboots. */
   readonly state: string;

@@ -7,7 +7,7 @@
  * cluster and manages containers. Each of the daemon's tasks has its own file in this folder; this file creates,
  * starts, stops and connects them.
  */
-import { rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { HostView } from '../../crdt/model.ts';
 import type { HostId, ObjectId, NodeId } from '../../crdt/ids.ts';
@@ -44,6 +44,7 @@ import { envMembers } from './members.ts';
 import { InviteVoters } from '../trust/invite-uses.ts';
 import { hostNames, withHostNames } from '../host-names.ts';
 import { leaseFactsByOwner, leaseFactsOf } from './reported-leases.ts';
+import { rootVolumeFile } from '../paths.ts';
 
 /** How this daemon's guard process is run. */
 export interface GuardOptions {
@@ -211,6 +212,7 @@ export class Leases implements PlanningLeases {
       log,
       engine: () => member.ownFact.published?.engine ?? 'absent',
       isNeeded: () => this.workload.startable().size > 0,
+      isDiskless: existsSync(rootVolumeFile),
       diskProgress: diskProgress(stateDir),
       onChange: () => this.refresh(),
     });

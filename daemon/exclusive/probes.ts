@@ -26,10 +26,13 @@ const countedGapMsMax = 2 * probeEveryMs;
  */
 const engineHungMs = 5_000;
 const engineAbsentMs = 30_000;
+/** When a diskless host loses a pool host, all its I/O waits until md drops that copy. */
+const disklessPauseMs = 30_000;
 
 export interface LeaseProbesOptions {
   readonly stateDir: string;
   readonly runDir: string;
+  readonly isDiskless: boolean;
   readonly clock: Clock;
   readonly log: Log;
   engine(): 'ok' | 'absent' | 'hung';
@@ -87,10 +90,11 @@ export class LeaseProbes {
     this.#engineBadSinceMs =
       engine === 'ok' || !isNeeded ? null : (this.#engineBadSinceMs ?? nowMs);
     this.#wasEngineAbsent = engine !== 'ok' && (engine === 'absent' || this.#wasEngineAbsent);
-    const engineLimitMs = this.#wasEngineAbsent ? engineAbsentMs : engineHungMs;
+    const pauseMs = this.#options.isDiskless ? disklessPauseMs : 0;
+    const engineLimitMs = pauseMs + (this.#wasEngineAbsent ? engineAbsentMs : engineHungMs);
     this.#wait(nowMs);
     if (isNeeded && !this.#isWriting) void this.#write(nowMs);
-    const isDiskSlow = this.#idleMs >= diskLimitMs || this.#waitedMs >= busyDiskLimitMs;
+    const isDiskSlow = this.#idleMs >= pauseMs + diskLimitMs || this.#waitedMs >= busyDiskLimitMs;
     const isEngineBad =
       this.#engineBadSinceMs !== null && nowMs - this.#engineBadSinceMs >= engineLimitMs;
     const isDiskBad = isNeeded && (isDiskSlow || this.#lastWriteFailed);

@@ -30,9 +30,8 @@ import {
 } from './records.ts';
 import { portalAddress, volumeStorage } from './status.ts';
 import { detach, type VolumeUse, VolumeUser } from './volume-user.ts';
+import { rootVolumeFile } from '../../daemon/paths.ts';
 
-/** Written by the initrd of a diskless host. */
-const rootVolumeFile = '/run/trellis-volume/state.json';
 const [requestMs, flushMs] = [5_000, 120_000];
 /** The time that a takeover has after the lease has expired, before writes may go on without a lost copy. */
 const takeoverMs = 6_000;

@@ -21,6 +21,7 @@ afterEach(() => rmSync(dir, { recursive: true, force: true, maxRetries: 3 }));
 function start(
   engine: () => 'ok' | 'absent' | 'hung' = () => 'ok',
   progress: () => number | null = () => null,
+  isDiskless = false,
 ): {
   readonly probes: LeaseProbes;
   readonly look: () => Promise<void>;
@@ -29,6 +30,7 @@ function start(
   const probes = new LeaseProbes({
     stateDir: join(dir, 'state'),
     runDir: join(dir, 'run'),
+    isDiskless,
     clock,
     log: quietLog,
     engine,
@@ -87,6 +89,19 @@ test('a busy disk does not count as failing while it completes any I/O', async (
   isBusy = true;
   for (let second = 0; second < 15; second += 1) await look();
   expect(probes.failing()).toEqual(['disk']);
+  probes.stop();
+  closeSync(openSync(pipe, 'r+'));
+});
+
+test('a diskless host stays healthy while its volume waits for a lost pool host', async () => {
+  for (const one of ['state', 'run']) mkdirSync(join(dir, one));
+  const pipe = join(dir, 'state/lease-probe');
+  execFileSync('mkfifo', [pipe]);
+  const { probes, look } = start(() => 'hung', undefined, true);
+  for (let second = 0; second < 25; second += 1) await look();
+  expect(probes.failing()).toEqual([]);
+  for (let second = 0; second < 15; second += 1) await look();
+  expect(probes.failing()).toEqual(['disk', 'engine']);
   probes.stop();
   closeSync(openSync(pipe, 'r+'));
 });
