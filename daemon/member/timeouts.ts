@@ -3,19 +3,18 @@ import { defaultDockerConfig, type DockerConfig } from '../../plugins/docker/con
 import { type Config, defaultConfig, makeConfig } from '../config.ts';
 import { ClusterError } from '../errors.ts';
 import { defaultLimits, type NetworkLimits } from '../net/limits.ts';
-
-const factorMax = 10;
+import { timeoutFactor, timeoutFactorMax } from '../../plugins/shared/timeout-factor.ts';
 
 /** Throws USAGE if the factor is invalid. */
-export function scaledTimeouts(text = process.env['TRELLIS_TIMEOUT_FACTOR']): {
+export function scaledTimeouts(text?: string): {
   readonly config: Config;
   readonly limits: Partial<NetworkLimits>;
   readonly engine: Partial<DockerConfig>;
 } {
-  const factor = Number(text || 1);
-  if (!Number.isInteger(factor) || factor < 1 || factor > factorMax)
+  const factor = timeoutFactor(text);
+  if (factor === null)
     throw new ClusterError('USAGE', {
-      reason: `TRELLIS_TIMEOUT_FACTOR must be a whole number from 1 to ${factorMax}`,
+      reason: `TRELLIS_TIMEOUT_FACTOR must be a whole number from 1 to ${timeoutFactorMax}`,
       command: 'daemon',
     });
   const scaled = <Name extends string>(

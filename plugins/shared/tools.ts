@@ -2,6 +2,7 @@
 import { PluginError } from '../api.ts';
 import { launch } from './launcher.ts';
 import { installCommand } from './packages.ts';
+import { timeoutFactor } from './timeout-factor.ts';
 
 export interface ToolResult {
   readonly stdout: string;
@@ -12,7 +13,7 @@ export interface ToolResult {
 }
 
 const outputCharsMax = 64 << 20;
-const toolTimeoutMs = 20_000;
+const toolTimeoutMs = 20_000 * (timeoutFactor() ?? 1);
 /** The exit code for "command not found". */
 const notFound = 127;
 

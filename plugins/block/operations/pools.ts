@@ -21,6 +21,7 @@ import { onPoolHost, pickPools, refuse, reserve } from '../offers.ts';
 import { blockPut, blockRecords, poolHost } from '../records.ts';
 import { poolRows, volumeRow, volumeRows } from '../status.ts';
 import { blockKey, explained, findVolume, save, sizeOf, untilComplete } from './common.ts';
+import { timeoutFactor } from '../../shared/timeout-factor.ts';
 
 type Params<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 
@@ -149,7 +150,7 @@ async function addPool(context: OperationContext, given: Params<'pool add'>): Pr
   const row = () => poolRows(node).find((one) => one.name === name)!;
   context.progress(`starting tgt on ${host.name}`);
   await until(context, {
-    timeoutMs: 300_000,
+    timeoutMs: 300_000 * (timeoutFactor() ?? 1),
     check: () => row().problem === '' || null,
     timedOut: () => ({ what: `pool ${name} (${row().problem})`, todo: 'check `trellis pool ls`' }),
   });
