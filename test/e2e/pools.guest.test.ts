@@ -171,6 +171,16 @@ describe('a volume', slow, () => {
     await stale.signal('KILL');
   });
 
+  test('is served again under its name after tgtd crashes', async () => {
+    const { target, id } = await opened(0);
+    expect(target).toMatch(
+      new RegExp(String.raw`^iqn\.\d{4}-\d\d\.[a-z0-9-]+:h1\.db\.\w+\.${id}$`),
+    );
+    await host(0).mustExec('kill -9 $(cat /run/trellis/iscsi/tgtd.pid)');
+    const copy = await opened(0);
+    expect([copy.target, await io(copy, 'read -P 1 8M 4k')]).toEqual([target, 0]);
+  });
+
   test.each([
     ['accept', 'ok', 'responds to large packets'],
     ['meta length gt 1000 drop', 'fail', 'does not respond to large packets'],

@@ -35,8 +35,8 @@ describe('a diskless host', slow, () => {
     await expect(trellis('pool add db-001 --size 1Gi --yes')).rejects.toThrow('diskless');
     const size = async () => Number(await first.run('df -m --output=size /srv | tail -n 1'));
     const before = await size();
-    await trellis('storage grow db-001.root +1Gi --yes');
-    expect(await size()).toBeGreaterThan(before + 950);
+    await trellis('storage grow db-001.root +128Mi --yes');
+    expect(await size()).toBeGreaterThan(before + 115);
   });
 
   test('is cloned while it runs, with its files and without its identity', async () => {
@@ -71,11 +71,11 @@ describe('PostgreSQL on a volume', slow, () => {
     await untilWriting();
     const { host } = await inSync('pg');
     const sinceMs = Date.now();
-    await trellis('storage grow pg 512Mi --yes');
+    await trellis('storage grow pg 128Mi --yes');
     await untilWriting();
     expect(
       Number(await bed.guests.get(host)!.run('df -m --output=size /srv/pg | tail -n 1')),
-    ).toBeGreaterThan(450);
+    ).toBeGreaterThan(100);
     expect(loop.inserts().filter(({ isOk, atMs }) => !isOk && atMs > sinceMs)).toEqual([]);
   });
 

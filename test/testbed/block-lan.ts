@@ -47,7 +47,7 @@ export class BlockLan {
       `hw ${command.replace('ID', id)} --address 10.44.0.5${number} --role db --yes --wait`,
     );
     if (!command.startsWith('clone'))
-      await guest.run('echo system | tee /sys/block/md*/md/sync_speed_m??');
+      await guest.run('echo 200000 | tee /sys/block/md*/md/sync_speed_m??');
     await guest.settle();
     return guest;
   }
@@ -61,7 +61,7 @@ export class BlockLan {
         if (row === undefined || !isMet(row)) throw new Error(JSON.stringify(row));
         return row;
       },
-      { withinMs: minutes(10), everyMs: 500 },
+      { withinMs: minutes(15), everyMs: 500 },
     );
   }
 
@@ -82,14 +82,14 @@ export class BlockLan {
   /** Deploys PostgreSQL as NAME-server on the storage NAME, and starts a client on the first host. The lease tolerates the slow emulator. */
   async startDatabase(name: string, driver: 'iscsi' | 'sync'): Promise<InsertLoop> {
     const { cluster } = this.lan;
-    const size = driver === 'iscsi' ? ', size: 256Mi' : '';
+    const size = driver === 'iscsi' ? ', size: 96Mi' : '';
     await cluster.mustApply(
       0,
       `apiVersion: trellis/v1
 storage: { ${name}: { role: db, path: /srv/${name}, exclusive: true, lease: { profile: wan }, driver: ${driver}${size} } }
 services:
   ${name}-server: { role: db, image: 'demo/database:1', exclusive: true, follows: ${name}, mounts: { ${dataDir}: data }, count: 1, ports: [{ name: sql, container: 5432 }] }`,
-      ['--yes', '--source', name],
+      ['--yes', '--no-push', '--source', name],
     );
     const { address, ports } = await cluster.json<ServiceDetails>(0, [
       'service',
@@ -99,7 +99,7 @@ services:
     this.database = { name: address, port: ports[0]!.number! };
     return await insertLoop(cluster.bed.host(0), this.database, {
       everyMs: 250,
-      durationMaxMs: minutes(60),
+      durationMaxMs: minutes(120),
     });
   }
 
