@@ -17,6 +17,8 @@ import type { Clock, Log, Timer } from '../ports.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
 
 export const blobReplicasMin = 2;
+/** Hosts with this role, usually at another site, keep a copy of everything for disaster recovery. */
+export const recoveryRole = 'dr';
 const scanIntervalMs = 15_000;
 /**
  * How often to check for a new deployment plan, whose images then need to be replicated. Until that happens, a new
@@ -62,8 +64,12 @@ export function replicaHostsOf(
     createHash('sha256').update(`${blob} ${host}`).digest('hex');
   return hosts
     .filter((host) => host.liveness === 'alive' && !isRented(host))
-    .map(({ id }) => ({ id, weight: weight(id) }))
-    .toSorted((a, b) => (a.weight < b.weight ? -1 : 1))
+    .map(({ id, roles }) => ({
+      id,
+      rank: roles?.includes(recoveryRole) ? 1 : 0,
+      weight: weight(id),
+    }))
+    .toSorted((a, b) => a.rank - b.rank || (a.weight < b.weight ? -1 : 1))
     .slice(0, blobReplicasMin)
     .map(({ id }) => id);
 }
@@ -128,8 +134,9 @@ export class BlobReplicas {
     const inputs = node.committedPlan()?.inputs;
     if (inputs === undefined) return;
     const hosts = node.hosts();
+    const keepsAll = hosts.find(({ id }) => id === node.self.host)?.roles.includes(recoveryRole);
     for (const blob of neededBlobs(inputs)) {
-      if (!replicaHostsOf(blob, hosts).includes(node.self.host)) continue;
+      if (!keepsAll && !replicaHostsOf(blob, hosts).includes(node.self.host)) continue;
       try {
         await ensureBlob(blobs, blob, this.#stopping.signal);
       } catch (error) {

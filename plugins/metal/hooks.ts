@@ -12,6 +12,7 @@ import { provisionerRole } from './schema.ts';
 import { provisionersOf } from './netboot/machines.ts';
 import { latestSystemUpdate } from './service.ts';
 import { systemStatus } from './systems/status.ts';
+import { recoveryRole } from '../../daemon/member/blob-replicas.ts';
 
 function updateIn(node: NodeApi, state: 'failed' | 'running') {
   return latestSystemUpdate(node) === null
@@ -57,7 +58,7 @@ function duplicates(node: NodeApi): readonly Symptom[] {
 }
 
 export default defineHooks({
-  roles: [provisionerRole],
+  roles: [provisionerRole, recoveryRole],
   checks: [
     {
       code: 'netboot',

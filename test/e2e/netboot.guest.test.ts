@@ -116,6 +116,7 @@ describe('DHCP', slow, () => {
     expect(await offersTo(mac)).toEqual({ addressServers: router, bootServers: both });
     expect((await offersTo(unknownMac)).bootServers).toEqual([]);
     expect(await lan.router.mustExec('curl -sw %{http_code} 10.44.0.1:7443/start')).toBe('403');
+    expect(await lan.router.mustExec('curl -fs 10.44.0.1:7443/boot')).toMatch(/^#!ipxe\necho /);
     await lan.trellis('hw open');
     expect(await offersTo(unknownMac)).toEqual({ addressServers: router, bootServers: both });
     expect((await offersTo('02:54:00:00:00:02')).bootServers).toEqual([]);
@@ -159,9 +160,12 @@ describe('DHCP', slow, () => {
     await refused('hw open --range off --yes', '--range 10.44.0.200-10.44.0.249');
     await lan.trellis('hw open --range 10.44.0.200-249 --yes');
     expect((await offersTo(unknownMac)).addressServers).toEqual(both);
+    client.writeFile('/root/leased', '#!/bin/sh\necho "router=$router" >&2\n', 0o755);
     const lease = async (vendor: string) =>
-      (await client.exec(`busybox udhcpc -fqnB -t3 -T2 -s /bin/true -V ${vendor}`)).stderr;
-    expect(await lease('trellis-live')).toMatch(/lease of 10\.44\.0\.2[0-3]\d/);
+      (await client.exec(`busybox udhcpc -fqnB -t3 -T2 -s /root/leased -V ${vendor}`)).stderr;
+    expect(await lease('trellis-live')).toMatch(
+      /lease of 10\.44\.0\.2[0-3]\d.*router=10\.44\.0\.254/s,
+    );
     expect(await lease('laptop')).toContain('no lease');
   });
 });
@@ -176,6 +180,12 @@ describe('admission', slow, () => {
     expect(await lan.trellis(`hw show ${id.toUpperCase()}`)).toContain('ext4 "?[2Jphotos"');
     await refused(`hw install ${id} --yes`, '--erase');
     await refused(`hw install ${id} --erase S4EV0 --address 10.44.0.3 --yes`, 'not a free address');
+  });
+
+  test('tells a machine to reboot only once', async () => {
+    const { id, report } = await boot(['ntfs']);
+    await lan.trellis(`hw reboot ${id}`);
+    expect([await report(), await report()]).toEqual([{ action: 'reboot' }, { action: 'wait' }]);
   });
 
   test('--next approves 20 empty machines with one UUID under their own names and addresses, and skips one with data', async () => {
@@ -225,6 +235,8 @@ describe('admission', slow, () => {
     await lan.trellis(`hw install ${mac} --role web --yes`);
     await join(third.code);
     expect(await lan.machine(mac, 'member')).toMatchObject({ id: third.id, name: 'web-001' });
+    await lan.trellis('role add dr --host web-001 --wait');
+    await expect(lan.trellis('mirror check')).rejects.toThrow(/web-001 .*missing: agent/);
     await refused(`hw install ${(await boot()).id} --yes`, 'running host web-001');
     await lan.cluster.json(client.index, ['leave', '--yes']);
     await expect(join(third.code)).rejects.toThrow('maximum number of uses');

@@ -11,6 +11,7 @@ import { latestSystemUpdate } from '../service.ts';
 import { selfHost } from '../../../daemon/operations/find-host.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { recoveryRole } from '../../../daemon/member/blob-replicas.ts';
 
 export interface MirroredPackage {
   readonly name: string;
@@ -50,10 +51,10 @@ export function packageChanges(
     .filter(({ from, to }) => from !== to);
 }
 
-/** The provisioners and the host that built a version keep all of its files. */
+/** The provisioners, the recovery hosts and the host that built a version keep all of its files. */
 export function mirrorHosts(node: NodeApi, { builder }: SystemVersion): readonly HostView[] {
   const ids = new Set([builder, ...provisionersOf(node).map(({ host }) => host.id)]);
-  return envMembers(node).filter(({ id }) => ids.has(id));
+  return envMembers(node).filter(({ id, roles }) => ids.has(id) || roles.includes(recoveryRole));
 }
 
 export function mirroredVersions(node: NodeApi): readonly SystemVersion[] {

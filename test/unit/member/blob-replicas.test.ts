@@ -15,6 +15,7 @@ const host = (id: string, liveness: Liveness = 'alive') => ({
   id: id as HostId,
   liveness,
   env: 'prod',
+  roles: id === 'remote' ? ['dr'] : [],
 });
 
 test('all hosts pick the same two replica hosts for a blob, and replace one only when it dies', () => {
@@ -31,6 +32,13 @@ test('all hosts pick the same two replica hosts for a blob, and replace one only
     expect(next).not.toContain(dead);
   }
   expect(replicaHostsOf(blob('1'), [host('a'), host('b', 'suspect')])).toEqual(['a']);
+});
+
+test('a recovery host counts as one of the two replica hosts only if there is no other', () => {
+  const hosts = ['remote', 'a', 'b'].map((id) => host(id));
+  for (const digit of '0123456789')
+    expect(replicaHostsOf(blob(digit), hosts).toSorted()).toEqual(['a', 'b']);
+  expect(replicaHostsOf(blob('1'), hosts.slice(0, 2))).toEqual(['a', 'remote']);
 });
 
 test('images and files of previous versions are kept for rollbacks', () => {
@@ -54,7 +62,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-test("a replica host fetches an image's manifest and all its referenced blobs exactly once", async () => {
+test.each(['a', 'remote'])('host %s fetches each blob of an image exactly once', async (self) => {
   const here = new Set<Hash>();
   const fetched: Hash[] = [];
   const [manifest, config, layer] = [blob('a'), blob('b'), blob('c')];
@@ -66,8 +74,8 @@ test("a replica host fetches an image's manifest and all its referenced blobs ex
   const quiet = (): void => undefined;
   const copies = new BlobReplicas({
     node: {
-      self: { host: 'a' },
-      hosts: () => [host('a'), host('b')],
+      self: { host: self },
+      hosts: () => [host('a'), host('b'), host('remote')],
       committedPlan: () => ({
         inputs: {
           services: [{ name: 'site', image: 'demo/site:1' }],
