@@ -92,7 +92,11 @@ describe('a system', slow, () => {
       done | cut -d' ' -f2 | cut -d_ -f1`,
       { timeoutMs: minutes(3) },
     );
-    const mirrored = await host(1).mustExec(`sed -n 's/^Package: //p' ${blob('SHA256: ')}`);
+    // The second provisioner fetches its copy in the background.
+    const mirrored = await eventually(
+      async () => (await host(1).mustExec(`sed -n 's/^Package: //p' ${blob('SHA256: ')}`)) || null,
+      { withinMs: minutes(3), everyMs: 2_000 },
+    );
     expect(installed).toContain('agent');
     expect(new Set(mirrored.trim().split('\n'))).toEqual(
       new Set([...installed, ...wanted.trim().split('\n')]),

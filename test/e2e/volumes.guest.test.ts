@@ -67,7 +67,9 @@ describe('PostgreSQL on a volume', slow, () => {
 
   test('keeps running while the volume grows', async () => {
     await bed.loadDatabaseImage();
-    loop = await bed.startDatabase('pg', 'iscsi');
+    // More frequent commits can leave the emulated host's daemon no CPU time.
+    loop = await bed.startDatabase('pg', 'iscsi', 3_000);
+    await inSync('pg');
     await untilWriting();
     const { host } = await inSync('pg');
     const sinceMs = Date.now();

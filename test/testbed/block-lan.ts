@@ -80,7 +80,7 @@ export class BlockLan {
   }
 
   /** Deploys PostgreSQL as NAME-server on the storage NAME, and starts a client on the first host. The lease tolerates the slow emulator. */
-  async startDatabase(name: string, driver: 'iscsi' | 'sync'): Promise<InsertLoop> {
+  async startDatabase(name: string, driver: 'iscsi' | 'sync', everyMs = 250): Promise<InsertLoop> {
     const { cluster } = this.lan;
     const size = driver === 'iscsi' ? ', size: 96Mi' : '';
     await cluster.mustApply(
@@ -98,7 +98,7 @@ services:
     ]);
     this.database = { name: address, port: ports[0]!.number! };
     return await insertLoop(cluster.bed.host(0), this.database, {
-      everyMs: 250,
+      everyMs,
       durationMaxMs: minutes(120),
     });
   }
