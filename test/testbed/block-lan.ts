@@ -9,7 +9,7 @@ import { MetalLan, minutes } from './metal-lan.ts';
 const mountDisk = 'mount -o loop /srv/disk.img /srv/disk';
 /** Copying the gigabytes of a clone's own volume would keep the emulator too busy for anything else. */
 const slowRootRebuild =
-  "printf 'w /sys/block/md*/md/sync_speed_%s - - - - 100\\n' min max >/etc/tmpfiles.d/rebuild.conf";
+  "printf 'w /sys/block/md*/md/sync_speed_%s - - - - 1\\n' min max >/etc/tmpfiles.d/rebuild.conf";
 
 export class BlockLan {
   readonly lan: MetalLan;
