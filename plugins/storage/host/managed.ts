@@ -3,7 +3,6 @@
  * operation runs at a time. Decisions are based on `state`, which is written to disk before any files change.
  */
 import { lstat, mkdir, rm } from 'node:fs/promises';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { ReplicationMethod, StorageVersion } from '../../../crdt/facts/storage-fact.ts';
 import { replicatedName } from '../../../crdt/storage-path.ts';
@@ -19,19 +18,14 @@ import { Layout } from './layout.ts';
 import { Methods, openSubvolumes } from './methods.ts';
 import { replaceData, swapDirectory, type Replacement } from './replace-data.ts';
 import type {
+  PullKind,
   HostParts,
   IncomingRequest,
   KeptData,
   Replicator,
   StorageParts,
 } from './replicator.ts';
-import {
-  epochElsewhere,
-  pollIntervalMs,
-  StorageStatus,
-  type StorageRow,
-  type Active,
-} from './storage-status.ts';
+import { epochElsewhere, StorageStatus, type StorageRow, type Active } from './storage-status.ts';
 import { freshState, withKnownVersion, type StorageState } from './state.ts';
 import type { Eligibility } from '../../storage-api.ts';
 import { lostCode } from './directory-identity.ts';
@@ -265,9 +259,10 @@ export class ManagedStorage {
     const signal = AbortSignal.any([this.#viewing.signal, this.#stop.signal]);
     try {
       if (this.hasCopy) {
-        // Get the writes that were made just before the backup. With snapshots, they arrive after the primary's next poll.
-        if (this.method === 'snapshots') await delay(1.2 * pollIntervalMs);
-        await this.follow(this.method === 'rsync');
+        // Only a routine transfer includes a manual snapshot that is still missing here.
+        await this.follow();
+        if (this.#replicator.isWaiting) this.#abortTransfer('a backup is starting');
+        await this.#pull(true, 'fresh');
       }
       return await withView(this.#parts, this.#replicator, signal, work);
     } finally {
@@ -376,11 +371,11 @@ export class ManagedStorage {
   async follow(isEager = false): Promise<boolean> {
     const { epoch, version } = this.#state;
     await this.#dropInherited();
-    const isDone = await this.#pull(isEager, false);
+    const isDone = await this.#pull(isEager, 'routine');
     return isDone && (this.#state.epoch !== epoch || this.#state.version !== version);
   }
 
-  async #pull(isEager: boolean, isLast: boolean): Promise<boolean> {
+  async #pull(isEager: boolean, kind: PullKind): Promise<boolean> {
     this.#learn();
     if (this.#status.source(isEager) === null) return false;
     return await this.#alone(async () => {
@@ -390,7 +385,7 @@ export class ManagedStorage {
       // If the primary may use either replication method, wait until it has published which one it uses.
       const isKnown = this.#status.methodOf(active.epoch) !== undefined;
       if (!isKnown && this.desired.replication !== undefined) return false;
-      return await this.#transfer(active, isLast);
+      return await this.#transfer(active, kind);
     });
   }
 
@@ -398,7 +393,7 @@ export class ManagedStorage {
    * Runs one transfer, after picking the replication method and quarantining any data that would be lost. Returns false
    * if it was canceled or failed, in which case `status.fault` has the reason.
    */
-  async #transfer(active: Active, isLast: boolean): Promise<boolean> {
+  async #transfer(active: Active, kind: PullKind): Promise<boolean> {
     const { status, layout, context } = this.#parts;
     const methods = this.#methods;
     const stop = new AbortController();
@@ -413,7 +408,7 @@ export class ManagedStorage {
         await methods.follow(method, () => this.#setAside('converted'));
         this.#mayHaveConverted = true;
       }
-      await methods.current.pull(active, isLast, stop.signal);
+      await methods.current.pull(active, kind, stop.signal);
       status.fault = null;
       if (this.#mayHaveConverted && status.state.role === 'copy') await this.#dropConverted();
       return true;
@@ -485,7 +480,7 @@ export class ManagedStorage {
     if (this.desired.active?.host !== holder)
       return { isFit: false, why: "this host does not know the storage's primary yet" };
     if (this.#replicator.isWaiting) this.#abortTransfer('the final transfer is starting');
-    if (await this.#pull(true, true)) {
+    if (await this.#pull(true, 'final')) {
       this.#settled = { epoch: this.#state.epoch, version: this.#state.version };
       return this.fitness();
     }

@@ -65,14 +65,17 @@ export interface Replicator {
    * that host lacks some of the local data, which is then quarantined.
    */
   demote(epoch: number): Promise<boolean>;
-  /**
-   * On a standby: updates the replica. `isLast` is true for the final transfer of a move, when the primary has stopped
-   * its services.
-   */
-  pull(active: Active, isLast: boolean, signal: AbortSignal): Promise<void>;
+  /** On a standby: updates the replica. */
+  pull(active: Active, kind: PullKind, signal: AbortSignal): Promise<void>;
   /** On a standby: quarantines the replica under `name`, which leaves this host without one. */
   setReplicaAside(name: string): Promise<void>;
   /** True while `pull` is only waiting for the primary to have new data. */
   readonly isWaiting: boolean;
   stop(): Promise<void>;
 }
+
+/**
+ * `routine` gets the primary's next version. `fresh` first makes a primary with btrfs take a snapshot. `final` gets
+ * every write for a move, when the primary has stopped writing.
+ */
+export type PullKind = 'routine' | 'fresh' | 'final';

@@ -16,7 +16,7 @@ export interface CopyRequest {
   readonly epoch: number;
   /** Requests a consistent copy even if services are writing. They are paused briefly to make it. */
   readonly isSnapshot: boolean;
-  /** True for the final transfer, when the services have stopped and no longer write. */
+  /** Requests every write up to now. With rsync, this is only for the final transfer, when the services have stopped. */
   readonly isLast: boolean;
   /** The version number of the standby's replica, or 0 if it has no replica from this lease epoch. */
   readonly have: number;

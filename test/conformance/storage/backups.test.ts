@@ -100,3 +100,14 @@ describe.each(['snapshots', 'rsync'] as const)('with %s', (method) => {
     await untilReplicated(b, 'one');
   });
 });
+
+test('with snapshots, a view on a standby has writes that are not yet due for replication', async () => {
+  const disk = { type: 'ext4', megabytes: 800 } as const;
+  const [a, b] = [await rig.addHost('aaaa', disk), await rig.addHost('bbbb', disk)];
+  a.settings = b.settings = { replication: 'snapshots', intervalMs: 10_000 };
+  await rig.begin(a);
+  put(a, 'mark', 'one');
+  await until(() => expect(markIn(replicaOf(b))).toBe('one'));
+  put(a, 'mark', 'two');
+  expect(await b.running!.withView(storageId, async (view) => markIn(view.directory))).toBe('two');
+});

@@ -124,7 +124,7 @@ export class SnapshotPrimary {
     const { status, alone, pipes } = this.#parts;
     const theirs = new Set(request.snapshots);
     const isUpToDate = (): boolean => (this.#current()?.version ?? 0) <= request.have;
-    if (request.isLast) await alone(() => this.#pollForMove());
+    if (request.isLast) await alone(() => this.#pollNow());
     else if (isUpToDate()) await this.#nextSnapshot(stream.ended);
     const current = this.#current();
     if (current === undefined || isUpToDate())
@@ -154,7 +154,7 @@ export class SnapshotPrimary {
     await stream.send(jsonPart({ exit: 0, version: next.version, why: '' }));
   }
 
-  async #pollForMove(): Promise<void> {
+  async #pollNow(): Promise<void> {
     if (this.#parts.status.state.role !== 'active')
       throw new CopyError('STORAGE_NOT_ACTIVE', 'this host is no longer the primary');
     await this.poll(true);

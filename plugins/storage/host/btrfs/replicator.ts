@@ -2,7 +2,13 @@
 import { lstat, realpath } from 'node:fs/promises';
 import type { DirectoryIdentity } from '../directory-identity.ts';
 import { hasEntries } from '../files.ts';
-import type { IncomingRequest, KeptData, Replicator, StorageParts } from '../replicator.ts';
+import type {
+  PullKind,
+  IncomingRequest,
+  KeptData,
+  Replicator,
+  StorageParts,
+} from '../replicator.ts';
 import { rootsOf } from '../roots.ts';
 import type { Active } from '../storage-status.ts';
 import { promoted, type StorageState } from '../state.ts';
@@ -102,9 +108,9 @@ export class SnapshotReplicator implements Replicator {
     return isTakenOver;
   }
 
-  async pull(active: Active, isLast: boolean, signal: AbortSignal): Promise<void> {
+  async pull(active: Active, kind: PullKind, signal: AbortSignal): Promise<void> {
     await this.#history.evictIfFull();
-    await this.#standby.pull(active, isLast, signal);
+    await this.#standby.pull(active, kind, signal);
   }
 
   async setReplicaAside(name: string): Promise<void> {

@@ -5,7 +5,7 @@
 import { formatBytes } from '../../../shared/sizes.ts';
 import { CopyError, copyFailed } from '../copy-error.ts';
 import { withTimeouts } from '../stream-timeouts.ts';
-import type { StorageParts } from '../replicator.ts';
+import type { PullKind, StorageParts } from '../replicator.ts';
 import { whileSpaceLasts } from '../disk-space.ts';
 import type { Active } from '../storage-status.ts';
 import { copied } from '../state.ts';
@@ -37,10 +37,11 @@ export class SnapshotStandby {
     this.#history = history;
   }
 
-  async pull(active: Active, isLast: boolean, signal: AbortSignal): Promise<void> {
+  async pull(active: Active, kind: PullKind, signal: AbortSignal): Promise<void> {
     const { status, ports } = this.#parts;
     const { id, role, epoch, version } = status.state;
     const have = role === 'copy' && epoch === active.epoch ? version : 0;
+    const isLast = kind !== 'routine';
     const request = { id, epoch: active.epoch, isSnapshot: true, isLast, have, args: [] };
     const stream = withTimeouts(await ports.open(active.host, signal), undefined, signal);
     try {
@@ -61,7 +62,7 @@ export class SnapshotStandby {
       if (isNew) await this.#receive(offer, this.#chunks(messages, offer), signal);
       await this.#adopt(snapshot, isNew);
       // Nothing is written during the final transfer, so the replica is current however long it took.
-      if (isLast) status.copied(snapshot, this.#nowMs());
+      if (kind === 'final') status.copied(snapshot, this.#nowMs());
       else if (offer.ageMs !== null) status.copied(snapshot, offeredMs - offer.ageMs);
     } finally {
       this.isWaiting = false;
@@ -70,7 +71,7 @@ export class SnapshotStandby {
     }
     // Skip deleting expired snapshots after the final transfer of a move, so that the service's start on this host is
     // not delayed.
-    if (!isLast) await this.#history.prune();
+    if (kind !== 'final') await this.#history.prune();
   }
 
   #parents(): readonly string[] {

@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { reasonOf } from '../../../shared/reason.ts';
 import type { DirectoryIdentity } from '../directory-identity.ts';
-import type { IncomingRequest, Replicator, StorageParts } from '../replicator.ts';
+import type { PullKind, IncomingRequest, Replicator, StorageParts } from '../replicator.ts';
 import { intervalMsOf, type Active } from '../storage-status.ts';
 import { RsyncPrimary } from './primary.ts';
 import { scanAtRest } from './scan.ts';
@@ -85,8 +85,8 @@ export class RsyncReplicator implements Replicator {
     return isTakenOver;
   }
 
-  pull(active: Active, isLast: boolean, signal: AbortSignal): Promise<void> {
-    return this.#standby.pull(active, isLast, signal);
+  pull(active: Active, kind: PullKind, signal: AbortSignal): Promise<void> {
+    return this.#standby.pull(active, kind === 'final', signal);
   }
 
   async setReplicaAside(name: string): Promise<void> {
