@@ -240,7 +240,16 @@ describe('admission', slow, () => {
     await join(third.code);
     expect(await lan.machine(mac, 'member')).toMatchObject({ id: third.id, name: 'web-001' });
     await lan.trellis('role add dr --host web-001 --wait');
-    await expect(lan.trellis('mirror check')).rejects.toThrow(/web-001 .*missing: agent/);
+    // A host that has just joined may still be reconnecting.
+    const report = await eventually(
+      async () => {
+        const result = await lan.cluster.trellis(0, ['mirror', 'check']);
+        return !result.stderr.includes('HOST_UNREACHABLE') && result;
+      },
+      { withinMs: minutes(3), everyMs: 1_000 },
+    );
+    expect(report.code).not.toBe(0);
+    expect(report.stdout + report.stderr).toMatch(/web-001 .*missing: agent/);
     await refused(`hw install ${(await boot()).id} --yes`, 'running host web-001');
     await lan.cluster.json(client.index, ['leave', '--yes']);
     await expect(join(third.code)).rejects.toThrow('maximum number of uses');
