@@ -13,7 +13,6 @@ import { Navigation } from './frame/navigation.tsx';
 import { Palette } from './frame/palette.tsx';
 import { lazy } from './parts/lazy.tsx';
 import { route, at } from './route.ts';
-import { Changes } from './views/changes.tsx';
 import { Hosts } from './views/hosts.tsx';
 import { Kiosk } from './views/kiosk.tsx';
 import { Me } from './views/me.tsx';
@@ -26,7 +25,7 @@ import { ChainWarningDialog } from './actions/chain-warning.tsx';
 /** The views, keyed by the first segment of the URL path. */
 const views: Readonly<Record<string, ComponentType>> = {
   '': Overview,
-  changes: Changes,
+  changes: lazy(() => import('./views/changes.tsx')),
   activity: lazy(() => import('./views/activity.tsx')),
   hosts: Hosts,
   leases: lazy(() => import('./views/leases.tsx')),

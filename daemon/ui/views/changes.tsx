@@ -29,7 +29,7 @@ import { PendingApproval } from './pending-approval.tsx';
 const wordCharsMax = 24;
 const conflictColumns = ['Value', 'Status', 'Operator', 'Time', 'Actions'];
 
-export function Changes() {
+export default function Changes() {
   const steps = cluster()?.stepsWaiting ?? 0;
   const conflicts = store.conflicts.all();
   return (
