@@ -40,6 +40,7 @@ async function refresh(page: Page, times: number): Promise<void> {
 
 const place = `JSON.stringify([scrollY, document.activeElement.ariaLabel, document.activeElement.selectionStart])`;
 
+// A slow daemon sends an update only every 0.8 s, so 100 of them take almost all of the default timeout.
 test('preserves the filter, collapsed projects, scroll position and focus across 100 updates', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   await page.setViewportSize({ width: 1_000, height: 360 });
@@ -60,7 +61,7 @@ test('preserves the filter, collapsed projects, scroll position and focus across
   await refresh(page, 3);
   await expect.poll(() => page.locator('.service-row').count()).toBe(1);
   expect(page.url()).toContain('find=mail');
-});
+}, 240_000);
 
 test('preserves form input across an expired session and a reload', async () => {
   const { page, go } = await pageOf(browser, { world, base });
