@@ -62,6 +62,8 @@ export interface NodeOptions {
  * delays take effect.
  */
 const housekeepingMs = 1_000;
+/** Both the rate of changes and the cost of evaluating one grow with the number of hosts. */
+const batchMsPerHost = 0.5;
 
 export class TrellisNode extends EnvNode implements NodeApi {
   readonly clusterId: ClusterId;
@@ -138,6 +140,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
       clock: ports.clock,
       run: (nowMs) => this.#run(nowMs),
       nextDeadlineMs: () => this.#nextDeadlineMs(),
+      batchMs: () => (this.#isLarge() ? batchMsPerHost * this.replica.roster.members().size : 0),
       settle: (nowMs) => void this.planning.evaluate(nowMs),
     });
     const nowMs = (): number => this.#nowMs();
@@ -331,9 +334,10 @@ export class TrellisNode extends EnvNode implements NodeApi {
     this.#hostList.changed();
     if (change.status === 'dead') this.#options.onDead?.(change.node);
     this.replica.reviewPlans();
-    const host = this.hosts().find((view) => view.node === change.node);
     const isNews = change.status === 'dead' || (change.status === 'alive' && change.was === 'dead');
-    if (isNews && host !== undefined) {
+    const isReported = isNews && (!this.#isLarge() || this.#hostList.isReporter(this.env));
+    const host = isReported ? this.hosts().find((view) => view.node === change.node) : undefined;
+    if (host !== undefined) {
       this.emit({
         kind: `host.${change.status}`,
         severity: change.status === 'dead' ? 'warn' : 'info',
@@ -348,6 +352,9 @@ export class TrellisNode extends EnvNode implements NodeApi {
   #run(nowMs: number): void {
     this.replica.tick(nowMs);
     this.membership.tick(nowMs);
+    // Probes and gossip are frequent, and an evaluation reads the status of every host.
+    if (this.#isLarge() && nowMs < Math.min(this.#housekeepingAtMs, this.planning.nextDeadlineMs()))
+      return;
     if (nowMs >= this.#housekeepingAtMs) {
       this.#housekeepingAtMs = nowMs + housekeepingMs;
       this.replica.facts.forget(nowMs, (node) => this.replica.roster.members().has(node));
@@ -364,6 +371,10 @@ export class TrellisNode extends EnvNode implements NodeApi {
       this.planning.nextDeadlineMs(),
       this.#housekeepingAtMs,
     );
+  }
+
+  #isLarge(): boolean {
+    return this.replica.sync.isLarge;
   }
 
   #nowMs(): number {

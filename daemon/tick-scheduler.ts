@@ -9,6 +9,8 @@ export interface TickSchedulerOptions {
   /** Runs the work that is due now. */
   readonly run: (nowMs: number) => void;
   readonly nextDeadlineMs: () => number;
+  /** The minimum time between two notifications. */
+  readonly batchMs: () => number;
   /**
    * Recomputes derived state. It is called after changes and before the listeners are notified, so that they see
    * up-to-date values.
@@ -22,6 +24,7 @@ export class TickScheduler {
   #timer: Timer | null = null;
   #timerAtMs = Number.POSITIVE_INFINITY;
   #notifyTimer: Timer | null = null;
+  #notifiedMs = Number.NEGATIVE_INFINITY;
   #isStopped = false;
 
   constructor(options: TickSchedulerOptions) {
@@ -55,10 +58,12 @@ export class TickScheduler {
   /** Marks the state as changed. Listeners are notified asynchronously, once for all changes made until then. */
   changed(): void {
     if (this.#notifyTimer !== null || this.#isStopped) return;
-    const { clock, settle } = this.#options;
-    this.#notifyTimer = clock.setTimer(0, () => {
+    const { clock, settle, batchMs } = this.#options;
+    const delayMs = Math.max(0, this.#notifiedMs + batchMs() - clock.monotonicMs());
+    this.#notifyTimer = clock.setTimer(delayMs, () => {
       this.#notifyTimer = null;
-      settle(clock.monotonicMs());
+      this.#notifiedMs = clock.monotonicMs();
+      settle(this.#notifiedMs);
       for (const listener of this.#listeners) listener();
       this.reschedule();
     });

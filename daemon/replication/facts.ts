@@ -62,6 +62,8 @@ export class Facts {
    * published since.
    */
   readonly #echoes = new Map<string, FactVersion>();
+  /** May include owners whose facts have been dropped. */
+  #sortedOwners: readonly NodeId[] | null = null;
   #digest: Hash | null = null;
   #incarnation: number;
   #seq = 0;
@@ -175,8 +177,10 @@ export class Facts {
   }
 
   all(topic: string, nowMs: number): readonly FactEntry[] {
-    const owners = [...this.#byOwner.keys()].toSorted(compareText);
-    return owners.flatMap((owner) => this.get(topic, owner, nowMs) ?? []);
+    this.#sortedOwners ??= [...this.#byOwner.keys()].toSorted(compareText);
+    return this.#sortedOwners
+      .map((owner) => this.get(topic, owner, nowMs))
+      .filter((entry) => entry !== null);
   }
 
   stored(owner: NodeId, topic: string): StoredFact | null {
@@ -259,7 +263,10 @@ export class Facts {
 
   #store(fact: StoredFact): void {
     let topics = this.#byOwner.get(fact.owner);
-    if (topics === undefined) this.#byOwner.set(fact.owner, (topics = new Map()));
+    if (topics === undefined) {
+      this.#byOwner.set(fact.owner, (topics = new Map()));
+      this.#sortedOwners = null;
+    }
     topics.set(fact.record.topic, fact);
     this.#digest = null;
   }

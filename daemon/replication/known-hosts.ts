@@ -31,6 +31,8 @@ export interface KnownHostsOptions {
   readonly nowMs: () => number;
 }
 
+const reporters = 3;
+
 interface Environments {
   readonly names: readonly string[];
   readonly chain: readonly string[];
@@ -157,6 +159,22 @@ export class KnownHosts {
       ({ isSelf, liveness, lastSeenMs }) =>
         !isSelf && liveness === 'alive' && lastSeenMs !== null && lastSeenMs <= freshMs,
     );
+  }
+
+  /**
+   * Whether this host is one of the few live hosts with the lowest keys. In a large cluster only they publish events
+   * about other hosts, because every event is sent to every host.
+   */
+  isReporter(env: string): boolean {
+    const { replica, liveness, self } = this.#options;
+    const lower = replica.roster
+      .members()
+      .values()
+      .filter(
+        ({ node, record }) =>
+          node < self && record.env === env && liveness.statusOf(node) === 'alive',
+      );
+    return lower.take(reporters).toArray().length < reporters;
   }
 
   /** Returns the address and port of a host's HTTPS API, or null if they are not known yet. */

@@ -40,6 +40,11 @@ const pushFramesMax = 64;
 const rumorBytesMax = 512 << 10;
 /** How long the state hashes that a peer last reported are considered current. */
 const summaryFreshMs = 60_000;
+/**
+ * In a large cluster, a host starts at most this many comparisons with new peers per round, and follows up on as many
+ * differences. Otherwise, every peer would send the whole state to a host that connects.
+ */
+const exchangesPerRoundMax = 4;
 
 export interface SyncOptions {
   readonly clusterId: ClusterId;
@@ -68,15 +73,22 @@ export class Sync {
   /** The document hashes that each peer last reported. They show which peers have received an edit, without polling. */
   readonly #summaries = new Map<NodeId, { docs: SummaryMessage['d']; atMs: number }>();
   readonly #askedMs = new Map<NodeId, number>();
+  #sortedPeers: readonly NodeId[] | null = null;
   #nextRoundMs = 0;
+  #thisRound = { greeted: 0, followedUp: 0 };
 
   constructor(options: SyncOptions) {
     this.#options = options;
   }
 
+  get isLarge(): boolean {
+    return this.#options.roster.members().size - 1 > this.#options.config.floodPeersMax;
+  }
+
   /** Starts the periodic state comparison with a random peer if it is due, and returns when to call again. */
   tick(nowMs: number): number {
     if (nowMs >= this.#nextRoundMs) {
+      this.#thisRound = { greeted: 0, followedUp: 0 };
       const peers = this.#options.network.connected().toSorted(compareText);
       const peer = peers[Math.floor(this.#options.random.next() * peers.length)];
       if (peer !== undefined) this.#compareWith(peer);
@@ -92,7 +104,12 @@ export class Sync {
   }
 
   onPeer(peer: NodeId, isConnected: boolean): void {
-    if (isConnected) return this.#compareWith(peer);
+    this.#sortedPeers = null;
+    if (isConnected) {
+      if (!this.isLarge || this.#thisRound.greeted++ < exchangesPerRoundMax)
+        this.#compareWith(peer);
+      return;
+    }
     this.#summaries.delete(peer);
     this.#askedMs.delete(peer);
   }
@@ -188,6 +205,7 @@ export class Sync {
     this.#summaries.set(from, { docs: theirs.d, atMs: nowMs });
     // If the sender asked for this host's state hashes, send them even if they match its own.
     if (theirs.ask === true) this.#send(from, this.summary());
+    if (this.isLarge && this.#thisRound.followedUp >= exchangesPerRoundMax) return;
     const mine = this.summary();
     const names = [...new Set([...Object.keys(theirs.d), ...Object.keys(mine.d)])].slice(0, 64);
     const docs = names.filter((doc) => theirs.d[doc] !== mine.d[doc]);
@@ -195,7 +213,9 @@ export class Sync {
     const f = theirs.f !== mine.f;
     const p = encode(theirs.p).join() !== encode(mine.p).join();
     const d = docs.length === 0 ? null : docs;
-    if (r || f || p || d !== null) this.#sendDetail(from, false, { r, d, f, p });
+    if (!r && !f && !p && d === null) return;
+    this.#thisRound.followedUp++;
+    this.#sendDetail(from, false, { r, d, f, p });
   }
 
   /** Pushes the records that the sender is missing, and requests those that this host is missing. */
@@ -262,10 +282,8 @@ export class Sync {
    */
   #targets(except: NodeId | null): readonly NodeId[] {
     const { network, config, random } = this.#options;
-    const peers = network
-      .connected()
-      .filter((peer) => peer !== except)
-      .toSorted(compareText);
+    this.#sortedPeers ??= network.connected().toSorted(compareText);
+    const peers = this.#sortedPeers.filter((peer) => peer !== except);
     const isSmall = peers.length <= config.floodPeersMax;
     if (isSmall && except === null) return peers;
     const count = Math.min(isSmall ? config.relayFanout : config.rumorFanout, peers.length);

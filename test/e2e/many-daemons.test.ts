@@ -1,72 +1,132 @@
 /**
- * Runs twenty daemons on one machine without container engines. Checks that all of them receive an edit, and prints
- * their resource usage.
+ * Runs many hosts with their daemons and guards through joins, edits, a rollout and a partition, and prints their idle
+ * usage. Only three hosts have a container engine. The tests share the cluster and run in order.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually, measureFor } from '../await.ts';
-import { startDaemons, type LightDaemon } from '../testbed/many-daemons.ts';
+import { processUsage } from '../bench/daemons.ts';
+import { testSize } from '../run/test-size.ts';
+import { TestCluster } from '../testbed/cluster.ts';
+import { webImage } from '../testbed/image.ts';
 import { Testbed } from '../testbed/testbed.ts';
 
-const count = 20;
-let bed: Testbed;
-let daemons: LightDaemon[];
+const count = testSize({ quick: 20, full: 20, soak: 50 });
+const all = Array.from({ length: count }, (_, index) => index);
+const servers = [0, 1, 2];
+const patiently = { withinMs: 240_000, everyMs: 1_000 };
+let cluster: TestCluster;
 
 beforeAll(async () => {
-  bed = await Testbed.create({ hosts: 1, engines: false });
-  const start = performance.now();
-  daemons = await startDaemons(bed.host(0), { count });
-  console.log(`${count} daemons: ${Math.round(performance.now() - start)} ms`);
-}, 600_000);
+  cluster = new TestCluster(await Testbed.create({ hosts: count, engines: false }));
+  for (const index of servers) await cluster.bed.host(index).startEngine();
+  await cluster.found(['web']);
+  await cluster.ask(0, 'env/set', { key: 'network.encrypt', value: ['off'] });
+});
 
-afterAll(() => bed?.destroy());
+afterAll(() => cluster?.destroy());
 
-describe('twenty daemons on one machine', { timeout: 300_000 }, () => {
-  it('discover each other', async () => {
-    await eventually(
-      async () => {
-        const last = daemons.at(-1) as LightDaemon;
-        const rows = await last.json<{ state: string }[]>(['host', 'ls']);
-        return rows.filter(({ state }) => state === 'ready').length === count;
-      },
-      { withinMs: 120_000, everyMs: 500 },
-    );
+async function onEvery(
+  indexes: readonly number[],
+  what: string,
+  check: (index: number) => Promise<boolean>,
+) {
+  for (const index of indexes)
+    await eventually(() => check(index), { ...patiently, what: `h${index + 1} ${what}` });
+}
+
+const untilReady = (group: readonly number[]) =>
+  onEvery(
+    group,
+    `sees ${group.length} hosts`,
+    async (index) =>
+      (await cluster.hosts(index)).filter(({ state }) => state === 'ready').length === group.length,
+  );
+
+const untilRole = (role: string) =>
+  onEvery(all, `has the role ${role}`, async (index) =>
+    (await cluster.ask<{ name: string }[]>(index, 'role/ls')).some(({ name }) => name === role),
+  );
+
+const runningOn = async (index: number) =>
+  (await cluster.ps(index, 'site'))
+    .flatMap(({ state, host }) => (state === 'running' ? host : []))
+    .toSorted()
+    .join();
+
+describe(`${count} hosts`, { timeout: count * 30_000 }, () => {
+  it('join and discover each other', async () => {
+    for (const index of all.slice(1))
+      await cluster.join(index, servers.includes(index) ? ['web'] : []);
+    await untilReady(all);
   });
 
   it('all receive an edit', async () => {
-    const [first] = daemons as [LightDaemon];
-    const start = performance.now();
-    await first.json(['role', 'create', 'web']);
-    for (const daemon of daemons) {
-      await eventually(
-        async () =>
-          (await daemon.json<{ name: string }[]>(['role', 'ls'])).some(
-            ({ name }) => name === 'web',
-          ),
-        { withinMs: 60_000, everyMs: 200, what: `${daemon.name} sees the role` },
+    await cluster.json(0, ['role', 'create', 'first']);
+    await untilRole('first');
+  });
+
+  it('roll out a new version', async () => {
+    for (const version of ['1', '2']) {
+      await webImage(cluster.bed.host(0), `demo/site:${version}`, version);
+      await cluster.mustApply(
+        0,
+        `apiVersion: trellis/v1
+roles: { web: {} }
+services: { site: { role: web, image: 'demo/site:${version}', count: 3 } }`,
       );
     }
-    console.log(
-      `all ${count} daemons reported the edit after ${Math.round(performance.now() - start)} ms`,
+    await onEvery(
+      servers,
+      'runs only version 2',
+      async (index) =>
+        (await cluster.bed
+          .host(index)
+          .mustExec('docker exec $(docker ps -q) cat /www/index.html')) === '2\n',
+    );
+    await onEvery(
+      all,
+      'sees the instances',
+      async (index) => (await runningOn(index)) === 'h1,h2,h3',
     );
   });
 
-  it('use few resources when idle', async () => {
-    const measureMs = 10_000;
-    const loopback = async () =>
-      Number(await bed.host(0).mustExec("awk '/lo:/ {print $10}' /proc/net/dev"));
-    const before = await Promise.all(daemons.map((daemon) => daemon.use()));
-    const bytesBefore = await loopback();
-    // This delay is the measurement period, not a wait for a condition.
-    await measureFor(measureMs);
-    const bytes = (await loopback()) - bytesBefore;
-    const after = await Promise.all(daemons.map((daemon) => daemon.use()));
-    const mean = (values: number[]) =>
-      values.reduce((sum, value) => sum + value, 0) / values.length;
-    const cpu = after.map((use, i) => ((use.cpuMs - (before[i]?.cpuMs ?? 0)) / measureMs) * 100);
-    console.log(
-      `per daemon: ${Math.round(mean(after.map((use) => use.pssBytes)) / 2 ** 20)} MB, ` +
-        `${mean(cpu).toFixed(1)} % of a core, ${Math.round((bytes * 1000) / measureMs / count)} bytes per second sent`,
+  it('stay ready while idle', async () => {
+    const host = cluster.bed.host(count - 1);
+    const pid = Number(await host.mustExec("pgrep -nf '[d]aemon(/main.ts|.mjs) daemon'"));
+    const read = async () => ({
+      ...(await processUsage(host, pid)),
+      ...(await cluster.bed.switch.traffic(host.index)),
+    });
+    const [before, seconds] = [await read(), 30];
+    await measureFor(seconds * 1_000);
+    const after = await read();
+    console.table({
+      'anonymous memory of a daemon (MB)': Math.round(after.anonymousMegabytes),
+      'its CPU time (ms/s)': Math.round((after.cpuMs - before.cpuMs) / seconds),
+      'sent by its host (B/s)': Math.round((after.sentBytes - before.sentBytes) / seconds),
+    });
+    expect((await cluster.hosts(host.index)).filter(({ state }) => state !== 'ready')).toEqual([]);
+  });
+
+  it('fail over in a partition, and merge the edits of both sides', async () => {
+    const minority = [2, ...all.slice(-4)];
+    const majority = all.filter((index) => !minority.includes(index));
+    await cluster.login(2);
+    await cluster.bed.switch.partition([minority, majority]);
+    await untilReady(majority);
+    await cluster.json(0, ['role', 'create', 'left']);
+    await cluster.json(2, ['role', 'create', 'right']);
+    await eventually(
+      async () => (await cluster.containers(0)).length + (await cluster.containers(1)).length === 3,
+      patiently,
     );
-    expect(bytes).toBeGreaterThan(0);
+    await cluster.bed.switch.healAll();
+    await untilReady(all);
+    for (const role of ['left', 'right']) await untilRole(role);
+    await onEvery(
+      all,
+      'sees each instance once',
+      async (index) => (await runningOn(index)) === 'h1,h2,h3',
+    );
   });
 });

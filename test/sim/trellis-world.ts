@@ -17,6 +17,7 @@ import { TrellisSimNode } from './trellis-node.ts';
 import type { DaemonComponents, TrellisSimOptions } from './trellis-node.ts';
 import { World } from './world.ts';
 import type { SimNode, SimPorts, WorldOptions } from './world.ts';
+import type { SignedBytes } from '../../crdt/records.ts';
 
 export interface TrellisWorldOptions extends Omit<
   WorldOptions<TrellisSimNode>,
@@ -57,6 +58,8 @@ export interface TrellisWorldOptions extends Omit<
 export class TrellisWorld extends World<TrellisSimNode> {
   readonly kit: ClusterKit;
   readonly kitHosts: readonly KitHost[];
+  /** The roster records, which end with one for each host. */
+  readonly founding: readonly SignedBytes[];
   readonly engines: readonly Engine[];
   /** Every container start and stop, in order. */
   readonly engineChanges: EngineChange[];
@@ -122,6 +125,7 @@ export class TrellisWorld extends World<TrellisSimNode> {
       );
     }
     this.kit = kit;
+    this.founding = founding;
     this.kitHosts = kitHosts;
     this.engines = engines;
     this.engineChanges = changes;

@@ -2,20 +2,9 @@
  * Runs many daemons without container engines or separate root file systems, each with its own state directory and
  * ports. They all run inside one testbed host, so the real machine's hosts file and firewall rules are not touched.
  */
-import type {
-  ExecOptions,
-  HostProcess,
-  LocalHost,
-} from '../../bootstrap/local-cluster/local-host.ts';
+import type { ExecOptions, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { CommandResult } from '../../bootstrap/local-cluster/run-command.ts';
 import { eventually } from '../await.ts';
-
-export interface DaemonUse {
-  /** The proportional set size, in which shared pages are divided among the processes that share them. */
-  readonly pssBytes: number;
-  /** The user and system CPU time since the daemon started. */
-  readonly cpuMs: number;
-}
 
 export class LightDaemon {
   readonly name: string;
@@ -24,7 +13,6 @@ export class LightDaemon {
   readonly apiPort: number;
   readonly #host: LocalHost;
   readonly #env: Readonly<Record<string, string>>;
-  #process: HostProcess | null = null;
 
   constructor(host: LocalHost, index: number) {
     this.#host = host;
@@ -45,7 +33,7 @@ export class LightDaemon {
   async start(): Promise<void> {
     const listen = ['--listen', `/ip4/${this.#host.ip}/tcp/${this.peerPort}`];
     const api = ['--api', `${this.#host.ip}:${this.apiPort}`, '--advertise', this.#host.ip];
-    this.#process = await this.#host.spawn(
+    await this.#host.spawn(
       ['trellis', 'daemon', ...listen, ...api, '--no-hosts-file', '--no-guard'],
       {
         env: this.#env,
@@ -67,38 +55,6 @@ export class LightDaemon {
     const { code, stdout, stderr } = await this.trellis([...args, '--json'], options);
     if (code !== 0) throw new Error(`${this.name}: trellis ${args.join(' ')}: ${stderr}${stdout}`);
     return JSON.parse(stdout) as T;
-  }
-
-  async use(): Promise<DaemonUse> {
-    const pid = await this.#daemonPid();
-    const rollup = await this.#host.mustExec(`cat /proc/${pid}/smaps_rollup`);
-    const stat = await this.#host.mustExec(`cat /proc/${pid}/stat`);
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    const ticksPerSecond = 100;
-    return {
-      pssBytes: Number(/^Pss:\s+(\d+) kB/m.exec(rollup)?.[1]) * 1024,
-      cpuMs: ((Number(fields[11]) + Number(fields[12])) * 1000) / ticksPerSecond,
-    };
-  }
-
-  async kill(): Promise<void> {
-    const pid = await this.#daemonPid();
-    await this.#host.exec(['kill', '-s', 'KILL', pid]);
-    await this.#process?.exited;
-    this.#process = null;
-  }
-
-  log(): string {
-    return this.#process?.log() ?? '';
-  }
-
-  /** When run from a clone, the `trellis` command is a wrapper that forwards signals, and the daemon is its child. */
-  async #daemonPid(): Promise<string> {
-    const parent = this.#process?.pid;
-    const child = (
-      await this.#host.exec(`cat /proc/${parent}/task/${parent}/children`)
-    ).stdout.trim();
-    return child === '' ? String(parent) : (child.split(' ')[0] as string);
   }
 }
 

@@ -7,6 +7,7 @@ function world() {
   const log: string[] = [];
   const due = { ms: 100 };
   const turns = new TickScheduler({
+    batchMs: () => 0,
     clock,
     run: (nowMs) => {
       log.push(`run at ${nowMs}`);
