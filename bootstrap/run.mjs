@@ -22,6 +22,7 @@ const targets = {
   bench: withPackages('test/bench/bench.ts', [...testPackages, ...fullPackages], 'the benchmarks'),
   shots: withPackages('test/page/shots.ts', fullPackages, 'the screenshots'),
   build: (args) => node(['bootstrap/build.ts', ...args]),
+  soak: withPackages('test/soak/main.ts', [...testPackages, ...fullPackages], 'the soak test'),
   prepare: preparePackage,
 };
 

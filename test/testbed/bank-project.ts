@@ -55,12 +55,15 @@ export class BankProject implements DatabaseProject {
     this.#address = address;
   }
 
-  async deploy(): Promise<void> {
+  /** `override` is a second Compose file. */
+  async deploy(override = 'services: {}'): Promise<void> {
     const host = this.#cluster.host(0);
     await importImage(host, postgresImage, 'postgres:15');
     host.writeFile('/root/bank/compose.yaml', compose);
+    host.writeFile('/root/bank/override.yaml', override);
+    const files = ['-f', '/root/bank/compose.yaml', '-f', '/root/bank/override.yaml'];
     // The long timeout covers copying the images to the other hosts.
-    const apply = ['apply', '-f', '/root/bank/compose.yaml', '--wait', '--timeout', '10m'];
+    const apply = ['apply', ...files, '--wait', '--timeout', '10m'];
     await this.#cluster.json(0, apply, 15 * 60_000);
     await eventually(() => this.#query('SELECT 1'), { withinMs: 120_000, everyMs: 500 });
     await this.#run('pgbench', ['--initialize', '--init-steps=dtGvp', `--scale=${scale}`]);

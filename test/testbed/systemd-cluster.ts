@@ -38,6 +38,7 @@ export interface SystemdOptions {
   readonly packages?: readonly string[];
   /** Debian packages to put into apt's cache, so that Trellis can install them. */
   readonly cached?: readonly string[];
+  readonly hostClass?: typeof SystemdHost;
 }
 
 const slow = { timeoutMs: 5 * 60_000 };
@@ -50,15 +51,21 @@ export class SystemdCluster extends TestCluster {
     hosts: number,
     packages?: readonly string[],
     cached?: readonly string[],
+    hostClass = SystemdHost,
   ): Promise<SystemdCluster> {
     const lower = await systemdRoot(packages, cached);
-    const options = { hosts, lower, hostClass: SystemdHost, engines: false, hasTrellis: false };
+    const options = { hosts, lower, hostClass, engines: false, hasTrellis: false };
     return new SystemdCluster(await Testbed.create(options));
   }
 
   /** Boots hosts and installs Trellis on them. Resolves when all are ready and logged in. */
   static async install(options: SystemdOptions): Promise<SystemdCluster> {
-    const cluster = await SystemdCluster.boot(options.hosts, options.packages, options.cached);
+    const cluster = await SystemdCluster.boot(
+      options.hosts,
+      options.packages,
+      options.cached,
+      options.hostClass,
+    );
     try {
       await cluster.runInstaller(0, ['--name', 'testbed'], options.bundle);
       await cluster.#joinOthers();

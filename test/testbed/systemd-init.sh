@@ -19,12 +19,19 @@ if [ "$1" != --inside ]; then
 fi
 
 read -r outer_pid _ </proc/self/stat
-mount -t overlay -o "lowerdir=$HOST_LOWER,upperdir=$HOST_DIR/upper,workdir=$HOST_DIR/work" overlay "$HOST_DIR/root"
+disk=$HOST_DIR
+if [ -e "$HOST_DIR/disk.img" ]; then
+  disk=$HOST_DIR/disk
+  mount --mkdir -o loop "$HOST_DIR/disk.img" "$disk"
+  mkdir -p "$disk/work"
+  [ -d "$disk/upper" ] || cp -a "$HOST_DIR/upper" "$disk"
+fi
+mount -t overlay -o "lowerdir=$HOST_LOWER,upperdir=$disk/upper,workdir=$disk/work" overlay "$HOST_DIR/root"
 cd "$HOST_DIR/root"
 # Image layers and storage need a plain file system instead of an overlay.
 for dir in var/lib/docker var/lib/containerd srv; do
-  mkdir -p "$dir" "$HOST_DIR/${dir##*/}"
-  mount --bind "$HOST_DIR/${dir##*/}" "$dir"
+  mkdir -p "$dir" "$disk/${dir##*/}"
+  mount --bind "$disk/${dir##*/}" "$dir"
 done
 mount -t tmpfs -o mode=755 tmpfs run
 mkdir run/testbed

@@ -1,0 +1,164 @@
+/** `npm run soak`: applies random faults to a complete deployment under load. See README.md. */
+import assert from 'node:assert/strict';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+import { eventually, measureFor } from '../await.ts';
+import { SimRandom } from '../sim/sim-random.ts';
+import { WriteLoad } from '../testbed/write-load.ts';
+import { Deployment, patiently, production, staging } from './deployment.ts';
+import type { SoakHost } from './host.ts';
+import { firstOverlap, trendsOf, type Usage } from './verdicts.ts';
+
+/** A replica may take over if it is at most this far behind; see reference/storage.md. */
+const lostMsMax = 10_000;
+const logDir = 'dist/soak';
+const repeated = ['power cut', 'partition', 'full disk', 'rollout'] as const;
+type Kind = (typeof repeated)[number] | 'upgrade';
+
+const { values: options } = parseArgs({
+  options: {
+    minutes: { type: 'string', default: '120' },
+    seed: { type: 'string', default: String(Date.now()) },
+  },
+});
+assert(Number(options.minutes) > 0, '--minutes must be a positive number');
+const random = new SimRandom(options.seed);
+
+function say(text: string): void {
+  console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
+}
+
+/** Yields every kind once in each round, in random order. The upgrade comes early, because it restarts all daemons. */
+function* schedule(untilMs: number): Generator<Kind> {
+  let round: Kind[] = [...repeated, 'upgrade'];
+  do {
+    while (round.length > 0) yield* round.splice(random.index(round.length), 1);
+    round = [...repeated];
+  } while (Date.now() < untilMs);
+}
+
+async function inject(
+  deployment: Deployment,
+  load: WriteLoad,
+  kind: Kind,
+  victim: SoakHost,
+): Promise<void> {
+  const { cluster } = deployment;
+  const hold = (): Promise<void> => measureFor(random.between(5_000, 40_000));
+  const survive = async (): Promise<void> => {
+    await hold();
+    await load.waitForWrites(1);
+    await deployment.untilServing(deployment.entry);
+  };
+  switch (kind) {
+    case 'power cut':
+      await victim.powerCut();
+      await survive();
+      return victim.boot();
+    case 'partition':
+      await cluster.bed.switch.partition([
+        [victim.index],
+        [...production, staging].filter((index) => index !== victim.index),
+      ]);
+      await survive();
+      return cluster.bed.switch.healAll();
+    case 'full disk':
+      await victim.fillDisk();
+      await survive();
+      return victim.freeDisk();
+    case 'rollout':
+      return deployment.rollOut();
+    case 'upgrade':
+      return deployment.upgrade();
+  }
+}
+
+/** Runs one event, waits for the cluster to recover without help, and returns the new primary. */
+async function runEvent(
+  deployment: Deployment,
+  load: WriteLoad,
+  kind: Kind,
+  primary: number,
+): Promise<number> {
+  // The first host never loses power, so that its daemon lives long enough to show leaks.
+  const hosts = deployment.hosts.slice(kind === 'power cut' ? 1 : 0);
+  const [anyHost, isPrimary] = [random.pick(hosts), random.chance(0.5)];
+  const victim = hosts.find(({ index }) => isPrimary && index === primary) ?? anyHost;
+  const isPlanned = kind === 'rollout' || kind === 'upgrade';
+  deployment.entry = random.pick(production.filter((index) => index !== victim.index));
+  say(`${kind}${isPlanned ? '' : ` on ${victim.name}`}; the primary is h${primary + 1}`);
+  const startMs = Date.now();
+  await inject(deployment, load, kind, victim);
+  const next = await deployment.untilRecovered();
+  await load.waitForWrites(1);
+
+  const beats = deployment.hosts.flatMap((host) => host.takeHeartbeats());
+  assert(
+    beats.some(({ host }) => host === `h${next + 1}`),
+    'the primary sent no heartbeat',
+  );
+  assert.equal(firstOverlap(beats), undefined, 'the project ran on two hosts at once');
+  const gapMs = load.longestGapMs(startMs);
+  const lost = await load.takeLost(next);
+  const lostMs = (lost.at(-1)?.acknowledgedMs ?? 0) - (lost[0]?.acknowledgedMs ?? 0);
+  say(`  longest pause ${gapMs} ms; lost ${lost.length} writes, which span ${lostMs} ms`);
+  assert(
+    lost.length === 0 || (!isPlanned && victim.index === primary),
+    'a healthy primary lost writes',
+  );
+  assert(
+    lostMs <= lostMsMax &&
+      lost.every(({ acknowledgedMs }) => acknowledgedMs >= startMs - lostMsMax),
+    'lost more than the last writes before the failover',
+  );
+  await deployment.bank.checkIntegrity();
+  return next;
+}
+
+async function soak(deployment: Deployment, load: WriteLoad): Promise<void> {
+  const samples = new Map(deployment.hosts.map((host) => [host, [] as Usage[]]));
+  let primary = await deployment.untilRecovered();
+  for (const kind of schedule(Date.now() + Number(options.minutes) * 60_000)) {
+    primary = await runEvent(deployment, load, kind, primary);
+    for (const [host, usage] of samples) usage.push(await host.usage());
+  }
+  assert.match(await deployment.trellis('backup ls'), /bank/, 'no scheduled backup was made');
+  // A scheduled backup may be holding the repository's lock.
+  say(await eventually(() => deployment.trellis('backup run bank'), patiently));
+  say(await eventually(() => deployment.trellis('backup check offsite'), patiently));
+  const trends = [...samples].flatMap(([host, usage]) =>
+    trendsOf(usage).map((trend) => ({ host: host.name, ...trend })),
+  );
+  console.table(trends);
+  assert.deepEqual(
+    trends.filter(({ isLevel }) => !isLevel),
+    [],
+    'resource usage is still growing',
+  );
+  say(`passed, with ${load.writes.length} writes verified`);
+}
+
+async function saveLogs(host: SoakHost): Promise<void> {
+  const { stdout } = await host.exec(
+    'trellis status; trellis findings; journalctl -o short-precise -n 20000',
+  );
+  mkdirSync(logDir, { recursive: true });
+  writeFileSync(`${logDir}/${host.name}.log`, stdout);
+}
+
+async function main(): Promise<void> {
+  say(`setting up; seed ${options.seed}`);
+  await using cleanup = new AsyncDisposableStack();
+  const deployment = await Deployment.create(cleanup);
+  const load = new WriteLoad(deployment.bank);
+  try {
+    await soak(deployment, load);
+  } finally {
+    await Promise.all(deployment.hosts.filter(({ isOn }) => isOn).map(saveLogs));
+    say(`the hosts' logs are in ${logDir}`);
+    deployment.bank.disconnect();
+    await load.stop();
+  }
+}
+
+await main();
