@@ -57,13 +57,17 @@ export class Deployment {
     const targets = cleanup.adopt(await BackupTargets.start(), (one) => one.destroy());
     const cluster = await SystemdCluster.install({
       hosts: production.length,
+      spareHosts: 1,
       packages: ['restic', 'openssh-client'],
       hostClass: SoakHost,
       bundle: await bundles.make('1.0.1'),
     });
     cleanup.defer(() => cluster.destroy());
     copyFileSync(await bundles.make('1.0.2'), `${cluster.host(0).rootPath}/root/next.tar.gz`);
-    await cluster.waitVoters(production.length);
+    await eventually(
+      async () => (await cluster.leaseStatus(0)).chosen?.config.voters.length === production.length,
+      patiently,
+    );
     await targets.connect(cluster.bed);
     const deployment = new Deployment(cluster);
     cleanup.defer(() => deployment.bank.disconnect());
@@ -83,8 +87,7 @@ export class Deployment {
     await this.trellis('env create staging --before default --empty');
     const invite = 'invite --env staging --role web --role lb'.split(' ');
     const { command } = await this.cluster.json<{ command: string }>(0, invite);
-    const host = await this.cluster.bed.grow({ engine: false, hasTrellis: false });
-    await host.mustExec(command, slow);
+    await this.cluster.host(staging).mustExec(command, slow);
     await this.cluster.waitReady(1, [staging]);
     await this.rollOut();
   }

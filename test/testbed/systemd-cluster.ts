@@ -38,6 +38,8 @@ export interface SystemdOptions {
   readonly packages?: readonly string[];
   /** Debian packages to put into apt's cache, so that Trellis can install them. */
   readonly cached?: readonly string[];
+  /** How many more hosts to boot without Trellis. */
+  readonly spareHosts?: number;
   readonly hostClass?: typeof SystemdHost;
 }
 
@@ -61,14 +63,14 @@ export class SystemdCluster extends TestCluster {
   /** Boots hosts and installs Trellis on them. Resolves when all are ready and logged in. */
   static async install(options: SystemdOptions): Promise<SystemdCluster> {
     const cluster = await SystemdCluster.boot(
-      options.hosts,
+      options.hosts + (options.spareHosts ?? 0),
       options.packages,
       options.cached,
       options.hostClass,
     );
     try {
       await cluster.runInstaller(0, ['--name', 'testbed'], options.bundle);
-      await cluster.#joinOthers();
+      await cluster.#joinOthers(options.hosts);
       return cluster;
     } catch (error) {
       await cluster.destroy();
@@ -143,19 +145,19 @@ export class SystemdCluster extends TestCluster {
     await this.login(index);
   }
 
-  async #joinOthers(): Promise<void> {
+  async #joinOthers(count: number): Promise<void> {
     const keys = this.host(0).readFile('/var/lib/trellis/first-keys.txt');
     // Older releases use the first wording.
     const passphrase = /Passphrase.*shown only (?:now|once\)):\s+(\S+)/.exec(keys)?.[1];
     if (passphrase === undefined) throw new Error('the installer saved no passphrase');
     this.passphrase = passphrase;
-    const others = this.bed.hosts.slice(1);
+    const others = this.bed.hosts.slice(1, count);
     if (others.length > 0) {
       const invite = ['invite', '--uses', String(others.length)];
       const { command } = await this.json<{ command: string }>(0, invite);
       await Promise.all(others.map((host) => host.mustExec(command, slow)));
     }
-    await this.waitReady(this.bed.hosts.length);
+    await this.waitReady(count);
     await Promise.all(others.map(({ index }) => this.login(index)));
   }
 }
