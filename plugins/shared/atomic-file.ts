@@ -21,13 +21,22 @@ export async function writeIfChanged(path: string, text: string, mode: number): 
   return true;
 }
 
-/** Replaces a file atomically and durably: writes a temporary file, syncs it, renames it and syncs the directory. */
+/** Like `writeDurably`, but creates the directory if it is missing. */
 export async function writeFileAtomic(
   path: string,
   text: string | Uint8Array,
   mode = 0o600,
 ): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  await writeDurably(path, text, mode);
+}
+
+/** Replaces a file atomically and durably: writes a temporary file, syncs it, renames it and syncs the directory. */
+export async function writeDurably(
+  path: string,
+  text: string | Uint8Array,
+  mode = 0o600,
+): Promise<void> {
   const temp = `${path}.${randomBytes(4).toString('hex')}.tmp`;
   try {
     const file = await open(temp, 'wx', mode);

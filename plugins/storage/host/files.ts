@@ -1,6 +1,5 @@
 /** File and directory helpers for the storage plugin. */
-import { randomBytes } from 'node:crypto';
-import { chown, mkdir, open, opendir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises';
+import { chown, mkdir, opendir, readFile, rename, rmdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { bootIdPath } from '../../../crdt/facts/boot-id.ts';
 import type { PathContents } from '../../storage-api.ts';
@@ -31,31 +30,6 @@ export function workDirectory(path: string): string {
 /** Removes a directory, unless it is missing or not empty. */
 export async function removeIfEmpty(path: string): Promise<void> {
   await orNull(rmdir(path), ['ENOENT', 'ENOTEMPTY']);
-}
-
-/** Replaces a file atomically and durably: writes a temporary file, syncs it, renames it and syncs the directory. */
-export async function writeFileAtomic(path: string, text: string, mode = 0o600): Promise<void> {
-  const temp = `${path}.${randomBytes(4).toString('hex')}.tmp`;
-  try {
-    const file = await open(temp, 'wx', 0o600);
-    try {
-      await file.chmod(mode);
-      await file.writeFile(text);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await rename(temp, path);
-  } catch (error) {
-    await rm(temp, { force: true });
-    throw error;
-  }
-  const dir = await open(dirname(path), 'r');
-  try {
-    await dir.sync();
-  } finally {
-    await dir.close();
-  }
 }
 
 /** Whether a path exists. Rejects if that cannot be determined. */

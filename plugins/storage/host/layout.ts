@@ -19,15 +19,8 @@ import type { InheritedVersion, StorageVersion } from '../../../crdt/facts/stora
 import { missingDirectoryMessage } from '../../../crdt/storage-path.ts';
 import { Quarantine, previousReplicaName, isQuarantineName } from './quarantine.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
-import {
-  bootId,
-  hasEntries,
-  exists,
-  makeMovable,
-  orNull,
-  workDirectory,
-  writeFileAtomic,
-} from './files.ts';
+import { bootId, hasEntries, exists, makeMovable, orNull, workDirectory } from './files.ts';
+import { writeDurably } from '../../shared/atomic-file.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { hasReplacedRoot, rootsOf, withoutRoot, type Roots } from './roots.ts';
 import type { Basis } from './rsync/copy.ts';
@@ -205,7 +198,7 @@ export class Layout {
   /** Saves the newest known version. It has its own file, so that it can be written while a state change is in progress. */
   async remember(newest: StorageVersion): Promise<void> {
     const text = `${JSON.stringify({ v: 1, id: this.#id, ...newest })}\n`;
-    await writeFileAtomic(join(this.#work, 'known.json'), text);
+    await writeDurably(join(this.#work, 'known.json'), text);
   }
 
   async #remembered(): Promise<StorageVersion | null> {
@@ -236,7 +229,7 @@ export class Layout {
   }
 
   async write(state: StorageState): Promise<void> {
-    await this.#serialized(() => writeFileAtomic(this.#stateFile, `${JSON.stringify(state)}\n`));
+    await this.#serialized(() => writeDurably(this.#stateFile, `${JSON.stringify(state)}\n`));
   }
 
   /**

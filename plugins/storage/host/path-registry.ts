@@ -6,7 +6,7 @@
  */
 import type { QuarantinedData } from './quarantine.ts';
 import type { Disk } from './disks.ts';
-import { writeFileAtomic } from './files.ts';
+import { writeDurably } from '../../shared/atomic-file.ts';
 import { Layout } from './layout.ts';
 import { readJson } from '../../shared/atomic-file.ts';
 
@@ -188,7 +188,7 @@ export class PathRegistry {
     this.#all = all;
     const text = JSON.stringify(all);
     if (text === this.#written) return;
-    await writeFileAtomic(this.#file, `${text}\n`);
+    await writeDurably(this.#file, `${text}\n`);
     this.#written = text;
   }
 }
