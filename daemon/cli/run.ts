@@ -10,7 +10,7 @@ import { plainText } from './plain-text.ts';
 import { show, callOperation } from './show.ts';
 import { socketPath } from './socket.ts';
 import type { Command, Run } from './spec.ts';
-import { rejectReservedCommand } from './reserved-commands.ts';
+import { rejectForeignCommand } from './foreign-commands.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
 import { withChainWarnings } from './chain-warnings.ts';
@@ -55,7 +55,7 @@ async function dispatch(
     terminal.out(overview(commands, terminal.style));
     return 0;
   }
-  rejectReservedCommand(argv);
+  rejectForeignCommand(argv);
   const isGroupHelp = argv.includes('--help') || argv.includes('-h');
   if (isGroupHelp) {
     const { groupHelp } = await import('./help.ts');

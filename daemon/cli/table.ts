@@ -2,8 +2,7 @@
  * The table of all `trellis` commands. The parser, help and shell completion read it, and a test compares it with the
  * daemon's operations.
  *
- * Users and scripts depend on these names. When you rename a command or flag, keep the old name as its `alias`. Names
- * reserved for future releases are in `reserved-commands.ts`.
+ * Users and scripts depend on these names. When you rename a command or flag, keep the old name as its `alias`.
  */
 import { pluginCommands } from '../../plugins/generated/commands.ts';
 import { cliCommands } from './command.ts';

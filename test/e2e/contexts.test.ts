@@ -62,6 +62,7 @@ describe('context add', slow, () => {
   test.each([
     ['https://10.44.0.1:8443', 'certificate is not trusted'],
     ['https://10.44.0.1', 'port 8443'],
+    ['10.44.0.1:8443', 'write https://10.44.0.1:8443'],
     ['unknown@10.44.0.1', 'Permission denied'],
     ['root@10.44.0.1:2', 'Connection refused'],
     ["'root@a;b'", 'is not an address'],
@@ -127,6 +128,13 @@ describe('a context', slow, () => {
       shell(`mkdir -p /run/trellis; sed 's/"clusterId": "/&0/' ~/.config/trellis/contexts.json >/run/trellis/contexts.json
       XDG_CONFIG_HOME=/run trellis ps --context ssh`),
     ).rejects.toThrow('belongs to another cluster');
+  });
+
+  test('refuses a saved context without a name', async () => {
+    await expect(
+      shell(`sed '/"name"/d' ~/.config/trellis/contexts.json >/run/trellis/contexts.json
+      XDG_CONFIG_HOME=/run trellis context ls`),
+    ).rejects.toThrow('a context has no name');
   });
 
   test("works through the cluster's own site", async () => {

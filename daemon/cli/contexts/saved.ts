@@ -38,6 +38,7 @@ export function readContexts(variables: Variables): readonly Context[] {
   if (file === null || !existsSync(file)) return [];
   try {
     const { contexts } = JSON.parse(readFileSync(file, 'utf8').trim()) as { contexts: Context[] };
+    if (contexts.some(({ name }) => !name)) throw new Error('a context has no name');
     if (contexts.every(({ hosts }) => hosts.every(({ url }) => URL.canParse(url)))) return contexts;
     throw new Error('an address is invalid');
   } catch (error) {

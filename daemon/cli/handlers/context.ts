@@ -54,6 +54,8 @@ async function add(run: Run, name: string): Promise<void> {
 }
 
 function parseAddress(text: string): string {
+  if (/^[^@/]+:8?443$/.test(text))
+    refuse(`write https://${text} for the HTTPS API, or ssh://${text} for SSH`);
   const url = URL.parse(text.includes('://') ? text : `ssh://${text}`);
   if (url?.password) refuse('an address cannot contain a password');
   if (url?.protocol === 'https:' && url.username === '') return url.origin;

@@ -8,6 +8,8 @@ import type { DiffAnswer } from '../../operations/desired/desired-answers.ts';
 export async function run(run: Run): Promise<number> {
   const input = await desiredInput(run, { isNeeded: true });
   printNotes(run, input.notes);
+  if (input.images?.builds.some(({ isFallback }) => !isFallback))
+    printNotes(run, ['build contexts are not compared; `trellis apply` builds them again']);
   // Leave out the options that choose the initial role and host. They affect only where things first run, so they are
   // not part of the diff.
   const { firstRole: _role, beginOn: _host, ...file } = input.params;

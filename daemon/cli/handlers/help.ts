@@ -2,7 +2,7 @@
 import { ClusterError } from '../../errors.ts';
 import { findCommand, parseArgs } from '../args.ts';
 import { allCommands, commandHelp, groupHelp, overview } from '../help.ts';
-import { rejectReservedCommand } from '../reserved-commands.ts';
+import { rejectForeignCommand } from '../foreign-commands.ts';
 import type { Run } from '../spec.ts';
 
 export async function run(run: Run): Promise<number> {
@@ -14,7 +14,7 @@ export async function run(run: Run): Promise<number> {
     const { helpFile } = await import('./help-file.ts');
     return helpFile(run, words.slice(1));
   }
-  rejectReservedCommand(words);
+  rejectForeignCommand(words);
   terminal.out(helpText(run, words));
   return 0;
 }

@@ -3,7 +3,7 @@ import { findCommand, parseArgs, parseDurationMs } from '../../../daemon/cli/arg
 import { dockerCommands, dockerEquivalent } from '../../../daemon/cli/docker-equivalents.ts';
 import { editDistance, suggest } from '../../../daemon/cli/suggest.ts';
 import { socketPath } from '../../../daemon/cli/socket.ts';
-import { reservedCommands, rejectReservedCommand } from '../../../daemon/cli/reserved-commands.ts';
+import { rejectForeignCommand } from '../../../daemon/cli/foreign-commands.ts';
 import { commands } from '../../../daemon/cli/table.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 
@@ -145,14 +145,12 @@ describe('argument parsing', () => {
     ]);
   });
 
-  test('rejects every command that is reserved for a future release', () => {
-    for (const name of reservedCommands) {
-      expect(errorText(() => rejectReservedCommand([...name.split(' '), '--json']))).toContain(
-        'not supported yet',
-      );
-    }
+  test('names the replacement of a command that people may expect', () => {
+    expect(errorText(() => rejectForeignCommand(['--json', 'recommend']))).toContain(
+      '`trellis plan advise`',
+    );
     for (const command of commands) {
-      expect(errorText(() => rejectReservedCommand(command.words))).toBe('accepted');
+      expect(errorText(() => rejectForeignCommand(command.words))).toBe('accepted');
     }
   });
 });

@@ -88,6 +88,15 @@ test('lets a newer Docker CLI choose its builder, and passes an inline Dockerfil
   expect((await run(['apply'])).calls).toBe('own\nFROM scratch');
 });
 
+test('diff says that it does not compare build contexts', async () => {
+  write('compose.yaml', 'services: { web: { build: ./web } }');
+  const { code, calls, err } = await run(['diff'], {
+    'desired/diff': () => ({ changes: [] }),
+  });
+  expect([code, calls]).toEqual([0, '']);
+  expect(err).toContain('build contexts are not compared');
+});
+
 test('a plan or dry run builds nothing and reports what would be built', async () => {
   write(
     'compose.yaml',
