@@ -25,6 +25,7 @@ export const fullOnly: readonly string[] = [
   'test/sim/notifications.test.ts',
   'test/unit/packages/import.test.ts',
   'test/conformance/storage/backups.test.ts',
+  'test/conformance/storage/concurrent-sends.test.ts',
   'test/conformance/storage/disks.test.ts',
   'test/page/stored-log.test.ts',
   'test/conformance/storage/hazards.test.ts',

@@ -134,6 +134,20 @@ export class Deployment {
         await this.trellis(`storage discard bank ${name} --host ${host} --yes`);
   }
 
+  /** Compares every byte of the replicas with the primary, because the database notices only some damage. */
+  async compareReplicas(): Promise<void> {
+    const label = randomUUID();
+    const enter = `cd /srv/trellis/.bank.trellis/btrfs/snapshots/*_${label}/files`;
+    const onAll = (command: string): Promise<string[]> =>
+      Promise.all(production.map((index) => this.cluster.host(index).mustExec(command, slow)));
+    await this.trellis(`storage snapshot bank ${label}`);
+    await eventually(() => onAll(enter), { ...patiently, what: 'the snapshot on all hosts' });
+    const [first = '', ...others] = await onAll(`${enter} && find -type f | sort | xargs cksum`);
+    assert.match(first, /pg_wal/);
+    for (const other of others) assert.equal(other, first);
+    await this.trellis(`storage snapshot bank --rm ${label} --yes`);
+  }
+
   /** Waits until the site on a host serves the current version with the secret of its environment. */
   async untilServing(index: number): Promise<void> {
     const { ip, name } = this.cluster.host(index);

@@ -112,6 +112,7 @@ async function runEvent(
     'lost more than the last writes before the failover',
   );
   await deployment.bank.checkIntegrity();
+  await deployment.compareReplicas();
   await deployment.discardQuarantined();
   return next;
 }

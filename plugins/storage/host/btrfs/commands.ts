@@ -11,13 +11,21 @@ const outputCharsMax = 16 << 20;
 /** The root directory of every subvolume has this inode number. */
 const subvolumeInode = 256;
 
-/** Runs a command and resolves to its standard output. Rejects with the command's own error message. */
+/**
+ * Runs a command and resolves to its standard output. Rejects with the command's own error message. The command waits
+ * for an exclusive lock on the path `lock`, and holds it until it exits.
+ */
 export async function run(
   [program = '', ...args]: readonly string[],
-  options: { readonly signal?: AbortSignal; readonly timeoutMs?: number } = {},
+  {
+    lock,
+    ...options
+  }: { readonly lock?: string; readonly signal?: AbortSignal; readonly timeoutMs?: number } = {},
 ): Promise<string> {
   const limits = { timeoutMs: commandTimeoutMs, charsMax: outputCharsMax, ...options };
-  const { code, stdout, stderr } = await launch(program, args, limits);
+  const { code, stdout, stderr } = await (lock === undefined
+    ? launch(program, args, limits)
+    : launch('flock', ['--no-fork', lock, program, ...args], limits));
   options.signal?.throwIfAborted();
   if (code === 0) return stdout;
   const lines = stderr.split('\n').filter((line) => line !== '' && !line.startsWith('Chroot to'));

@@ -14,7 +14,7 @@ import type { Subvolumes } from './subvolumes.ts';
 import { sendSnapshot } from './transfer.ts';
 import { bytesIn } from '../../../shared/disk-usage.ts';
 
-/** How long a standby's request waits if there is nothing new, so that the next snapshot can be sent immediately. */
+/** How long a standby's request waits for a new snapshot, or for another standby to finish with the current one. */
 const holdMs = 2_500;
 /** The snapshot interval without standbys, when snapshots are only needed for the hourly and daily history. */
 const aloneIntervalMs = 60_000;
@@ -32,12 +32,20 @@ const busyCheckEvery = 5;
 const measureShare = 0.005;
 const measureIntervalMsMin = 5_000;
 
+type Request = IncomingRequest['request'];
+
 export class SnapshotPrimary {
   readonly recognition: DirectoryIdentity;
   readonly #parts: StorageParts;
   readonly #subvolumes: Subvolumes;
   readonly #history: History;
   readonly #events = new EventEmitter().setMaxListeners(0);
+  /** The snapshots of running transfers. Each can be sent to only one standby at a time; see `sendSnapshot`. */
+  readonly #sending: Snapshot[] = [];
+  /** The number of requests in `#prepareLast`. */
+  #preparing = 0;
+  /** The snapshot that may be the last before a move. A newer version would look like lost writes. */
+  #last: Snapshot | undefined;
   #startedMs = Number.NEGATIVE_INFINITY;
   #finishedMs = Number.NEGATIVE_INFINITY;
   /** True if the live data is known to differ from the current snapshot. */
@@ -115,35 +123,54 @@ export class SnapshotPrimary {
     this.#isDirty = this.#isMeasured = false;
     this.#busyRounds++;
     this.#history.add(taken);
-    this.#events.emit('snapshot');
+    this.#events.emit('change');
     await this.#history.prune();
     return taken;
   }
 
-  async serve({ from, request, stream }: IncomingRequest): Promise<void> {
-    const { status, alone, pipes } = this.#parts;
-    const theirs = new Set(request.snapshots);
-    const isUpToDate = (): boolean => (this.#current()?.version ?? 0) <= request.have;
-    if (request.isLast) await alone(() => this.#pollNow());
-    else if (isUpToDate()) await this.#nextSnapshot(stream.ended);
+  async serve(incoming: IncomingRequest): Promise<void> {
+    const { request, stream } = incoming;
+    if (request.isLast) await this.#prepareLast(request);
+    const untilMs = this.#nowMs() + holdMs;
+    while (!request.isLast && !stream.ended.aborted) {
+      const next = this.#nextFor(request);
+      const leftMs = Math.ceil(untilMs - this.#nowMs());
+      if (next === undefined ? leftMs <= 0 : this.#preparing === 0 && !this.#isSending(next)) break;
+      if (leftMs <= 0 && this.#needsSpare(request))
+        await this.#parts.alone(() => this.#takeSpare(request));
+      else await this.#nextChange(stream.ended, leftMs > 0 ? leftMs : holdMs);
+    }
+    const next = this.#nextFor(request);
+    if (next === undefined) return await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
+    this.#sending.push(next);
+    try {
+      await this.#send(next, incoming);
+    } finally {
+      this.#sending.splice(this.#sending.indexOf(next), 1);
+      this.#events.emit('change');
+    }
+  }
+
+  /** Returns the snapshot that a standby needs next, or undefined if it is up to date. */
+  #nextFor({ have, isLast }: Request): Snapshot | undefined {
     const current = this.#current();
-    if (current === undefined || isUpToDate())
-      return await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
-    status.assertServable(request, current.version);
+    if (current === undefined || current.version <= have) return undefined;
     // A standby that is behind skips intermediate automatic snapshots. It does receive every manual, pre-update and
     // pre-rollback snapshot, because users may want to restore those.
     const isSkipped = ({ storage, epoch, version, kind }: Snapshot): boolean =>
-      kind !== 'auto' &&
-      storage === current.storage &&
-      epoch === current.epoch &&
-      version > request.have;
-    const mayCatchUp = request.have > 0 && !request.isLast;
-    const next = (mayCatchUp ? this.#history.all.find(isSkipped) : undefined) ?? current;
+      kind !== 'auto' && storage === current.storage && epoch === current.epoch && version > have;
+    return (have > 0 && !isLast ? this.#history.all.find(isSkipped) : undefined) ?? current;
+  }
+
+  async #send(next: Snapshot, { from, request, stream }: IncomingRequest): Promise<void> {
+    const { status, pipes } = this.#parts;
+    status.assertServable(request, status.state.version);
+    const theirs = new Set(request.snapshots);
     const parent = this.#history.all.findLast((one) => one !== next && theirs.has(one.name));
     const offer = {
       name: next.name,
       parent: parent?.name ?? null,
-      ageMs: next === current ? Math.round(this.#nowMs() - status.lookedMs) : null,
+      ageMs: next === this.#current() ? Math.round(this.#nowMs() - status.lookedMs) : null,
     };
     const files = this.#subvolumes.filesOf(next.name);
     const base = parent === undefined ? null : this.#subvolumes.filesOf(parent.name);
@@ -154,17 +181,44 @@ export class SnapshotPrimary {
     await stream.send(jsonPart({ exit: 0, version: next.version, why: '' }));
   }
 
-  async #pollNow(): Promise<void> {
-    if (this.#parts.status.state.role !== 'active')
-      throw new CopyError('STORAGE_NOT_ACTIVE', 'this host is no longer the primary');
-    await this.poll(true);
+  /** Provides a snapshot with every write so far, which this request gets before the other standbys. */
+  async #prepareLast(request: Request): Promise<void> {
+    this.#preparing++;
+    try {
+      await this.#parts.alone(async () => {
+        if (this.#parts.status.state.role !== 'active')
+          throw new CopyError('STORAGE_NOT_ACTIVE', 'this host is no longer the primary');
+        await this.poll(true);
+        if (this.#isSending(this.#nextFor(request))) await this.take('auto');
+        this.#last = this.#current();
+      });
+    } finally {
+      this.#preparing--;
+    }
   }
 
-  /** Resolves when there is a new snapshot, `holdMs` has passed, or the standby has disconnected. */
-  async #nextSnapshot(ended: AbortSignal): Promise<void> {
-    const signal = AbortSignal.any([ended, AbortSignal.timeout(holdMs)]);
+  #isSending(one: Snapshot | undefined): boolean {
+    return one !== undefined && this.#sending.includes(one);
+  }
+
+  /** Whether another snapshot of the same data would let this standby overtake a slow or dead one. */
+  #needsSpare(request: Request): boolean {
+    const next = this.#nextFor(request);
+    const isReplaceable = next?.kind === 'auto' || request.have === 0;
+    return isReplaceable && next !== this.#last && this.#isSending(next);
+  }
+
+  async #takeSpare(request: Request): Promise<void> {
+    if (!this.#needsSpare(request)) return;
+    await this.recognition.look();
+    await this.take('auto');
+  }
+
+  /** Resolves when there is a new snapshot, a transfer has ended, the time has passed, or the standby has disconnected. */
+  async #nextChange(ended: AbortSignal, timeoutMs: number): Promise<void> {
+    const signal = AbortSignal.any([ended, AbortSignal.timeout(timeoutMs)]);
     try {
-      await once(this.#events, 'snapshot', { signal });
+      await once(this.#events, 'change', { signal });
     } catch (error) {
       if (!signal.aborted) throw error;
     }

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { constants, openSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { Socket } from 'node:net';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { StorageStream } from '../ports.ts';
 import { bytesPart } from '../wire.ts';
 import { noTimeoutMs, run } from './commands.ts';
@@ -20,7 +20,12 @@ const messageBytes = 192 << 10;
 /** A failure of the local `btrfs receive`, as opposed to the network or the sender. */
 export class ReceiveError extends Error {}
 
-/** Sends a snapshot, or its difference from `parent`. `pipes` is a directory for the named pipe. */
+/**
+ * Sends a snapshot, or its difference from `parent`. `pipes` is a directory for the named pipe.
+ *
+ * On Linux 7.3, two simultaneous sends of one snapshot can silently put zeros into each other's streams. A file lock
+ * prevents that, and also covers a send that was aborted but has not exited yet.
+ */
 export async function sendSnapshot(
   { files, parent, pipes }: { files: string; parent: string | null; pipes: string },
   stream: StorageStream,
@@ -28,6 +33,7 @@ export async function sendSnapshot(
   await using pipe = await openPipe(pipes, 'read');
   const base = parent === null ? [] : ['-p', parent];
   const sending = run(['btrfs', 'send', '-q', ...base, '-f', pipe.path, files], {
+    lock: dirname(files),
     signal: AbortSignal.any([stream.ended, pipe.closed]),
     timeoutMs: noTimeoutMs,
   });
