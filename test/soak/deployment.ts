@@ -116,6 +116,8 @@ export class Deployment {
         this.#tokens[env],
       );
       await this.trellis(`apply -f /root/shop.yaml --env ${env} --confirm-env ${env} --yes --wait`);
+      const images = await this.trellis(`image ls --env ${env}`);
+      assert(!images.includes(`demo/shop:${version - 2} `), `an old image remains:\n${images}`);
     }
   }
 

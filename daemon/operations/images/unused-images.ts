@@ -16,6 +16,10 @@ import { viewAfter } from '../planning/plan-after.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { apiDomains } from '../../../crdt/addresses/api-site.ts';
+import { createYielder } from '../yielding.ts';
+
+/** How many recent edits are searched for images that services used to run. */
+const searchedEditsMax = 500;
 
 export const imageRemoveOperation: Operation = handle(
   containerCommands['image rm'],
@@ -49,11 +53,11 @@ export const imageRemoveOperation: Operation = handle(
  * `puts` is the change, and `next` contains the inputs of the resulting plan. Images pushed for later use are kept, as
  * are the images of removed services, which `history undo` may restore.
  */
-function supersededImages(
+async function supersededImages(
   node: NodeApi,
   next: PlanInputs,
   puts: readonly LeafPut[],
-): readonly string[] {
+): Promise<readonly string[]> {
   const before = node.committedPlan()?.inputs;
   // Keep all old images if the environment's feature level does not support rollouts. The only way to roll back is then
   // `history undo`, which needs them.
@@ -64,7 +68,10 @@ function supersededImages(
     services: before.services.filter(({ id }) => remaining.has(id)),
   });
   const needed = usersOf(next);
-  const found = [...used.keys()].filter(
+  const earlier = puts.some(({ pointer }) => pointer === '/image')
+    ? await formerImages(node, remaining)
+    : [];
+  const found = [...used.keys(), ...earlier].filter(
     (image) => !needed.has(image) && node.envView().images.has(image),
   );
   if (found.length === 0) return [];
@@ -77,6 +84,29 @@ function supersededImages(
 }
 
 /**
+ * Returns the unused images that one of these services was given after their last push. The plan forgets such an image
+ * in any later rollout, such as that of a new secret, so only the history has it.
+ */
+async function formerImages(node: NodeApi, services: ReadonlySet<string>): Promise<string[]> {
+  const users = imageUsers(node);
+  const unused = [...node.envView().images.keys()].filter((image) => !users.has(image));
+  const open = new Set(unused.map((image) => pointerOf('images', image)));
+  const found: string[] = [];
+  const turn = createYielder();
+  for (const edit of node.past.edits().slice(0, searchedEditsMax)) {
+    if (open.size === 0) break;
+    const writes = node.past.writes(edit);
+    for (const { object, pointer, value } of writes) {
+      if (pointer !== '/image' || typeof value !== 'string') continue;
+      if (open.delete(pointerOf('images', value)) && services.has(object)) found.push(value);
+    }
+    for (const { pointer } of writes) open.delete(pointer);
+    await turn(edit.opCount);
+  }
+  return found;
+}
+
+/**
  * Writes the configuration change of an `apply` and removes the images that are no longer needed as a result. `next`
  * contains the inputs of the resulting plan, or is null if no plan is created.
  */
@@ -86,7 +116,7 @@ export async function editAndRemoveImages(
   next: PlanInputs | null,
 ): Promise<EditReceipt> {
   const node = nodeOf(context);
-  const unused = next === null ? [] : supersededImages(node, next, edit.puts);
+  const unused = next === null ? [] : await supersededImages(node, next, edit.puts);
   const receipt = await editDocument(context, {
     ...edit,
     puts: [...edit.puts, ...removalPuts(node, unused)],

@@ -70,12 +70,13 @@ export class FakeNode implements NodeApi {
   excluded: Exclusion | null = null;
   returnedHosts: readonly string[] = [];
   readonly historyList: PastEdit[] = [];
-  /** Lists past edits without their contents, because the fake node stores no signed changes. */
+  readonly #writes = new Map<Hash, ReturnType<EditHistoryReader['writes']>>();
+  /** Lists past edits without the previous values, because the fake node stores no signed changes. */
   readonly past: EditHistoryReader = {
     edits: () => this.historyList,
     edit: (hash) => this.historyList.find((edit) => edit.hash === hash) ?? null,
     operatorOf: () => session.operator,
-    writes: () => [],
+    writes: ({ hash }) => this.#writes.get(hash) ?? [],
     changes: () => [],
   };
   readonly changeList: ChangeBy[] = [];
@@ -302,6 +303,7 @@ export class FakeNode implements NodeApi {
     }
     if (hash !== null) {
       const { message } = edit;
+      this.#writes.set(hash, edit.puts);
       this.historyList.unshift({
         hash,
         doc,

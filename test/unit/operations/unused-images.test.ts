@@ -5,12 +5,14 @@ import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { imageOperations } from '../../../daemon/operations/images/image.ts';
 import { imageRemoveOperation } from '../../../daemon/operations/images/unused-images.ts';
 import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
+import { filesOperations } from '../../../plugins/files/operations/files.ts';
 import { FakeCluster } from '../live/fake-cluster.ts';
 import { runOperation } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
 
 const operations = [
   ...applyOperations,
+  ...filesOperations,
   ...imageOperations,
   ...rollbackOperations,
   imageRemoveOperation,
@@ -63,6 +65,18 @@ test('updates remove old images, except those used by other services, needed for
     'app:2',
     'app:5',
   ]);
+});
+
+test('an update removes the images that rollouts of other settings left unused', async () => {
+  await run('image/push', { image: 'app:9' });
+  await release({ gone: 8 });
+  for (const site of [1, 2, 3, 4]) {
+    const text = `${header}config: { round: { required: false } }
+services: { site: { role: web, image: "app:${site}", env: { ROUND: "{{config.round}}" } } }`;
+    await run('desired/apply', { text, source: 'app', prune: true });
+    await run('config/set', { name: 'round', text: String(site) });
+  }
+  expect(held()).toEqual(['app:3', 'app:4', 'app:8', 'app:9']);
 });
 
 test('image rm removes unused images and rejects images in use', async () => {
