@@ -63,3 +63,11 @@ test('moves the storage without loss while another standby is stalled', async ()
   await replicated([a, b], 'mark', 'two');
   expect([a, b, c].flatMap(quarantinedDirs)).toEqual([]);
 });
+
+test('gives a waiting standby the same snapshot, even if there is a newer one by then', async () => {
+  const { version } = a.row()!;
+  await a.running!.takeSnapshot(a.storageId, 'newer');
+  resume.resolve();
+  await replicated([b, c], 'mark', 'one');
+  expect([b, c].map((host) => snapshotsOf(host)[0]!.version)).toEqual([version, version]);
+});

@@ -41,7 +41,7 @@ export class SnapshotPrimary {
   readonly #history: History;
   readonly #events = new EventEmitter().setMaxListeners(0);
   /** The snapshots of running transfers. Each can be sent to only one standby at a time; see `sendSnapshot`. */
-  readonly #sending: Snapshot[] = [];
+  readonly #sending = new Set<Snapshot>();
   /** The number of requests in `#prepareLast`. */
   #preparing = 0;
   /** The snapshot that may be the last before a move. A newer version would look like lost writes. */
@@ -131,24 +131,29 @@ export class SnapshotPrimary {
   async serve(incoming: IncomingRequest): Promise<void> {
     const { request, stream } = incoming;
     if (request.isLast) await this.#prepareLast(request);
-    const untilMs = this.#nowMs() + holdMs;
-    while (!request.isLast && !stream.ended.aborted) {
+    else await this.#waitFor(() => this.#nextFor(request) !== undefined, stream.ended);
+    while (!stream.ended.aborted) {
       const next = this.#nextFor(request);
-      const leftMs = Math.ceil(untilMs - this.#nowMs());
-      if (next === undefined ? leftMs <= 0 : this.#preparing === 0 && !this.#isSending(next)) break;
-      if (leftMs <= 0 && this.#needsSpare(request))
-        await this.#parts.alone(() => this.#takeSpare(request));
-      else await this.#nextChange(stream.ended, leftMs > 0 ? leftMs : holdMs);
+      if (next === undefined)
+        return await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
+      const asOfMs = next === this.#current() ? this.#parts.status.lookedMs : null;
+      // Wait for this snapshot even if a newer one appears, because standbys need a common one after a failover.
+      if (await this.#waitFor(() => this.#claim(next, request), stream.ended))
+        return await this.#send(next, asOfMs, incoming).finally(() => this.#release(next));
+      if (this.#needsSpare(request)) await this.#parts.alone(() => this.#takeSpare(request));
     }
-    const next = this.#nextFor(request);
-    if (next === undefined) return await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
-    this.#sending.push(next);
-    try {
-      await this.#send(next, incoming);
-    } finally {
-      this.#sending.splice(this.#sending.indexOf(next), 1);
-      this.#events.emit('change');
-    }
+  }
+
+  #claim(one: Snapshot, { isLast }: Request): boolean {
+    const isTaken = this.#isSending(one) || (!isLast && this.#preparing > 0);
+    if (isTaken || !this.#history.all.includes(one)) return false;
+    this.#sending.add(one);
+    return true;
+  }
+
+  #release(one: Snapshot): void {
+    this.#sending.delete(one);
+    this.#events.emit('change');
   }
 
   /** Returns the snapshot that a standby needs next, or undefined if it is up to date. */
@@ -162,7 +167,11 @@ export class SnapshotPrimary {
     return (have > 0 && !isLast ? this.#history.all.find(isSkipped) : undefined) ?? current;
   }
 
-  async #send(next: Snapshot, { from, request, stream }: IncomingRequest): Promise<void> {
+  async #send(
+    next: Snapshot,
+    asOfMs: number | null,
+    { from, request, stream }: IncomingRequest,
+  ): Promise<void> {
     const { status, pipes } = this.#parts;
     status.assertServable(request, status.state.version);
     const theirs = new Set(request.snapshots);
@@ -170,7 +179,7 @@ export class SnapshotPrimary {
     const offer = {
       name: next.name,
       parent: parent?.name ?? null,
-      ageMs: next === this.#current() ? Math.round(this.#nowMs() - status.lookedMs) : null,
+      ageMs: asOfMs === null ? null : Math.round(this.#nowMs() - asOfMs),
     };
     const files = this.#subvolumes.filesOf(next.name);
     const base = parent === undefined ? null : this.#subvolumes.filesOf(parent.name);
@@ -198,7 +207,7 @@ export class SnapshotPrimary {
   }
 
   #isSending(one: Snapshot | undefined): boolean {
-    return one !== undefined && this.#sending.includes(one);
+    return one !== undefined && this.#sending.has(one);
   }
 
   /** Whether another snapshot of the same data would let this standby overtake a slow or dead one. */
@@ -214,13 +223,15 @@ export class SnapshotPrimary {
     await this.take('auto');
   }
 
-  /** Resolves when there is a new snapshot, a transfer has ended, the time has passed, or the standby has disconnected. */
-  async #nextChange(ended: AbortSignal, timeoutMs: number): Promise<void> {
-    const signal = AbortSignal.any([ended, AbortSignal.timeout(timeoutMs)]);
+  /** Retries after each new snapshot and finished transfer. False if `holdMs` passes or the standby disconnects first. */
+  async #waitFor(attempt: () => boolean, ended: AbortSignal): Promise<boolean> {
+    const signal = AbortSignal.any([ended, AbortSignal.timeout(holdMs)]);
     try {
-      await once(this.#events, 'change', { signal });
+      while (!attempt()) await once(this.#events, 'change', { signal });
+      return true;
     } catch (error) {
       if (!signal.aborted) throw error;
+      return false;
     }
   }
 
