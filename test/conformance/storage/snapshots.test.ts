@@ -100,6 +100,21 @@ test('replicates manual snapshots, keeps them during pruning and can undo a roll
   expect(snapshotsOf(b).map(({ name }) => name)).not.toContain(good.name);
 });
 
+test('lets a former primary delete the snapshots that it sent', async () => {
+  const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
+  await rig.begin(a);
+  put(a, 'mark', 'start');
+  await replicated([b], 'mark', 'start');
+  await rig.move(a, b, 2);
+  for (const mark of ['one', 'two', 'three', 'four']) {
+    put(b, 'mark', mark);
+    await replicated([a], 'mark', mark);
+  }
+  expect(
+    snapshotsOf(a).filter(({ epoch, reason }) => epoch === 1 && reason === 'replication'),
+  ).toEqual([]);
+});
+
 test('takes a snapshot before a service switches to a new image', async () => {
   const a = await rig.addHost('aaaa');
   const service = (image: string) => ({ service: 'db', image, mounts: [{ source: a.path }] });

@@ -60,6 +60,11 @@ export class History {
     }
   }
 
+  /** Releases the snapshots that this host sent while it was the primary. */
+  forgetLent(): void {
+    this.#lent.clear();
+  }
+
   reasons(): ReadonlyMap<string, KeepReason> {
     const { status, ports, context } = this.#parts;
     const { id, hosts = [], retention = {} } = status.desired;

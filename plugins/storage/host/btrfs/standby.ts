@@ -123,6 +123,7 @@ export class SnapshotStandby {
       await this.#subvolumes.commit(name);
       this.#history.add(snapshot);
     }
+    this.#history.forgetLent();
     status.state = state;
     status.bytes = status.newestBytes;
   }
