@@ -93,6 +93,7 @@ export class LastExits {
     if (action !== 'die') return;
     const isOutOfMemory = atMs - (this.#oomKillMs.get(id) ?? 0) < memoryCountsMs;
     if (now.isGateClosed || this.#own.isExpected(id)) return this.#markIntended(id);
+    const previous = this.#ends.get(id);
     this.forget(id);
     // Ignore the `die` event while Trellis is working on the container. Docker also emits it for a rejected start,
     // which is reported as an error already. A real exit is still found by inspection.
@@ -105,7 +106,11 @@ export class LastExits {
     const code = Number(labels['exitCode']);
     const exitCode = Number.isInteger(code) ? code : null;
     const { memoryBytes } = now;
-    this.#take(id, describeExit({ atMs, exitCode, isOutOfMemory, memoryBytes, said: '' }));
+    this.#take(
+      id,
+      describeExit({ atMs, exitCode, isOutOfMemory, memoryBytes, said: '' }),
+      previous,
+    );
   }
 
   /**
@@ -152,7 +157,7 @@ export class LastExits {
     const known = this.#ends.get(id);
     const isKnown =
       known !== undefined && known.exitCode === end.exitCode && end.atMs < known.atMs + sameEndMs;
-    if (!isKnown) this.#take(id, end);
+    if (!isKnown) this.#take(id, end, known);
   }
 
   forget(id: string): void {
@@ -168,10 +173,15 @@ export class LastExits {
       for (const id of known.keys()) if (!ids.has(id)) known.delete(id);
   }
 
-  #take(id: string, end: InstanceExit): void {
-    this.#ends.set(id, end);
+  #take(id: string, end: InstanceExit, previous: InstanceExit | undefined): void {
+    const needsOutput = end.why === undefined && mayBeStartFailure(end.exitCode);
+    // In a crash loop, keep the known cause until the new output has been read.
+    const isRepeated =
+      needsOutput && previous?.exitCode === end.exitCode && previous.why !== 'memory';
+    const shown = isRepeated ? { ...previous, atMs: end.atMs } : end;
+    this.#ends.set(id, shown);
     this.#options.onChange();
-    if (end.why === undefined && mayBeStartFailure(end.exitCode)) void this.#explain(id, end);
+    if (needsOutput) void this.#explain(id, shown);
   }
 
   /**

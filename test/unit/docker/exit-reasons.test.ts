@@ -137,6 +137,22 @@ test('keeps the last exit during the next run, and explains it from the output',
   expect(ends.of('c')?.why).toBe('memory');
 });
 
+test('keeps the cause of a repeated exit until its output has been read', async () => {
+  let output = 'exec /arm: exec format error';
+  const ends = new LastExits({
+    lastWords: async () => output,
+    wallMs: () => 50_000,
+    onChange: () => {},
+    own: ownEnds(),
+  });
+  ends.onEvent(event('die', '1'), now);
+  await expect.poll(() => ends.of('c')?.why).toBe('other-processor');
+  output = 'something else';
+  ends.onEvent(event('die', '1'), now);
+  expect(ends.of('c')?.why).toBe('other-processor');
+  await expect.poll(() => ends.of('c')?.text).toBe('exit code 1');
+});
+
 test('reports an exit with the duration of recent runs, including one that started before the daemon', () => {
   let wallMs = 100_000;
   const own = ownEnds();
