@@ -155,7 +155,8 @@ WantedBy=multi-user.target
     if (supervisor !== null) signal(-supervisor, this.#spec.stopSignal);
     if (main !== null) signal(main, this.#spec.stopSignal);
     await rm(script, { force: true });
-    await rm(this.dirs.runDir, { recursive: true, force: true });
+    // The program may still create files, such as its PID file, before it handles the signal.
+    await rm(this.dirs.runDir, { recursive: true, force: true, maxRetries: 5 });
   }
 
   async markLog(): Promise<void> {
