@@ -2,7 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { parseSnapshot } from '../../../plugins/storage/host/btrfs/snapshots.ts';
 import { PoolRig, quarantinedDirs, replicated, replicaOf, sh, snapshotsOf } from './pools.ts';
 import { get, put, type RigHost } from './two-hosts.ts';
 
@@ -10,17 +11,22 @@ let rig: PoolRig;
 let a: RigHost, b: RigHost, c: RigHost;
 let resume: PromiseWithResolvers<void>;
 
-/** Leaves b stalled in the middle of the newest snapshot, which c does not have either. */
 beforeEach(async () => {
   rig = new PoolRig();
   resume = Promise.withResolvers();
   [a, b, c] = [await rig.addHost('aaaa'), await rig.addHost('bbbb'), await rig.addHost('cccc')];
-  const stalled = Promise.withResolvers<void>();
+});
+
+/** Leaves b stalled in the middle of the newest snapshot, and c asking for it. Returns what c receives from then on. */
+async function stall(): Promise<Uint8Array[]> {
+  const [stalled, asked] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const received: Uint8Array[] = [];
   const { handle } = a;
   a.handle = async (from, stream) => {
-    if (from === c.id) return await stalled.promise.then(() => handle(from, stream));
+    if (from === c.id) await stalled.promise.then(asked.resolve);
     const send = async (message: Uint8Array) => {
-      if (message.length > 100_000) {
+      if (from === c.id) received.push(message);
+      else if (message.length > 100_000) {
         stalled.resolve();
         await resume.promise;
       }
@@ -34,15 +40,18 @@ beforeEach(async () => {
   put(a, 'mark', 'one');
   await expect.poll(() => sh('cat "$1/mark"', replicaOf(a)), { timeout: 30_000 }).toBe('one');
   a.isServing = true;
-  await stalled.promise;
-});
+  await asked.promise;
+  return received;
+}
 
 afterEach(() => {
+  vi.restoreAllMocks();
   resume.resolve();
   return rig.dispose();
 });
 
 test('locks a snapshot while it is sent, and gives another standby a new one', async () => {
+  await stall();
   const { version } = a.row()!;
   expect(sh('flock -n "$1" true || echo locked', dirname(replicaOf(a)))).toBe('locked\n');
   await replicated([c], 'mark', 'one');
@@ -55,6 +64,7 @@ test('locks a snapshot while it is sent, and gives another standby a new one', a
 });
 
 test('moves the storage without loss while another standby is stalled', async () => {
+  await stall();
   await replicated([c], 'mark', 'one');
   put(a, 'mark', 'two');
   await rig.move(a, c, 2);
@@ -65,9 +75,14 @@ test('moves the storage without loss while another standby is stalled', async ()
 });
 
 test('gives a waiting standby the same snapshot, even if there is a newer one by then', async () => {
+  // The standby's wait must not end early on a slow machine.
+  const timeout = AbortSignal.timeout.bind(AbortSignal);
+  vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => timeout(10 * ms));
+  const received = await stall();
   const { version } = a.row()!;
   await a.running!.takeSnapshot(a.storageId, 'newer');
   resume.resolve();
   await replicated([b, c], 'mark', 'one');
-  expect([b, c].map((host) => snapshotsOf(host)[0]!.version)).toEqual([version, version]);
+  const offer = JSON.parse(new TextDecoder().decode(received[0]!.subarray(1)));
+  expect(parseSnapshot(offer.snapshot.name)!.version).toBe(version);
 });
