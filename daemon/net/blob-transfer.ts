@@ -55,6 +55,8 @@ export class BlobTransfer implements Blobs {
   readonly #bad = new Set<string>();
   readonly #queue: (() => void)[] = [];
   #running = 0;
+  /** Always in the first group of peers to ask, because a host with one layer of an image usually has the others. */
+  #lastSource: NodeId | null = null;
   /** The number of bytes fetched from peers and stored, for metrics. */
   fetchedBytes = 0;
 
@@ -168,7 +170,7 @@ export class BlobTransfer implements Blobs {
       const contributors = new Set<NodeId | 'earlier run'>(part.size > 0 ? ['earlier run'] : []);
       let tooLarge: unknown = null;
       let hasFit = false;
-      for (const source of await this.#sources(hash, signal)) {
+      for await (const source of this.#sources(hash, signal)) {
         if (isOneSourceOnly && part.size > 0) {
           await part.reset();
           contributors.clear();
@@ -233,24 +235,35 @@ export class BlobTransfer implements Blobs {
   }
 
   /**
-   * Finds connected peers that have the data with the given hash, in random order, skipping those known to have a
-   * corrupt copy.
+   * Yields connected peers that have a blob, in random order, skipping those known to have a corrupt copy. Peers are
+   * asked in groups, and only when another source is needed. Throws BLOB_UNAVAILABLE if there is none.
    */
-  async #sources(hash: Hash, signal: AbortSignal): Promise<Source[]> {
+  async *#sources(hash: Hash, signal: AbortSignal): AsyncGenerator<Source> {
     const peers = this.#options.peers
       .connected()
-      .filter((node) => !this.#bad.has(`${hash} ${node}`))
-      .map((node) => ({ node, at: this.#options.random.next() }))
-      .toSorted((a, b) => a.at - b.at);
-    const found: Source[] = [];
-    for (let i = 0; i < peers.length && found.length < 2; i += askedTogetherMax) {
-      const asked = peers.slice(i, i + askedTogetherMax);
-      const answers = await Promise.all(asked.map(({ node }) => this.#ask(node, hash, signal)));
-      for (const answer of answers) if (answer !== null) found.push(answer);
+      .filter((node) => !this.#bad.has(`${hash} ${node}`));
+    const waiting = this.#shuffled(peers).toSorted(
+      (a, b) => Number(b === this.#lastSource) - Number(a === this.#lastSource),
+    );
+    let isFound = false;
+    while (waiting.length > 0) {
+      const asked = this.#shuffled(waiting.splice(0, askedTogetherMax));
+      const answers = await Promise.all(asked.map((node) => this.#ask(node, hash, signal)));
+      signal.throwIfAborted();
+      for (const source of answers.filter((answer) => answer !== null)) {
+        isFound = true;
+        this.#lastSource = source.node;
+        yield source;
+      }
     }
-    signal.throwIfAborted();
-    if (found.length === 0) throw new ClusterError('BLOB_UNAVAILABLE', { hash });
-    return found;
+    if (!isFound) throw new ClusterError('BLOB_UNAVAILABLE', { hash });
+  }
+
+  #shuffled(nodes: readonly NodeId[]): NodeId[] {
+    return nodes
+      .map((node) => ({ node, at: this.#options.random.next() }))
+      .toSorted((a, b) => a.at - b.at)
+      .map(({ node }) => node);
   }
 
   async #ask(node: NodeId, hash: Hash, signal: AbortSignal): Promise<Source | null> {

@@ -10,8 +10,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { Hash } from '../../../crdt/ids.ts';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import type { Hash, NodeId } from '../../../crdt/ids.ts';
 import { silentLog } from '../../../daemon/logger.ts';
 import { BlobTransfer, type BlobTransferOptions } from '../../../daemon/net/blob-transfer.ts';
 import { BlobStore } from '../../../daemon/store/blobs.ts';
@@ -114,6 +114,21 @@ test('a host in another environment can neither find nor read a blob', async () 
   await expect(
     b.network.blobs.read(peer!, hash, 0)[Symbol.asyncIterator]().next(),
   ).rejects.toMatchObject(unavailable);
+});
+
+test('among 1,000 peers, the search ends at the first source, which is asked early for the next layer', async () => {
+  const [a, b] = [await start(), await start()];
+  await meshed([a, b]);
+  const others = Array.from({ length: 999 }, (_, index) => `peer${index}` as NodeId);
+  const all = others.toSpliced(20, 0, ...b.network.blobs.connected());
+  vi.spyOn(b.network.blobs, 'connected').mockReturnValue(all);
+  const have = vi.spyOn(b.network.blobs, 'have');
+  for (const asked of [24, 8]) {
+    const { hash } = await a.blobs.put(new Uint8Array(asked));
+    have.mockClear();
+    expect(hashOf(readFileSync(await b.blobs.fetch(hash)))).toBe(hash);
+    expect(have).toHaveBeenCalledTimes(asked);
+  }
 });
 
 test('an empty blob can be fetched', async () => {
