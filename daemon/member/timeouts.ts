@@ -46,6 +46,8 @@ export function scaledTimeouts(text?: string): {
       'writeStallMs',
       'unansweredMs',
       'verifyMs',
+      'streamStepMs',
+      'blobChunkMs',
     ),
   };
 }

@@ -16,9 +16,6 @@ import type { NetworkLimits } from './limits.ts';
 
 /** The maximum size of a request, and of the response that lists which of the requested files a peer has. */
 const headBytesMax = 256 << 10;
-const responseTimeoutMs = 10_000;
-/** The maximum wait between two chunks. A slower source is abandoned in favor of another one. */
-const chunkTimeoutMs = 15_000;
 
 export interface BlobSource {
   /** Returns the size in bytes of the data with the given hash, or null if it is not stored on this host. */
@@ -74,7 +71,7 @@ export class BlobPeers {
         if (typeof size === 'number' && Number.isSafeInteger(size) && size >= 0)
           found.set(hash, size);
       });
-      await framed.close(AbortSignal.timeout(responseTimeoutMs));
+      await framed.close(AbortSignal.timeout(this.#options.limits.streamStepMs));
       return found;
     } catch (error) {
       framed.abort(new Error('request aborted'));
@@ -96,13 +93,13 @@ export class BlobPeers {
       const { size } = await this.#readResponse(framed, signal);
       if (typeof size !== 'number') throw new ClusterError('BLOB_UNAVAILABLE', { hash });
       for (let at = offset; at < size;) {
-        const chunk = await framed.next(timeoutOr(chunkTimeoutMs, signal));
+        const chunk = await framed.next(timeoutOr(this.#options.limits.blobChunkMs, signal));
         if (chunk === null) throw new Error('the transfer ended early');
         at += chunk.length;
         if (at > size) throw new Error('received more bytes than announced');
         yield chunk;
       }
-      await framed.close(AbortSignal.timeout(responseTimeoutMs));
+      await framed.close(AbortSignal.timeout(this.#options.limits.streamStepMs));
     } catch (error) {
       if (signal?.aborted === true) throw signal.reason;
       throw bulk.unreachable(node, error);
@@ -116,7 +113,7 @@ export class BlobPeers {
   async answer(from: NodeId, stream: Stream): Promise<void> {
     const framed = new FramedStream(stream, headBytesMax);
     try {
-      const frame = await framed.next(AbortSignal.timeout(responseTimeoutMs));
+      const frame = await framed.next(AbortSignal.timeout(this.#options.limits.streamStepMs));
       const request = (frame === null ? null : decode(frame)) as Record<string, unknown> | null;
       const source = this.#sourceFor(from);
       if (request?.['op'] === 'have') {
@@ -125,10 +122,10 @@ export class BlobPeers {
           ? hashes.slice(0, this.#options.limits.blobHashesMax)
           : [];
         const sizes = list.map((hash) => (isHash(hash) ? (source?.size(hash) ?? null) : null));
-        await framed.send([encode({ sizes })], responseTimeoutMs);
+        await framed.send([encode({ sizes })], this.#options.limits.streamStepMs);
       } else if (request?.['op'] === 'get') await this.#handleGet(framed, source, request);
       else throw new Error('unknown request type');
-      await framed.close(AbortSignal.timeout(responseTimeoutMs));
+      await framed.close(AbortSignal.timeout(this.#options.limits.streamStepMs));
     } catch (error) {
       this.#options.log.debug('net.blob-request-failed', { from, error });
       framed.abort(error instanceof Error ? error : new Error(String(error)));
@@ -144,13 +141,13 @@ export class BlobPeers {
     const size = isHash(hash) ? (source?.size(hash) ?? null) : null;
     const isRange = typeof offset === 'number' && Number.isSafeInteger(offset) && offset >= 0;
     if (!isHash(hash) || size === null || !isRange || offset > size || source === null) {
-      return framed.send([encode({ error: 'absent' })], responseTimeoutMs);
+      return framed.send([encode({ error: 'absent' })], this.#options.limits.streamStepMs);
     }
-    await framed.send([encode({ size })], responseTimeoutMs);
+    await framed.send([encode({ size })], this.#options.limits.streamStepMs);
     for await (const chunk of source.read(hash, offset)) {
       if (framed.ended.aborted) return;
       await this.#options.pacer.take(chunk.length, framed.ended);
-      await framed.send([chunk], chunkTimeoutMs);
+      await framed.send([chunk], this.#options.limits.blobChunkMs);
     }
   }
 
@@ -166,7 +163,7 @@ export class BlobPeers {
     });
     const framed = new FramedStream(stream, Math.max(headBytesMax, 2 * limits.blobChunkBytes));
     try {
-      await framed.send([encode(request)], responseTimeoutMs);
+      await framed.send([encode(request)], this.#options.limits.streamStepMs);
     } catch (error) {
       framed.abort(new Error('request aborted'));
       throw bulk.unreachable(node, error);
@@ -178,7 +175,7 @@ export class BlobPeers {
     framed: FramedStream,
     signal?: AbortSignal,
   ): Promise<Record<string, unknown>> {
-    const frame = await framed.next(timeoutOr(responseTimeoutMs, signal));
+    const frame = await framed.next(timeoutOr(this.#options.limits.streamStepMs, signal));
     if (frame === null) throw new Error('the peer closed the stream without responding');
     return (decode(frame) ?? {}) as Record<string, unknown>;
   }

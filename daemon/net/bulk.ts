@@ -12,7 +12,7 @@ import type { Dialer } from './dialer.ts';
 import { abortConnection } from './abort-connection.ts';
 import { timeoutOr } from './timeout-signal.ts';
 
-const openTimeoutMs = 10_000;
+const dialWaitMs = 5_000;
 const natWaitMs = 1_000;
 const redialMs = 30_000;
 
@@ -28,6 +28,7 @@ export interface BulkOptions {
   /** Returns the member's display name. */
   readonly nameOf: (node: NodeId) => string;
   readonly streamsPerPeerMax: number;
+  readonly openTimeoutMs: number;
 }
 
 export class Bulk {
@@ -52,7 +53,7 @@ export class Bulk {
     options: { readonly signal?: AbortSignal | undefined; readonly isSmall?: boolean } = {},
   ): Promise<Stream> {
     const { signal, isSmall = false } = options;
-    const both = timeoutOr(openTimeoutMs, signal);
+    const both = timeoutOr(this.#options.openTimeoutMs, signal);
     try {
       const connection = await this.#connection(node, isSmall);
       const first = this.#firstStreams.get(connection);
@@ -102,7 +103,7 @@ export class Bulk {
       .then(forget, () => setTimeout(forget, redialMs).unref());
     await Promise.race([
       dial,
-      delay(control.direction === 'inbound' ? natWaitMs : openTimeoutMs / 2, null, { ref: false }),
+      delay(control.direction === 'inbound' ? natWaitMs : dialWaitMs, null, { ref: false }),
     ]);
   }
 

@@ -75,6 +75,10 @@ export const defaultLimits = {
    * transfers.
    */
   streamsPerPeerMax: 64,
+  /** The timeout for opening a stream, for its request, and for the response to a request for a file. */
+  streamStepMs: 10_000,
+  /** The maximum wait between two chunks of a file. A slower source is abandoned in favor of another one. */
+  blobChunkMs: 15_000,
   blobHashesMax: 1_000,
   blobChunkBytes: 128 << 10,
   /**

@@ -153,6 +153,7 @@ export class PeerNetwork implements Network {
       lastSeen: (node) => this.#lastSeen(node),
       nameOf: (node) => options.nameOf(node) ?? node.slice(0, 12),
       streamsPerPeerMax: this.#limits.streamsPerPeerMax,
+      openTimeoutMs: this.#limits.streamStepMs,
     });
     const { blobBytesPerSecondMax, blobChunkBytes } = this.#limits;
     const pacer = new Pacer(blobBytesPerSecondMax, 2 * blobChunkBytes);
@@ -161,6 +162,7 @@ export class PeerNetwork implements Network {
       protocol: (name) => this.#protocol(name),
       pacer,
       frameBytesMax: options.config.frameBytesMax,
+      requestTimeoutMs: this.#limits.streamStepMs,
       log: options.log,
     });
     this.blobs = new BlobPeers({
@@ -379,6 +381,7 @@ export class PeerNetwork implements Network {
         maxIncomingPendingConnections: effectivelyUnlimited,
         inboundConnectionThreshold: effectivelyUnlimited,
         inboundUpgradeTimeout: limits.handshakeMsMax,
+        inboundStreamProtocolNegotiationTimeout: limits.streamStepMs,
         maxParallelDials: 2 * limits.dialsParallelMax,
       },
       // Disable libp2p's connection monitor, because Trellis detects dead connections itself (see `Link.tick`).

@@ -16,8 +16,6 @@ const callTimeoutMs = 30_000;
 const closeTimeoutMs = 5_000;
 /** A stream is considered lost if the receiving side accepts no data for this long. */
 const sendStallMs = 60_000;
-/** The request must arrive within this time after its stream is opened. */
-const requestTimeoutMs = 10_000;
 
 const streamProtocols = {
   calls: 'stream',
@@ -74,6 +72,8 @@ export interface RpcOptions {
   /** The rate limiter that is shared by all bulk transfers. */
   readonly pacer: Pacer;
   readonly frameBytesMax: number;
+  /** The request must arrive within this time after its stream is opened. */
+  readonly requestTimeoutMs: number;
   readonly log: Log;
 }
 
@@ -139,7 +139,7 @@ export class Rpc {
   async serveCall(from: NodeId, stream: Stream): Promise<void> {
     const framed = new FramedStream(stream, this.#options.frameBytesMax);
     try {
-      const request = await framed.next(AbortSignal.timeout(requestTimeoutMs));
+      const request = await framed.next(AbortSignal.timeout(this.#options.requestTimeoutMs));
       if (request === null) return stream.abort(new Error('no request'));
       const reply = await this.#handleCall(from, request, framed.ended);
       await framed.send([reply], sendStallMs);

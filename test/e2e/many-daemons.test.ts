@@ -12,6 +12,8 @@ import { Testbed } from '../testbed/testbed.ts';
 import { macAddress } from '../../bootstrap/local-cluster/lan-switch.ts';
 
 const count = testSize({ quick: 20, full: 20, soak: 50 });
+/** On two cores, each of 50 hosts gets a twenty-fifth of a core. */
+const timeoutFactor = count > 20 ? 10 : 1;
 const all = Array.from({ length: count }, (_, index) => index);
 const servers = [0, 1, 2];
 const patiently = { withinMs: 240_000, everyMs: 1_000 };
@@ -19,8 +21,7 @@ let cluster: TestCluster;
 
 beforeAll(async () => {
   const bed = await Testbed.create({ hosts: count, engines: false });
-  // On two cores, each of 50 hosts gets a twenty-fifth of a core.
-  cluster = new TestCluster(bed, count > 20 ? { TRELLIS_TIMEOUT_FACTOR: '10' } : {});
+  cluster = new TestCluster(bed, { TRELLIS_TIMEOUT_FACTOR: `${timeoutFactor}` });
   // All hosts share this kernel's limit of 1,024 ARP entries, which permanent ones do not count against.
   const input = bed.hosts
     .map(({ ip, index }) => `neigh replace ${ip} lladdr ${macAddress(index)} dev eth0\n`)
@@ -78,12 +79,14 @@ describe(`${count} hosts`, { timeout: count * 30_000 }, () => {
   it('roll out a new version', async () => {
     for (const version of ['1', '2']) {
       await webImage(cluster.bed.host(0), `demo/site:${version}`, version);
-      await cluster.mustApply(
-        0,
+      cluster.bed.host(0).writeFile(
+        '/run/site.yaml',
         `apiVersion: trellis/v1
 roles: { web: {} }
 services: { site: { role: web, image: 'demo/site:${version}', count: 3 } }`,
       );
+      const wait = ['--wait', '--timeout', `${2 * timeoutFactor}m`];
+      await cluster.json(0, ['apply', '-f', '/run/site.yaml', ...wait], timeoutFactor * 150_000);
     }
     await onEvery(
       servers,

@@ -2,12 +2,12 @@ import { expect, test } from 'vitest';
 import { defaultConfig } from '../../daemon/config.ts';
 import { scaledTimeouts } from '../../daemon/member/timeouts.ts';
 
-test('the timeout factor slows down failure detection and handshakes, but not logins', () => {
+test('the timeout factor slows down failure detection, handshakes and transfers, but not logins', () => {
   expect(scaledTimeouts('').config).toEqual(defaultConfig);
   expect(scaledTimeouts(' 4\r')).toMatchObject({
     config: { suspicionTimeoutMsMin: 8_000, sessionMaxMs: defaultConfig.sessionMaxMs },
     engine: { pingTimeoutMs: 16_000 },
-    limits: { handshakeMsMax: 20_000 },
+    limits: { handshakeMsMax: 20_000, streamStepMs: 40_000, blobChunkMs: 60_000 },
   });
 });
 
