@@ -22,7 +22,7 @@ const slow = { timeoutMs: 15 * 60_000 };
 /** The heartbeat service is part of the project, so it runs under the same lease as the database. */
 const bankOverride = String.raw`
 x-trellis:
-  keepHourly: 1 # With the default retention, disk usage levels off only after a week.
+  keepHourly: 0 # Disk usage levels off only when the retention period has passed, by default after a week.
   keepDaily: 0
   backup: { repository: offsite, schedule: '*/5 * * * *' }
   paths: { ${heartbeatDir}: local }
@@ -119,6 +119,8 @@ export class Deployment {
       const images = await this.trellis(`image ls --env ${env}`);
       assert(!images.includes(`demo/shop:${version - 2} `), `an old image remains:\n${images}`);
     }
+    // Trellis leaves the images that a user has built in the engine.
+    if (version > 2) await this.cluster.host(0).mustExec(`docker rmi demo/shop:${version - 2}`);
   }
 
   async upgrade(): Promise<void> {

@@ -15,6 +15,7 @@ const measure = `for unit in trellis trellis-guard; do
   for dir in /var/lib/trellis /var/lib/docker /srv; do
     echo "$dir (MB)=$(du -sB1MB --exclude=mnt --exclude=merged --exclude=/srv/trellis $dir | cut -f1)"
   done
+  df -B1MB -t btrfs --output=used | awk 'NR == 2 { print "used in the storage pool (MB)=" $1 }'
   echo "mounts=$(wc -l </proc/mounts)"`;
 
 export class SoakHost extends SystemdHost {
