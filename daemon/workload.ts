@@ -19,6 +19,7 @@ import { BlobReplicas } from './member/blob-replicas.ts';
 import { StartupWait } from './member/startup-wait.ts';
 import type { BlobTransfer } from './net/blob-transfer.ts';
 import { ClusterError } from './errors.ts';
+import { idleScale } from './idle-scale.ts';
 import type { Symptom } from './health/problem.ts';
 import { hostFaults } from './health/alerts/host-faults.ts';
 import { DataDisks } from './load/data-disks.ts';
@@ -148,8 +149,9 @@ export class Workload {
     const parts = daemonPlugins.flatMap((plugin) => plugin.host?.(context) ?? []);
     for (const [key, service] of parts.flatMap(({ services = {} }) => Object.entries(services)))
       this.#services.set(key, service);
+    const intervalScale = (): number => idleScale(context.member.node.allHosts().length);
     return [
-      { plugin: inventoryPlugin({ stateDir: context.store.stateDir }) },
+      { plugin: inventoryPlugin({ stateDir: context.store.stateDir, intervalScale }) },
       ...parts.filter(({ startsBeforeDocker }) => startsBeforeDocker === true),
       {
         plugin: withHostServices(
@@ -361,7 +363,9 @@ export class Workload {
     const { member, log } = this.#options;
     if (outcome.changes.length > 0) {
       log.info('reconcile.changed', { plugin, changes: outcome.changes.slice(0, 20) });
-      for (const change of outcome.changes.slice(0, 8))
+      // Every host updates its forwarding rules when any instance changes, and every event is sent to every host.
+      const isLogOnly = plugin === 'names' && member.node.replica.sync.isLarge;
+      for (const change of isLogOnly ? [] : outcome.changes.slice(0, 8))
         member.node.emit({ kind: `${plugin}.changed`, severity: 'info', text: change });
     }
     for (const failure of outcome.failures)

@@ -26,6 +26,8 @@ export interface InventoryConfig {
   /** The root directory for reading system files. Anything other than '/' is for tests. */
   readonly sysroot: string;
   readonly intervalMs: number;
+  /** The factor by which a large cluster lengthens the interval, because every host receives every inventory. */
+  readonly intervalScale: () => number;
   /** A file to read the boot ID from, instead of the kernel's. */
   readonly bootIdPath: string | null;
   /** The container engine's endpoint, in DOCKER_HOST format. */
@@ -43,6 +45,7 @@ export function inventoryPlugin(settings: Partial<InventoryConfig> = {}): Plugin
       const running = new RunningInventory(context, {
         sysroot: '/',
         intervalMs: 300_000,
+        intervalScale: () => 1,
         bootIdPath: process.env['TRELLIS_BOOT_ID_PATH'] ?? null,
         engineEndpoint: engineEndpoint(process.env),
         stateDir: '/var/lib/trellis',
@@ -80,7 +83,8 @@ export class RunningInventory implements RunningPlugin {
 
   async reconcile(): Promise<{ changes: readonly string[]; failures: readonly [] }> {
     const ageMs = this.#context.clock.monotonicMs() - this.#takenAtMs;
-    if (ageMs >= this.#config.intervalMs || (await this.#isEngineBack())) await this.rescan();
+    const intervalMs = this.#config.intervalMs * this.#config.intervalScale();
+    if (ageMs >= intervalMs || (await this.#isEngineBack())) await this.rescan();
     return { changes: [], failures: [] };
   }
 

@@ -103,6 +103,12 @@ services: { site: { role: web, image: 'demo/site:${version}', count: 3 } }`,
     );
   });
 
+  it('report the new containers, but not the forwarding rules of every host', async () => {
+    const { stdout } = await cluster.trellis(0, ['events', '--max', '1000']);
+    expect(stdout).toContain('docker.changed');
+    expect(stdout).not.toContain('names.changed');
+  });
+
   it('stay ready while idle', async () => {
     const host = cluster.bed.host(count - 1);
     const pid = Number(await host.mustExec("pgrep -nf '[d]aemon(/main.ts|.mjs) daemon'"));

@@ -3,6 +3,7 @@ import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import { every } from '../../../daemon/every.ts';
+import { idleScale } from '../../../daemon/idle-scale.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { PluginKey } from '../../api.ts';
 import { logsKey, type WrittenLine } from '../../logs/service.ts';
@@ -27,9 +28,12 @@ export const agentKey: PluginKey<CheckAgent> = 'check-agent';
 
 const tickMs = 2_000;
 const runningMax = 4;
-/** Results that only differ in their time are published together. */
-const routinePublishMs = 20_000;
 const reactEveryMs = 3_600_000;
+
+/** Results that only differ in their time are published together. A large cluster skips some of the five-minute runs. */
+function routinePublishMs(hostCount: number): number {
+  return 20_000 + 300_000 * (idleScale(hostCount) - 1);
+}
 
 interface Ran {
   readonly result: Result;
@@ -267,10 +271,8 @@ export class CheckAgent {
     );
     const isUrgent =
       isNews && (check.isConfigured || [before.state, next.state].includes('failing'));
-    this.#publishAtMs = Math.min(
-      this.#publishAtMs,
-      clock.monotonicMs() + (isUrgent ? 0 : isNews ? tickMs : routinePublishMs),
-    );
+    const delayMs = isNews ? tickMs : routinePublishMs(member.node.allHosts().length);
+    this.#publishAtMs = Math.min(this.#publishAtMs, clock.monotonicMs() + (isUrgent ? 0 : delayMs));
     if (isNews) this.#writeLog(check, next, outcome);
     if (reacts) void this.#react(check);
   }

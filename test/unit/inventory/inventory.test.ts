@@ -134,14 +134,17 @@ describe('inventory of a fake root file system', () => {
 });
 
 describe('inventory refresh', () => {
-  test('rescans on reconcile only after the interval has elapsed', async () => {
-    const { published, now, running } = start({ intervalMs: 1_000 });
+  test.each([
+    [1, 1_000],
+    [8, 8_000],
+  ])('with a scale of %i, rescans on reconcile only after %i ms', async (scale, dueMs) => {
+    const { published, now, running } = start({ intervalMs: 1_000, intervalScale: () => scale });
     const inventory = await running;
     const reconcile = (): Promise<unknown> => inventory.reconcile();
-    now.ms = 999;
+    now.ms = dueMs - 1;
     await reconcile();
     expect(published).toHaveLength(1);
-    now.ms = 1_000;
+    now.ms = dueMs;
     await reconcile();
     expect(published).toHaveLength(2);
   });

@@ -1,0 +1,43 @@
+import { mkdtempDisposableSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import type { HostContext } from '../../../daemon/plugin.ts';
+import { CheckAgent } from '../../../plugins/checks/agent/agent.ts';
+import { builtIn } from '../../../plugins/checks/schema/built-in.ts';
+import { PageWorld } from '../../page/world.ts';
+
+test.each([
+  [100, 9],
+  [1_000, 2],
+])(
+  'with %i hosts, an unchanged result is published %i times in 44 minutes',
+  async (hosts, times) => {
+    using dir = mkdtempDisposableSync(join(tmpdir(), 'trellis-checks-'));
+    const world = await PageWorld.make('shop', { hostCount: 1, startWallMs: Date.now() });
+    onTestFinished(() => world.stop());
+    const off = Object.fromEntries(Object.keys(builtIn).map((name) => [name, { enabled: false }]));
+    const checks = { ...off, small: { min: { cores: 1 } } };
+    const text = JSON.stringify({ apiVersion: 'trellis/v1', checks });
+    await world.call('desired/apply', { text, source: 'checks.yaml' });
+    const { node } = world.host(0);
+    const [self] = node.allHosts();
+    vi.spyOn(node, 'allHosts').mockReturnValue(Array.from({ length: hosts }, () => self!));
+    const publish = vi.spyOn(node, 'publishFact');
+    const startMs = world.clock.wallMs();
+    let nowMs = 0;
+    const agent = new CheckAgent({
+      member: { node, bootId: 'boot 0' },
+      store: { pluginDir: () => dir.path },
+      clock: { monotonicMs: () => nowMs, wallMs: () => startMs + nowMs, setTimer: vi.fn() },
+      find: () => null,
+    } as unknown as HostContext);
+    for (; nowMs < 44 * 60_000; nowMs += 2_000) {
+      agent.tick();
+      await setImmediate();
+    }
+    await agent.stop();
+    expect(publish).toHaveBeenCalledTimes(times);
+  },
+);
