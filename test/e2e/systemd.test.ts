@@ -198,12 +198,13 @@ describe('no write is lost', () => {
   test('when all hosts lose power and the primary boots last', long, async () => {
     const primary = await counter.settledPrimary();
     const others = othersThan(primary);
-    const isWaiting = async (index: number): Promise<boolean> =>
-      (await cluster.leaseStatus(index)).leases.some(({ why }) => why.includes('last primary'));
+    const reasons = async (index: number): Promise<string> =>
+      (await cluster.leaseStatus(index)).leases.map(({ why }) => why).join();
     const result = await counter.writeDuring(all, async () => {
       await Promise.all(all.map((index) => cluster.host(index).powerCut()));
       await Promise.all(others.map((index) => cluster.powerOn(index)));
-      for (const index of others) await eventually(() => isWaiting(index), { withinMs: 30_000 });
+      for (const index of others)
+        await expect.poll(() => reasons(index), { timeout: 30_000 }).toContain('last primary');
       await cluster.powerOn(primary);
     });
     expect(result.lost).toBe(0);
