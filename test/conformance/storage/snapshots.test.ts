@@ -115,6 +115,30 @@ test('lets a former primary delete the snapshots that it sent', async () => {
   ).toEqual([]);
 });
 
+test('keeps the base for a former primary that reports no storage while it boots', async () => {
+  const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
+  for (const host of [a, b])
+    host.settings = { ...host.settings, retention: { hourly: 0, daily: 0 } };
+  await rig.begin(a);
+  writeFileSync(join(a.path, 'large'), large());
+  put(a, 'mark', 'start');
+  await replicated([b], 'mark', 'start');
+  await a.running?.stop();
+  a.isServing = false;
+  await rig.promote(b, 2);
+  await b.running!.takeSnapshot(storageId, 'promoted');
+
+  await a.restart();
+  for (const mark of ['one', 'two', 'three', 'four']) {
+    put(b, 'mark', mark);
+    await expect.poll(() => sh('cat "$1/mark"', replicaOf(b)), { timeout: 30_000 }).toBe(mark);
+  }
+  const before = rig.sentBytes;
+  await rig.hold(b, 2);
+  await replicated([a], 'mark', 'four');
+  expect(rig.sentBytes - before).toBeLessThan(100_000);
+});
+
 test('takes a snapshot before a service switches to a new image', async () => {
   const a = await rig.addHost('aaaa');
   const service = (image: string) => ({ service: 'db', image, mounts: [{ source: a.path }] });

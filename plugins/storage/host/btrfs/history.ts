@@ -1,5 +1,6 @@
 /** Tracks this host's snapshots of one storage, and deletes them when they expire. */
 import type { HostId } from '../../../../crdt/ids.ts';
+import type { StorageVersion } from '../../../../crdt/facts/storage-fact.ts';
 import type { StorageParts } from '../replicator.ts';
 import { diskSpaceAt } from '../../../shared/disk-usage.ts';
 import { retain, sortSnapshots, type KeepReason, type Snapshot } from './snapshots.ts';
@@ -22,6 +23,8 @@ export class History {
   #inherited: readonly Snapshot[];
   /** The snapshots used by each standby's latest transfer: the one that was sent and its parent. */
   readonly #lent = new Map<HostId, readonly string[]>();
+  /** The version that each host last reported. A host reports none while its daemon starts. */
+  readonly #reported = new Map<HostId, StorageVersion>();
   /** Snapshots that are being read, with one entry per reader. */
   readonly #reading: string[] = [];
   #evictedMs = Number.NEGATIVE_INFINITY;
@@ -68,11 +71,12 @@ export class History {
   reasons(): ReadonlyMap<string, KeepReason> {
     const { status, ports, context } = this.#parts;
     const { id, hosts = [], retention = {} } = status.desired;
-    const facts = ports.facts();
+    for (const { host, fact } of ports.facts()) {
+      const row = fact.storage.find((one) => one.id === id);
+      if (row !== undefined) this.#reported.set(host, row);
+    }
     const others = hosts.filter((host) => host !== context.self.hostId);
-    const rows = others.map((host) =>
-      facts.find((one) => one.host === host)?.fact.storage.find((row) => row.id === id),
-    );
+    const rows = others.map((host) => this.#reported.get(host));
     if (!rows.includes(undefined)) this.#inherited = [];
     const peers = rows.flatMap((row) => (row === undefined ? [] : { ...row, storageId: id }));
     const kept = new Map(retain(this.#all, retention, peers));
