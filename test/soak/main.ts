@@ -125,9 +125,10 @@ async function soak(deployment: Deployment, load: WriteLoad): Promise<void> {
     for (const [host, usage] of samples) usage.push(await host.usage());
   }
   assert.match(await deployment.trellis('backup ls'), /bank/, 'no scheduled backup was made');
-  // A scheduled backup may be holding the repository's lock.
+  // A scheduled backup may be holding the repository's lock. After a power cut, that lock expires in 30 minutes.
+  const untilUnlocked = { ...patiently, withinMs: 35 * 60_000 };
   say(await eventually(() => deployment.trellis('backup run bank'), patiently));
-  say(await eventually(() => deployment.trellis('backup check offsite'), patiently));
+  say(await eventually(() => deployment.trellis('backup check offsite'), untilUnlocked));
   const trends = [...samples].flatMap(([host, usage]) =>
     trendsOf(usage).map((trend) => ({ host: host.name, ...trend })),
   );
