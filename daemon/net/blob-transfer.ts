@@ -28,7 +28,7 @@ const badPairsMax = 1_000;
 
 export interface BlobTransferOptions {
   readonly store: BlobStore;
-  readonly peers: BlobPeers;
+  readonly peers: Pick<BlobPeers, 'serve' | 'connected' | 'have' | 'read'>;
   /** Whether a host may download an image or file. */
   readonly mayRead: (node: NodeId, hash: Hash) => boolean;
   readonly random: Random;

@@ -125,6 +125,11 @@ export class CheckAgent {
     if (clock.monotonicMs() >= this.#publishAtMs) this.#publish();
   }
 
+  /** Resolves when the checks that are running have finished. */
+  async idle(): Promise<void> {
+    await Promise.all(this.#running.values());
+  }
+
   /** Runs a check after any run that is in progress, so that the result reflects the present. */
   async run(check: HostCheck): Promise<Ran> {
     if (this.#context.member.node.committedPlan()?.isAccepted === false)

@@ -17,6 +17,8 @@ export interface StorageStream {
 }
 
 export interface StoragePorts {
+  /** Overrides how long a standby's request waits for a snapshot. */
+  readonly snapshotWaitMs?: number | undefined;
   /** Trellis's own directories, which no storage may be inside or contain. */
   readonly reserved: readonly string[];
   /** Why the container engine would not see file systems that this process mounts, or null if it would. */

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { parseSnapshot } from '../../../plugins/storage/host/btrfs/snapshots.ts';
 import { PoolRig, quarantinedDirs, replicated, replicaOf, sh, snapshotsOf } from './pools.ts';
 import { get, put, type RigHost } from './two-hosts.ts';
@@ -45,7 +45,6 @@ async function stall(): Promise<Uint8Array[]> {
 }
 
 afterEach(() => {
-  vi.restoreAllMocks();
   resume.resolve();
   return rig.dispose();
 });
@@ -76,8 +75,8 @@ test('moves the storage without loss while another standby is stalled', async ()
 
 test('gives a waiting standby the same snapshot, even if there is a newer one by then', async () => {
   // The standby's wait must not end early on a slow machine.
-  const timeout = AbortSignal.timeout.bind(AbortSignal);
-  vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => timeout(10 * ms));
+  a.snapshotWaitMs = 25_000;
+  await a.restart();
   const received = await stall();
   const { version } = a.row()!;
   await a.running!.takeSnapshot(a.storageId, 'newer');

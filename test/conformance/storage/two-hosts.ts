@@ -78,6 +78,7 @@ export class RigHost {
   /** Additional storage settings, such as the replication method. */
   settings: Partial<DesiredStorage> = {};
   mountProblem: string | null = null;
+  snapshotWaitMs: number | undefined;
   /** The instances on this host, with only the fields that the plugin reads. */
   instances: readonly object[] = [];
   readonly #rig: StorageRig;
@@ -157,6 +158,7 @@ export class RigHost {
     return {
       reserved: [this.#stateDir, ...this.reserved],
       mountProblem: this.mountProblem,
+      snapshotWaitMs: this.snapshotWaitMs,
       whileStopped: (_id, work) => {
         this.restarts++;
         return work();

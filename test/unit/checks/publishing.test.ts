@@ -1,8 +1,7 @@
 import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setImmediate } from 'node:timers/promises';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { CheckAgent } from '../../../plugins/checks/agent/agent.ts';
 import { builtIn } from '../../../plugins/checks/schema/built-in.ts';
@@ -21,23 +20,31 @@ test.each([
     const checks = { ...off, small: { min: { cores: 1 } } };
     const text = JSON.stringify({ apiVersion: 'trellis/v1', checks });
     await world.call('desired/apply', { text, source: 'checks.yaml' });
-    const { node } = world.host(0);
-    const [self] = node.allHosts();
-    vi.spyOn(node, 'allHosts').mockReturnValue(Array.from({ length: hosts }, () => self!));
-    const publish = vi.spyOn(node, 'publishFact');
+    const real = world.host(0).node;
+    const [self] = real.allHosts();
+    let published = 0;
+    const node = {
+      self: real.self,
+      exclusion: () => null,
+      committedPlan: () => real.committedPlan(),
+      envView: () => real.envView(),
+      hosts: () => real.hosts(),
+      allHosts: () => Array.from({ length: hosts }, () => self),
+      publishFact: () => published++,
+    };
     const startMs = world.clock.wallMs();
     let nowMs = 0;
     const agent = new CheckAgent({
       member: { node, bootId: 'boot 0' },
       store: { pluginDir: () => dir.path },
-      clock: { monotonicMs: () => nowMs, wallMs: () => startMs + nowMs, setTimer: vi.fn() },
+      clock: { monotonicMs: () => nowMs, wallMs: () => startMs + nowMs, setTimer: () => undefined },
       find: () => null,
     } as unknown as HostContext);
     for (; nowMs < 44 * 60_000; nowMs += 2_000) {
       agent.tick();
-      await setImmediate();
+      await agent.idle();
     }
     await agent.stop();
-    expect(publish).toHaveBeenCalledTimes(times);
+    expect(published).toBe(times);
   },
 );

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Hash, NodeId } from '../../../crdt/ids.ts';
 import { silentLog } from '../../../daemon/logger.ts';
 import { BlobTransfer, type BlobTransferOptions } from '../../../daemon/net/blob-transfer.ts';
@@ -121,13 +121,27 @@ test('among 1,000 peers, the search ends at the first source, which is asked ear
   await meshed([a, b]);
   const others = Array.from({ length: 999 }, (_, index) => `peer${index}` as NodeId);
   const all = others.toSpliced(20, 0, ...b.network.blobs.connected());
-  vi.spyOn(b.network.blobs, 'connected').mockReturnValue(all);
-  const have = vi.spyOn(b.network.blobs, 'have');
+  let requests = 0;
+  const blobs = new BlobTransfer({
+    store: b.store,
+    peers: {
+      serve: () => undefined,
+      connected: () => all,
+      have: (...args) => {
+        requests++;
+        return b.network.blobs.have(...args);
+      },
+      read: (...args) => b.network.blobs.read(...args),
+    },
+    mayRead: () => true,
+    random: inOrder,
+    log: silentLog,
+  });
   for (const asked of [24, 8]) {
     const { hash } = await a.blobs.put(new Uint8Array(asked));
-    have.mockClear();
-    expect(hashOf(readFileSync(await b.blobs.fetch(hash)))).toBe(hash);
-    expect(have).toHaveBeenCalledTimes(asked);
+    requests = 0;
+    expect(hashOf(readFileSync(await blobs.fetch(hash)))).toBe(hash);
+    expect(requests).toBe(asked);
   }
 });
 
