@@ -288,7 +288,7 @@ async function collectGarbage(parts: Parts): Promise<void> {
   // Until the first desired state arrives, everything would look unused.
   if (view() === null) return;
   const desired = (): readonly DesiredInstance[] => view()?.instances ?? [];
-  await parts.containers.tidyCommands({ instances: desired() });
+  await parts.containers.tidyCommands(desired);
   const { imageIds, paths } = await parts.containers.inUse();
   const isWanted = (manifest: Hash): boolean =>
     desired().some(

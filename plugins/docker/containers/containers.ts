@@ -6,7 +6,7 @@ import { isHere } from '../../shared/addresses.ts';
 import type { DesiredInstance, DesiredView, ReconcileOutcome } from '../../api.ts';
 import {
   PreRolloutCommands,
-  preRolloutContainerName,
+  awaitsCommand,
   isPreRolloutContainer,
 } from '../rollout/pre-rollout.ts';
 import { ContainerActions } from './container-actions.ts';
@@ -185,16 +185,11 @@ export class Containers {
    * Removes the containers of finished pre-rollout commands (such as database migrations) once no instance is waiting
    * for their result.
    */
-  async tidyCommands({ instances }: Pick<DesiredView, 'instances'>): Promise<void> {
-    const awaited = new Set(
-      instances.flatMap(({ containerName, replacement }) =>
-        replacement?.before === undefined ? [] : [preRolloutContainerName(containerName)],
-      ),
-    );
+  async tidyCommands(desired: () => DesiredView['instances']): Promise<void> {
     for (const container of await listContainers(this.#parts.engine)) {
       if (!isPreRolloutContainer(container.labels, this.#parts.context.self) || isActive(container))
         continue;
-      if (!container.names.some((name) => awaited.has(name)))
+      if (!desired().some((instance) => awaitsCommand(instance, container.labels)))
         await this.#lifecycle.remove(container);
     }
   }

@@ -27,8 +27,12 @@ type Parts = Pick<
   'engine' | 'context' | 'lifecycle' | 'situations' | 'tries' | 'stopping'
 >;
 
-export function preRolloutContainerName(containerName: string): string {
-  return `${containerName}.before`;
+/** Whether an instance needs the result of the command whose container has these labels. */
+export function awaitsCommand(
+  { replacement }: DesiredInstance,
+  labels: Readonly<Record<string, string>>,
+): boolean {
+  return replacement?.before !== undefined && keyOf(replacement.before) === labels[label.before];
 }
 
 /** Whether these labels belong to a pre-rollout command's container on this host. */
@@ -102,7 +106,7 @@ export class PreRolloutCommands {
     describe: () => Promise<ContainerCreateOptions>,
   ): Promise<void> {
     const { engine, lifecycle } = this.#parts;
-    const name = preRolloutContainerName(instance.containerName);
+    const name = `${instance.containerName}.before`;
     const key = keyOf(before);
     const found = await inspectContainer(engine, name);
     if (found !== null && found.Config.Labels[label.before] !== key)

@@ -6,6 +6,8 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DesiredInstance } from '../../../plugins/api.ts';
+import { label } from '../../../plugins/docker/labels.ts';
+import { nextNameOf } from '../../../plugins/docker/network/address-keys.ts';
 import { eventually } from '../../await.ts';
 import { type TestHost, createTestHost, importBusybox } from './engine.ts';
 import { type PluginHost, instance, startPlugin, view } from './plugin-host.ts';
@@ -93,3 +95,26 @@ test('does not rerun a command that failed before the first version', async () =
   for (let again = 0; again < 3; again += 1) await keep(first);
   expect(await readFile(join(host.dir, 'log/first'), 'utf8')).toBe('begun\n');
 }, 90_000);
+
+test('garbage collection keeps the stopped command of a start-first rollout, but not earlier ones', async () => {
+  const current = app('4', 4);
+  await keep(current);
+  await serves('4');
+  const { Config } = await host.docker.getContainer(current.containerName).inspect();
+  const { [label.instance]: _instance, ...labels } = Config.Labels;
+  const leave = (name: string, change: number) =>
+    host.docker.createContainer({
+      name,
+      Image: 'base:1',
+      Cmd: ['true'],
+      Labels: { ...labels, [label.before]: `rollout/default/app ${change}` },
+    });
+  const ids = async () => (await host.docker.listContainers({ all: true })).map(({ Id }) => Id);
+  const awaited = await leave(`${nextNameOf(current.containerName)}.before`, 4);
+  // The second removal shows that the first collection has finished.
+  for (const change of [2, 3]) {
+    const { id } = await leave(`earlier-${change}.before`, change);
+    await eventually(async () => !(await ids()).includes(id), { withinMs: 30_000 });
+  }
+  expect(await ids()).toContain(awaited.id);
+}, 120_000);
