@@ -45,7 +45,12 @@ import { inputsAfter, viewAfter } from './plan-after.ts';
 import { stepLines } from './format-steps.ts';
 import { isApprovalOn, isFreeze, needsApproval, requestApproval } from './approval.ts';
 import { decidedOf, isSameDecision } from '../../../crdt/decided.ts';
-import { hasDemands, refuseUnmetRoles, roleNameWarnings } from '../../plan/explain/role-rules.ts';
+import {
+  hasDemands,
+  pathClashWarnings,
+  refuseUnmetRoles,
+  roleNameWarnings,
+} from '../../plan/explain/role-rules.ts';
 
 const planIdChars = 12;
 
@@ -107,6 +112,7 @@ export function propose(
     ...pinWarnings(inputs, previous),
     ...twoHostWarnings(inputs, plan.placements),
     ...roleNameWarnings(inputs, previous, node.environments()),
+    ...pathClashWarnings(inputs, previous),
     ...missingRoleWarnings(inputs, previous),
     ...incompatibleImageWarnings(inputs, previous),
     ...sharedMemoryWarnings(inputs, previous),

@@ -1,4 +1,5 @@
 /** Checks what roles demand of their hosts and of other roles, and that they are not named after environments. */
+import { firstOf } from '../../../crdt/listed.ts';
 import type { Role } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
@@ -93,4 +94,37 @@ export function roleNameWarnings(
       ({ name }) =>
         `role ${name} is named like an environment: name roles after their purpose, such as web, and separate hosts with \`trellis env create\``,
     );
+}
+
+/** Warns about new clashes between the paths of two roles on one host. Only that host refuses them, after the commit. */
+export function pathClashWarnings(
+  inputs: PlanInputs,
+  before: PlanInputs | null,
+): readonly string[] {
+  const clashesIn = ({ hosts, storage = [], configFiles = [] }: PlanInputs): readonly string[] => [
+    ...pathClashes('storage', storage, hosts),
+    ...pathClashes('file', configFiles, hosts),
+  ];
+  const known = new Set(before && clashesIn(before));
+  return clashesIn(inputs).filter((one) => !known.has(one));
+}
+
+function pathClashes(
+  kind: string,
+  objects: readonly { readonly name: string; readonly role?: string; readonly path?: string }[],
+  hosts: readonly PlanHost[],
+): readonly string[] {
+  const byPath = Map.groupBy(objects, ({ path }) => path);
+  return objects.flatMap(({ name, role = '', path = '' }) =>
+    path
+      .split('/')
+      .flatMap((_, index, parts) => byPath.get(parts.slice(0, index + 1).join('/')) ?? [])
+      .filter((outer) => outer.role !== role && (outer.path !== path || outer.name < name))
+      .flatMap(({ role: other = '', ...outer }) => {
+        const both = hosts.filter(({ roles }) => roles.includes(role) && roles.includes(other));
+        return both.length === 0
+          ? []
+          : `${path} of ${kind} ${name} overlaps ${outer.path} of ${kind} ${outer.name} on ${firstOf(both.map((host) => host.name))}: change one of the paths, or put the roles ${role} and ${other} on different hosts`;
+      }),
+  );
 }

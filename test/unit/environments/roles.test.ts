@@ -78,3 +78,30 @@ test('role add refuses conflicting roles, --all-but skips them, and info gives t
     warnings: [expect.stringContaining('existing roles: build, ci')],
   });
 });
+
+test.each([
+  ['storage', '/srv/a', 'storage', 'driver: local'],
+  ['storage', '/srv/a/b', 'storage', 'driver: local'],
+  ['files', '/srv/a', 'file', 'content: x'],
+])(
+  'a plan warns if two roles on one host have %s at /srv/a and %s',
+  async (section, path, kind, field) => {
+    const world = await worldWith(['prod', 'prod']);
+    const applyAt = (own: string, dryRun: boolean): Promise<unknown> => {
+      const text = `apiVersion: trellis/v1\nroles: { web: {}, db: {} }\n${section}:
+      a: { role: web, path: /srv/a, ${field} }
+      b: { role: db, path: ${own}, ${field} }`;
+      return world.call('desired/apply', { text, dryRun });
+    };
+    const addRole = (dryRun: boolean): Promise<unknown> =>
+      world.call('role/add', { roles: ['db'], hosts: ['h2'], dryRun });
+    const warnings = [
+      expect.stringContaining(`${path} of ${kind} b overlaps /srv/a of ${kind} a on h2:`),
+    ];
+    expect(JSON.stringify(await applyAt(path, false))).not.toContain('overlaps');
+    expect(await addRole(true)).toMatchObject({ warnings });
+    await applyAt('/srv/ab', false);
+    expect(JSON.stringify(await addRole(false))).not.toContain('overlaps');
+    expect(await applyAt(path, true)).toMatchObject({ plan: { warnings } });
+  },
+);
