@@ -1,4 +1,7 @@
 /** Generates the configuration of dnsmasq, and the scripts that lead a machine from iPXE to the live system. */
+import { isIPv4 } from 'node:net';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { serverAddresses } from '../../servers/service.ts';
 import type { ProvisionerPlace, Admission } from './machines.ts';
 import { addressText, rangeSpan } from '../schema/addresses.ts';
 import { prefixLengthOf } from '../../../crdt/addresses/tunnel-address.ts';
@@ -8,6 +11,37 @@ import type { LiveConfig } from '../live/provisioners.ts';
 
 const netmaskOf = (network: string): string =>
   addressText(2 ** 32 - 2 ** (32 - prefixLengthOf(network)));
+
+/** The segment's router, and the provisioner's own name servers. */
+export interface HostNetwork {
+  readonly gateways: readonly string[];
+  readonly resolvers: readonly string[];
+}
+
+/** Returns the router and the cluster's DNS, log, time and mail servers. Without DNS servers, the resolvers are used. */
+export function dhcpOptions(
+  node: NodeApi,
+  { gateways, resolvers }: HostNetwork,
+): Record<number, readonly string[]> {
+  const { servers = [], syslogRole = '', roles } = node.envView();
+  const of = (kind: string): string[] =>
+    servers
+      .flatMap((one) =>
+        one.kind === kind ? serverAddresses(one, [...roles.values()], node.hosts()) : [],
+      )
+      .filter((one) => isIPv4(one));
+  return {
+    3: gateways,
+    6: of('dns').length > 0 ? of('dns') : resolvers,
+    7: node
+      .hosts()
+      .flatMap((host) =>
+        host.roles.includes(syslogRole) && isIPv4(host.address ?? '') ? host.address! : [],
+      ),
+    42: of('time'),
+    69: of('mail'),
+  };
+}
 
 /** `options` has the addresses for DHCP options by their numbers, and is null unless this provisioner leases addresses. */
 export function netbootConfig(

@@ -13,12 +13,17 @@ import { writeIfChanged, writeFileAtomic, readText } from '../../shared/atomic-f
 import { listenerOn } from '../../shared/port-owner.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { mustRunTool } from '../../shared/tools.ts';
-import { serverAddresses } from '../../servers/service.ts';
 import { BootServer } from './boot-server.ts';
 import { admissionOf, provisionersOf, liveVersion, type ProvisionerPlace } from './machines.ts';
 import type { OtherServers, SegmentProbe } from '../answers.ts';
 import { addressesInUse, findDhcpServers } from './probe.ts';
-import { chainScript, dhcpHosts, netbootConfig } from './boot-files.ts';
+import {
+  chainScript,
+  dhcpHosts,
+  dhcpOptions,
+  netbootConfig,
+  type HostNetwork,
+} from './boot-files.ts';
 import { listenHttp } from '../file-server.ts';
 import { bootPort } from '../constants.ts';
 import { isInSpan, subnetSpan } from '../schema/addresses.ts';
@@ -34,7 +39,7 @@ export class Provisioner {
   readonly #dir: string;
   #listener: Server | null = null;
   #probed: (OtherServers & { readonly atMs: number }) | null = null;
-  #options: Readonly<Record<number, readonly string[]>> = {};
+  #network: HostNetwork = { gateways: [], resolvers: [] };
   #loaded = { hosts: '', loader: '' };
 
   constructor(context: HostContext, own: PluginContext) {
@@ -97,7 +102,7 @@ export class Provisioner {
   async probe(addresses: readonly string[]): Promise<SegmentProbe> {
     const place = this.#place();
     if (place === undefined) throw new Error('this host is not a provisioner yet');
-    this.#options = await this.#dhcpOptions(place);
+    this.#network = await readHostNetwork(place);
     if (addresses.length === 0) {
       const found = await findDhcpServers(place);
       const isOther = (one: string): boolean =>
@@ -119,8 +124,8 @@ export class Provisioner {
       addressServers,
       bootServers,
       used,
-      gateways: this.#options[3]!,
-      dns: this.#options[6]!,
+      gateways: this.#network.gateways,
+      dns: dhcpOptions(this.#context.member.node, this.#network)[6]!,
     };
   }
 
@@ -171,7 +176,7 @@ export class Provisioner {
       netbootConfig(place, {
         dir,
         isOpen: admission.isOpen,
-        options: isLeasing ? this.#options : null,
+        options: isLeasing ? dhcpOptions(member.node, this.#network) : null,
       }),
     );
     const pid = await this.#dnsmasq.pid();
@@ -193,40 +198,21 @@ export class Provisioner {
       );
     this.#loaded.loader = files['snponly.efi'];
   }
+}
 
-  /** Returns the router and the DNS, log, time and mail servers: the cluster's, or else this host's own resolvers. */
-  async #dhcpOptions({ netboot }: ProvisionerPlace): Promise<Record<number, readonly string[]>> {
-    const { node } = this.#context.member;
-    const { servers = [], syslogRole = '', roles } = node.envView();
-    const of = (kind: string): string[] =>
-      servers
-        .flatMap((one) =>
-          one.kind === kind ? serverAddresses(one, [...roles.values()], node.hosts()) : [],
-        )
-        .filter((one) => isIPv4(one));
-    const routers =
-      (await mustRunTool('ip', ['-4', 'route', 'show', 'default'])).match(/(?<=via )\S+/g) ?? [];
-    const resolver =
-      (await readText('/run/systemd/resolve/resolv.conf')) ??
-      (await readText('/etc/resolv.conf')) ??
-      '';
-    return {
-      3: [netboot.gateway ?? '', ...routers]
-        .filter((one) => isInSpan(subnetSpan(netboot.subnet), one))
-        .slice(0, 1),
-      6:
-        of('dns').length > 0
-          ? of('dns')
-          : (resolver.match(/(?<=^nameserver\s+)(?!127\.)\S+/gm) ?? []).filter((one) =>
-              isIPv4(one),
-            ),
-      7: node
-        .hosts()
-        .flatMap((host) =>
-          host.roles.includes(syslogRole) && isIPv4(host.address ?? '') ? host.address! : [],
-        ),
-      42: of('time'),
-      69: of('mail'),
-    };
-  }
+async function readHostNetwork({ netboot }: ProvisionerPlace): Promise<HostNetwork> {
+  const routers =
+    (await mustRunTool('ip', ['-4', 'route', 'show', 'default'])).match(/(?<=via )\S+/g) ?? [];
+  const resolver =
+    (await readText('/run/systemd/resolve/resolv.conf')) ??
+    (await readText('/etc/resolv.conf')) ??
+    '';
+  return {
+    gateways: [netboot.gateway ?? '', ...routers]
+      .filter((one) => isInSpan(subnetSpan(netboot.subnet), one))
+      .slice(0, 1),
+    resolvers: (resolver.match(/(?<=^nameserver\s+)(?!127\.)\S+/gm) ?? []).filter((one) =>
+      isIPv4(one),
+    ),
+  };
 }
