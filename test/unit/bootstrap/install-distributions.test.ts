@@ -71,6 +71,19 @@ test('RHEL is refused instead of getting Podman under the name docker', () => {
   expect(stdout).toContain('dnf cannot download docker-ce');
 });
 
+test.each([
+  ['19.03.15', 'container engine: found 19.03.15, need at least 20.10'],
+  ['20.9.1', 'container engine: found 20.9.1, need at least 20.10'],
+  ['20.10.24+dfsg1', ''],
+])(
+  'a running engine %s is compared with the minimum, and is never replaced',
+  (version, shortfall) => {
+    const script = `engine_version() { echo ${version}; }
+    find_engine_shortfall; ensure_engine; echo $shortfalls; ls db`;
+    expect(run('dnf', 'moby-engine', script).stdout).toBe(`${shortfall}\nbash\n`);
+  },
+);
+
 test('checking the requirements installs nothing', () => {
   expect(run('zypper', 'docker', 'find_engine_shortfall; ls db').stdout).toBe('bash\n');
 });
