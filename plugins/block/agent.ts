@@ -18,6 +18,7 @@ import type { Eligibility, LeasedStorage } from '../storage-api.ts';
 import type { OpenCopy } from './attachment.ts';
 import { InitiatorSupport } from './host/initiator-support.ts';
 import { RaidArray } from './host/raid-array.ts';
+import { Targets } from './host/targets.ts';
 import { PoolServer } from './pool-server.ts';
 import {
   blockRecords,
@@ -50,7 +51,7 @@ export class BlockAgent implements LeasedStorage {
   constructor(context: HostContext, own: PluginContext) {
     this.#context = context;
     this.#runDir = join(context.runDir, 'volumes');
-    this.pools = new PoolServer(context, own);
+    this.pools = new PoolServer(context, new Targets(own, join(context.runDir, 'iscsi')));
     this.#support = new InitiatorSupport(own);
     const schema = z.union([blockSchemas().request, z.object({ flush: z.string() })]);
     serveRequests(context.member.network, 'volumes', schema, (from, request) =>

@@ -1,14 +1,12 @@
 /** This host's pools. It alone decides on reservations, and on who may use a copy. */
 import { randomBytes } from 'node:crypto';
-import { join } from 'node:path';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
-import type { PluginContext } from '../api.ts';
 import { oneAtATime } from '../shared/one-at-a-time.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { formatSize } from './format.ts';
 import { CopyGate, type CopyState } from './copy-gate.ts';
-import { Targets } from './host/targets.ts';
+import type { Targets } from './host/targets.ts';
 import { PoolFiles } from './pool-files.ts';
 import {
   type BlockFact,
@@ -42,9 +40,9 @@ export class PoolServer {
   readonly #gates = new Map<string, { gate: CopyGate; queue: ReturnType<typeof oneAtATime> }>();
   readonly #reserving = oneAtATime();
 
-  constructor(context: HostContext, own: PluginContext) {
+  constructor(context: HostContext, targets: Targets) {
     this.#context = context;
-    this.#targets = new Targets(own, join(context.runDir, 'iscsi'));
+    this.#targets = targets;
   }
 
   /** Keeps tgtd running and removes what no volume needs. Returns the status to publish. */
