@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { MachineList } from '../../../plugins/metal/answers.ts';
 import hooks from '../../../plugins/metal/hooks.ts';
 import { admissionOf } from '../../../plugins/metal/netboot/machines.ts';
+import { metalRecords, recordPut } from '../../../plugins/metal/records.ts';
 import { bootBeforeUpdate, latestSystemUpdate } from '../../../plugins/metal/service.ts';
 import { metalWorld } from '../../page/metal-world.ts';
 import type { PageWorld } from '../../page/world.ts';
@@ -62,6 +63,27 @@ test('an approval and its invitation expire after a day', async () => {
   ).toEqual([1, 0]);
   const [invite] = (await world.call('invite/ls', {})) as { expiresAt: string }[];
   expect((Date.parse(invite!.expiresAt) - nowMs) / 3_600_000).toBeCloseTo(24, 1);
+});
+
+test('two machines with the same name or address are reported', () => {
+  const { node } = world.host(0);
+  const check = hooks.checks!.find(({ code }) => code === 'machine-conflict')!;
+  const [approved] = metalRecords(node.envView()).machines.values();
+  const conflictsOf = (name: string, address: string): readonly string[] => {
+    const machine = (id: string, own: string, at: string) =>
+      recordPut('machine', id, { ...approved!, name: own, network: { address: at, dns: [] } });
+    const puts = [machine('m1', 'db-001', '10.0.0.5/24'), machine('m2', name, address)];
+    node.edit(world.session({}), 'env/prod', { message: 'approve', puts }, () => undefined);
+    world.pass(1_000);
+    return check.find(node, 0).map(({ text }) => text);
+  };
+  expect(conflictsOf('db-001', '10.0.0.6/24')).toEqual([
+    'machines m1, m2 were given the same name db-001',
+  ]);
+  expect(conflictsOf('db-002', '10.0.0.5/24')).toEqual([
+    'machines m1, m2 were given the same address 10.0.0.5/24',
+  ]);
+  expect(conflictsOf('db-002', '10.0.0.6/24')).toEqual([]);
 });
 
 test('an update survives applying the file, makes the reboot an expected one, and can be canceled', async () => {

@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest';
+import type { HostContext } from '../../../daemon/plugin.ts';
+import { Readiness } from '../../../plugins/metal/systems/readiness.ts';
+
+test('a new system counts as worse only if it fails a self-test check that did not fail before', async () => {
+  const results: Record<string, string> = { clock: 'fail', engine: 'ok' };
+  const guard = { pid: process.pid, silentMs: 0, hasQuorum: true, gateFault: null };
+  const node = {
+    self: {},
+    members: () => [],
+    envView: () => ({}),
+    fact: () => ({ value: { isReady: true } }),
+  };
+  const readiness = new Readiness({
+    member: { node },
+    leases: { link: { status: () => guard, look: async () => undefined } },
+    faults: () => [],
+    isSynced: () => true,
+    selfTest: async () => ({
+      checks: Object.entries(results).map(([name, result]) => ({ name, result, detail: 'broken' })),
+    }),
+  } as unknown as HostContext);
+  const before = await readiness.baseline();
+  expect(await readiness.regression(before, true)).toBeNull();
+  results['engine'] = 'fail';
+  expect(await readiness.regression(before, false)).toBeNull();
+  expect(await readiness.regression(before, true)).toBe('engine: broken');
+});
