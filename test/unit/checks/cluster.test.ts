@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { findingsIn } from '../../../daemon/health/findings/findings.ts';
 import { situationOf } from '../../../daemon/health/situation.ts';
+import type { CheckList } from '../../../plugins/checks/answers.ts';
 import { checksOf } from '../../../plugins/checks/definitions.ts';
 import { checksTopic, type Result } from '../../../plugins/checks/report.ts';
 import { PageWorld } from '../../page/world.ts';
@@ -90,6 +91,43 @@ test("a stored script's confirmation names its author, and a later edit is not r
   await expect(world.call('task/run', { cmd: ['ls'], role: 'db' })).rejects.toThrow(
     'no host matches',
   );
+});
+
+test.each([
+  ['--role cache', '2 hosts (h1 and h2)'],
+  ['--where rack=b', '2 hosts (h2 and h3)'],
+  ['--role cache --where rack=b', '1 host (h2)'],
+])('task run %s selects %s', async (flags, hosts) => {
+  await world.call('role/add', { roles: ['cache'], hosts: ['h1', 'h2'] });
+  for (const host of ['h2', 'h3']) await runLine(world, `host set ${host} rack=b`);
+  const { output } = await runLine(world, `task run ${flags} --dry-run -- ls`);
+  expect(output).toContain(`run as root on ${hosts}`);
+});
+
+test("host show and the list of checks give a system's age and its pending updates", async () => {
+  const daysAgo = (days: number): number => Math.floor(world.clock.wallMs()) - days * 86_400_000;
+  const updates = { all: 5, security: 2, listsMs: daysAgo(3) };
+  world.host(1).node.publishFact(checksTopic, { v: 1, installedMs: daysAgo(400), updates });
+  world.pass(4_000);
+  const details = {
+    installed: expect.stringMatching(/^\d{4}-\d\d-\d\d \(400 days ago\)$/),
+    updates: '5 pending, 2 for security (package lists are 3 days old)',
+  };
+  expect(await world.call('check/ls', { onHost: 'h2' })).toMatchObject({
+    systems: [{ host: 'h2', details }],
+  });
+  expect((await runLine(world, 'host show h2')).output).toMatch(/400 days ago[^]*5 pending/);
+});
+
+test('failing checks and hosts are listed first, with the time of their last run', async () => {
+  const ranMs = Math.floor(world.clock.wallMs() / 1_000) * 1_000 - 60_000;
+  report(0, 'units', { state: 'ok', ranMs });
+  report(1, 'units', { ...failing, ranMs });
+  const [first] = (await world.call<CheckList>('check/ls', {})).checks;
+  expect(first).toMatchObject({ name: 'units', state: 'failing' });
+  expect(first!.hosts[0]).toMatchObject({ host: 'h2', state: 'failing' });
+  expect(Date.parse(first!.hosts[0]!.ranAt!)).toBe(ranMs);
+  expect(first!.hosts.find(({ host }) => host === 'h3')!.ranAt).toBeNull();
 });
 
 test('a built-in check is a finding that leaves status alone, until it is configured', async () => {
