@@ -3,6 +3,7 @@
  * acquire now, and which hosts should vote. If this host has to wait for something, the reason is included.
  */
 import type { HostId } from '../../crdt/ids.ts';
+import { timeoutFactor } from '../../plugins/shared/timeout-factor.ts';
 import { nextWanted, type VoterHost } from '../lease/chain/voters.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { LocalMember } from '../member/local-member.ts';
@@ -51,6 +52,7 @@ export class DesiredStateBuilder {
   readonly #catchUp = new CatchUp();
   readonly #primaryWait = new PrimaryWait();
   readonly #deadSinceMs = new Map<HostId, number>();
+  readonly #timeoutFactor = timeoutFactor() ?? 1;
   #startedAtMs = 0;
   #hasScanned = false;
   /** True if this host is about to leave the cluster and so acquires no more leases. */
@@ -119,7 +121,7 @@ export class DesiredStateBuilder {
     };
     const isEarly = clock.monotonicMs() < this.#startedAtMs + firstPushMsMax;
     if (!this.#hasScanned && isEarly) return null;
-    link.push(guardDesired(input, outlooks));
+    link.push({ ...guardDesired(input, outlooks), timeoutFactor: this.#timeoutFactor });
     return { input, outlooks };
   }
 

@@ -201,6 +201,8 @@ function isNewer(a: ChosenConfig, b: ChosenConfig): boolean {
  * or the guard would reject the entire desired state.
  */
 export function readChosen(value: unknown): ChosenConfig | null {
+  // Most hosts report none, and an exception for each of them is expensive.
+  if (value === null) return null;
   try {
     return chosenConfig(value).config.voters.length === 0 ? null : (value as ChosenConfig);
   } catch (error) {

@@ -25,6 +25,8 @@ import { isGateName } from './lease-table.ts';
 const textCharsMax = 64 << 10;
 const addressesMax = 1_024;
 const peersMax = 4_096;
+/** Higher than the daemon's own limit, which a later release may raise. */
+const timeoutFactorMax = 100;
 /** An upper bound for durations, longer than any realistic wait. */
 const durationMsMax = 1e12;
 
@@ -42,6 +44,7 @@ export function validateDesired(desired: unknown): string | null {
     at('chosen', () => nullOr(all['chosen'], chosenConfig));
     at('votersWanted', () => nullOr(all['votersWanted'], hostList));
     at('failingProbes', () => texts(all['failingProbes']));
+    at('timeoutFactor', () => integer(all['timeoutFactor'] ?? 1, 1, timeoutFactorMax));
     for (const flag of ['isFounder', 'isFrozen', 'isWitness'])
       at(flag, () => readBoolean(all[flag]));
   });

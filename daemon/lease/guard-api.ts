@@ -49,6 +49,8 @@ export interface GuardDesired {
   readonly failingProbes: readonly string[];
   /** Whether this host is a witness, which votes but holds no leases. */
   readonly isWitness: boolean;
+  /** The daemon's TRELLIS_TIMEOUT_FACTOR. It applies to connecting to other guards, and never to lease timing. */
+  readonly timeoutFactor?: number;
 }
 
 export interface GuardPeer {

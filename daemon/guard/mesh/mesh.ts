@@ -74,7 +74,9 @@ export class Mesh {
 
   setPeers(desired: GuardDesired): void {
     this.#desired = desired;
-    this.#transport?.setPeers(desired.peers.filter(({ host }) => host !== desired.self));
+    if (this.#transport === null) return;
+    this.#transport.timeoutFactor = desired.timeoutFactor ?? 1;
+    this.#transport.setPeers(desired.peers.filter(({ host }) => host !== desired.self));
   }
 
   send(to: HostId, messages: readonly Message[]): void {

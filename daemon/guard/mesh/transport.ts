@@ -86,6 +86,8 @@ export class Transport {
   #isClosed = false;
   #meshSize = 0;
   #dialing = 0;
+  /** Lengthens the time allowed for a handshake, and the period over which dials are spread. */
+  timeoutFactor = 1;
   readonly counters = {
     framesIn: 0,
     framesOut: 0,
@@ -194,13 +196,14 @@ export class Transport {
     const same = [...this.#unproven].filter((one) => one.from === from);
     const [oldest] = same.length > unprovenPerAddressMax ? same : this.#unproven;
     if (same.length > unprovenPerAddressMax || this.#unproven.size > unprovenMax) oldest?.close();
-    const limit = setTimeout(() => socket.destroy(), authTimeoutMs);
+    const timeoutMs = authTimeoutMs * this.timeoutFactor;
+    const limit = setTimeout(() => socket.destroy(), timeoutMs);
     socket.once('close', () => {
       clearTimeout(limit);
       this.#unproven.delete(entry);
     });
     try {
-      const signal = AbortSignal.timeout(authTimeoutMs);
+      const signal = AbortSignal.timeout(timeoutMs);
       const open = await this.#options.open(socket, 'inbound', signal);
       this.#link(open, 'inbound', null, () => {
         clearTimeout(limit);
@@ -217,7 +220,7 @@ export class Transport {
     if (this.#isClosed || peer.dialing !== null) return;
     if (peer.redial !== null) clearTimeout(peer.redial);
     const { nowMs, random } = this.#options;
-    const spreadMs = Math.max(0, this.#meshSize - dialsAtOnce) * spreadMsPerPeer;
+    const spreadMs = Math.max(0, this.#meshSize - dialsAtOnce) * spreadMsPerPeer * this.timeoutFactor;
     peer.mayDialAtMs = nowMs() + delayMs;
     peer.redial = setTimeout(() => void this.#dial(peer), delayMs + random.next() * spreadMs);
   }
@@ -236,7 +239,8 @@ export class Transport {
     const stop = new AbortController();
     peer.dialing = stop;
     this.counters.dials += 1;
-    const signal = AbortSignal.any([stop.signal, AbortSignal.timeout(dialLimitMs)]);
+    const timeout = AbortSignal.timeout(dialLimitMs * this.timeoutFactor);
+    const signal = AbortSignal.any([stop.signal, timeout]);
     const socket = connect(splitAddress(address));
     const abort = (): void => void socket.destroy();
     signal.addEventListener('abort', abort);

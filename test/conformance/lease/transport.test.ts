@@ -1,6 +1,6 @@
 /** Tests connections between guards over real loopback sockets. */
 import { randomBytes } from 'node:crypto';
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { hex, type ClusterId, type HostId, type NodeId } from '../../../crdt/ids.ts';
 import { keyPairFromSeed } from '../../../daemon/crypto.ts';
@@ -368,4 +368,21 @@ test('in a large cluster, defers a dial until a message needs the connection', a
   expect(a.transport.counters.dials).toBe(0);
   a.send(b, 'renewal');
   await eventually(() => b.got.length === 1, { withinMs: 10_000 });
+});
+
+test('with a timeout factor, completes a handshake that takes longer than the default limits', async () => {
+  const [a, b] = [await new Node().start(), await new Node().start()];
+  const slowLink = createServer((inbound) => {
+    const outbound = connect(b.port, '127.0.0.1');
+    others.push(inbound, outbound);
+    for (const socket of [inbound, outbound]) socket.on('error', () => socket.destroy());
+    void measureFor(2_000).then(() => inbound.pipe(outbound).pipe(inbound));
+  });
+  others.push(slowLink);
+  await new Promise<void>((resolve) => slowLink.listen(0, '127.0.0.1', resolve));
+  for (const { transport } of [a, b]) transport.timeoutFactor = 10;
+  a.transport.setPeers([b.entry(`127.0.0.1:${(slowLink.address() as AddressInfo).port}`)]);
+  b.transport.setPeers([a.entry('127.0.0.1:1')]);
+  await Promise.all([a.reaches(b), b.reaches(a)]);
+  expect(a.transport.counters.dials).toBe(1);
 });
