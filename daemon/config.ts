@@ -27,6 +27,10 @@ const defaults = {
    */
   floodPeersMax: 16,
   relayFanout: 3,
+  /** A larger cluster forwards status records at most this often, because all hosts report a new plan at once. */
+  relayIntervalMs: 50,
+  /** It also evaluates changes in batches, because both their rate and the cost of each grow with the number of hosts. */
+  batchMsPerHost: 1,
 
   probeIntervalMs: 1_000,
   probeTimeoutMs: 400,

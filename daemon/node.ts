@@ -63,8 +63,6 @@ export interface NodeOptions {
  * delays take effect. A large cluster multiplies the interval by `idleScale`.
  */
 const housekeepingMs = 1_000;
-/** Both the rate of changes and the cost of evaluating one grow with the number of hosts. */
-const batchMsPerHost = 1;
 
 export class TrellisNode extends EnvNode implements NodeApi {
   readonly clusterId: ClusterId;
@@ -141,7 +139,8 @@ export class TrellisNode extends EnvNode implements NodeApi {
       clock: ports.clock,
       run: (nowMs) => this.#run(nowMs),
       nextDeadlineMs: () => this.#nextDeadlineMs(),
-      batchMs: () => (this.#isLarge() ? batchMsPerHost * this.replica.roster.members().size : 0),
+      batchMs: () =>
+        this.#isLarge() ? config.batchMsPerHost * this.replica.roster.members().size : 0,
       settle: (nowMs) => void this.planning.evaluate(nowMs),
     });
     const nowMs = (): number => this.#nowMs();

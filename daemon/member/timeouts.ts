@@ -30,6 +30,8 @@ export function scaledTimeouts(text?: string): {
         'machineProbeMs',
         'suspicionTimeoutMsMin',
         'suspicionTimeoutMsMax',
+        'relayIntervalMs',
+        'batchMsPerHost',
       ),
     ),
     engine: scaled(

@@ -46,8 +46,6 @@ const summaryFreshMs = 60_000;
  * differences. Otherwise, every peer would send the whole state to a host that connects.
  */
 const exchangesPerRoundMax = 4;
-/** A large cluster forwards status records at most this often, because all hosts report a new plan at once. */
-const relayIntervalMs = 50;
 
 export interface SyncOptions {
   readonly clusterId: ClusterId;
@@ -117,7 +115,7 @@ export class Sync {
 
   #relayFacts(nowMs: number): void {
     if (this.#factsToRelay.length === 0 || nowMs < this.#nextRelayMs) return;
-    this.#nextRelayMs = nowMs + relayIntervalMs;
+    this.#nextRelayMs = nowMs + this.#options.config.relayIntervalMs;
     const packer = new Packer((push) => {
       const frame = encodeMessage(this.#options.clusterId, push);
       for (const peer of this.#targets(null)) this.#options.network.send(peer, frame);

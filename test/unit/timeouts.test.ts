@@ -11,6 +11,10 @@ test('the timeout factor slows down failure detection, handshakes and transfers,
   });
 });
 
+test('the timeout factor makes a large cluster handle changes in larger batches', () => {
+  expect(scaledTimeouts('10').config).toMatchObject({ relayIntervalMs: 500, batchMsPerHost: 10 });
+});
+
 test.each(['0', '11', '1.5', 'slow'])('the timeout factor %s is refused', (text) => {
   expect(() => scaledTimeouts(text)).toThrow('from 1 to 10');
 });
