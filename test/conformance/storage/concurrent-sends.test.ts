@@ -1,6 +1,6 @@
 /** Simultaneous sends of one snapshot corrupt each other on Linux 7.3, so standbys take turns or get different snapshots. */
 import { randomBytes } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { parseSnapshot } from '../../../plugins/storage/host/btrfs/snapshots.ts';
@@ -84,4 +84,18 @@ test('gives a waiting standby the same snapshot, even if there is a newer one by
   await replicated([b, c], 'mark', 'one');
   const offer = JSON.parse(new TextDecoder().decode(received[0]!.subarray(1)));
   expect(parseSnapshot(offer.snapshot.name)!.version).toBe(version);
+});
+
+test('deletes a snapshot that is being sent as soon as the transfer ends', async () => {
+  await stall();
+  const files = replicaOf(a);
+  const { name } = snapshotsOf(a).at(-1)!;
+  expect(await a.running!.removeSnapshot(a.storageId, name)).toBe(true);
+  expect(snapshotsOf(a).map((one) => one.name)).not.toContain(name);
+  expect(existsSync(files)).toBe(true);
+
+  resume.resolve();
+  await expect.poll(() => existsSync(files), { timeout: 30_000 }).toBe(false);
+  put(a, 'mark', 'two');
+  await replicated([b, c], 'mark', 'two');
 });

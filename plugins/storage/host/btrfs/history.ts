@@ -3,6 +3,7 @@ import type { HostId } from '../../../../crdt/ids.ts';
 import type { StorageVersion } from '../../../../crdt/facts/storage-fact.ts';
 import type { StorageParts } from '../replicator.ts';
 import { diskSpaceAt } from '../../../shared/disk-usage.ts';
+import { reasonOf } from '../../../shared/reason.ts';
 import { retain, sortSnapshots, type KeepReason, type Snapshot } from './snapshots.ts';
 import type { Subvolumes } from './subvolumes.ts';
 
@@ -27,6 +28,8 @@ export class History {
   readonly #reported = new Map<HostId, StorageVersion>();
   /** Snapshots that are being read, with one entry per reader. */
   readonly #reading: string[] = [];
+  /** Snapshots that were removed while they were being read. btrfs cannot delete them until the last reader ends. */
+  readonly #deferred = new Set<string>();
   #evictedMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: StorageParts, subvolumes: Subvolumes, found: readonly Snapshot[]) {
@@ -60,6 +63,7 @@ export class History {
       return await work();
     } finally {
       for (const name of names) this.#reading.splice(this.#reading.indexOf(name), 1);
+      await this.#deleteDeferred();
     }
   }
 
@@ -120,7 +124,20 @@ export class History {
   async remove(snapshots: readonly Snapshot[]): Promise<void> {
     if (snapshots.length === 0) return;
     this.#all = this.#all.filter((one) => !snapshots.includes(one));
-    await this.#subvolumes.remove(snapshots.map(({ name }) => name));
+    const names = snapshots.map(({ name }) => name);
+    for (const name of names) if (this.#reading.includes(name)) this.#deferred.add(name);
+    await this.#subvolumes.remove(names.filter((name) => !this.#deferred.has(name)));
+  }
+
+  /** A failure must not fail the transfer that has just ended, so it is logged and retried after the next one. */
+  async #deleteDeferred(): Promise<void> {
+    const names = [...this.#deferred].filter((name) => !this.#reading.includes(name));
+    try {
+      await this.#subvolumes.remove(names);
+      for (const name of names) this.#deferred.delete(name);
+    } catch (error) {
+      this.#parts.context.log.warn('storage.snapshot-not-deleted', { reason: reasonOf(error) });
+    }
   }
 
   #inUse(): readonly string[] {
