@@ -7,13 +7,14 @@ import { SimRandom } from '../sim/sim-random.ts';
 import { WriteLoad } from '../testbed/write-load.ts';
 import { Deployment, patiently, production, staging } from './deployment.ts';
 import type { SoakHost } from './host.ts';
-import { firstOverlap, trendsOf, type Usage } from './verdicts.ts';
+import { firstOverlap, trendsOf, type Trend, type Usage } from './verdicts.ts';
 
 /** A replica may take over if it is at most this far behind; see reference/storage.md. */
 const lostMsMax = 10_000;
 const logDir = 'dist/soak';
 const repeated = ['power cut', 'partition', 'full disk', 'rollout'] as const;
 type Kind = (typeof repeated)[number] | 'upgrade';
+type Samples = ReadonlyMap<SoakHost, Usage[]>;
 
 const { values: options } = parseArgs({
   options: {
@@ -117,8 +118,13 @@ async function runEvent(
   return next;
 }
 
-async function soak(deployment: Deployment, load: WriteLoad): Promise<void> {
-  const samples = new Map(deployment.hosts.map((host) => [host, [] as Usage[]]));
+function allTrends(samples: Samples): readonly (Trend & { readonly host: string })[] {
+  return [...samples].flatMap(([host, usage]) =>
+    trendsOf(usage).map((trend) => ({ host: host.name, ...trend })),
+  );
+}
+
+async function soak(deployment: Deployment, load: WriteLoad, samples: Samples): Promise<void> {
   let primary = await deployment.untilRecovered();
   for (const kind of schedule(Date.now() + Number(options.minutes) * 60_000)) {
     primary = await runEvent(deployment, load, kind, primary);
@@ -129,12 +135,8 @@ async function soak(deployment: Deployment, load: WriteLoad): Promise<void> {
   const untilUnlocked = { ...patiently, withinMs: 35 * 60_000 };
   say(await eventually(() => deployment.trellis('backup run bank'), patiently));
   say(await eventually(() => deployment.trellis('backup check offsite'), untilUnlocked));
-  const trends = [...samples].flatMap(([host, usage]) =>
-    trendsOf(usage).map((trend) => ({ host: host.name, ...trend })),
-  );
-  console.table(trends);
   assert.deepEqual(
-    trends.filter(({ isLevel }) => !isLevel),
+    allTrends(samples).filter(({ isLevel }) => !isLevel),
     [],
     'resource usage is still growing',
   );
@@ -154,9 +156,11 @@ async function main(): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   const deployment = await Deployment.create(cleanup);
   const load = new WriteLoad(deployment.bank);
+  const samples: Samples = new Map(deployment.hosts.map((host) => [host, []]));
   try {
-    await soak(deployment, load);
+    await soak(deployment, load, samples);
   } finally {
+    console.table(allTrends(samples));
     await Promise.all(deployment.hosts.filter(({ isOn }) => isOn).map(saveLogs));
     say(`the hosts' logs are in ${logDir}`);
     deployment.bank.disconnect();
