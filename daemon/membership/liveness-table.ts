@@ -285,6 +285,7 @@ export class LivenessTable {
     if (isNews) this.rumours.add({ node: member.id, status, incarnation, from: by });
     if (status === was) return;
     member.status = status;
+    if (!isLive(member) && !member.isConnected) member.connectingUntilMs = null;
     this.#options.log.info(statusEvents[status], { node: member.id, incarnation });
     this.#options.onChange({ node: member.id, was, status, incarnation, isFirst });
   }

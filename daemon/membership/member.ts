@@ -14,6 +14,8 @@ export interface Member {
   lastHeardMs: number | null;
   lastProbedMs: number;
   isConnected: boolean;
+  /** Until when a member that has joined or returned may still be connecting. Null until a probe of it has failed. */
+  connectingUntilMs: number | null;
   /** The details of the suspicion that this member is down. Non-null exactly when the status is 'suspect'. */
   suspicion: Suspicion | null;
 }
@@ -30,6 +32,7 @@ export function newMember(id: NodeId, random: Random): Member {
     // member first.
     lastProbedMs: -1 - random.next(),
     isConnected: false,
+    connectingUntilMs: null,
     suspicion: null,
   };
 }

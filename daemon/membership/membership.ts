@@ -162,6 +162,7 @@ export class Membership {
     const member = this.#table.get(node);
     if (member === undefined) return;
     member.isConnected = isConnected;
+    member.connectingUntilMs = isConnected || isLive(member) ? nowMs : null;
     if (this.#hasLeft) return;
     this.#noticeStarvation(nowMs);
     if (isConnected && this.#isCrowded()) {
@@ -322,7 +323,7 @@ export class Membership {
 
   #onProbeFailed(target: NodeId, nowMs: number): void {
     const member = this.#table.get(target);
-    if (member === undefined || !isLive(member)) return;
+    if (member === undefined || !isLive(member) || this.#mayBeConnecting(member, nowMs)) return;
     this.#options.log.debug('membership.probe-failed', {
       node: target,
       health: this.#health.score,
@@ -330,6 +331,17 @@ export class Membership {
     this.#table.accuse(member, nowMs);
     // Probe a suspect continuously to give it every chance to respond.
     this.#probe(member, nowMs);
+  }
+
+  /**
+   * A member of a large cluster needs a while to connect to all others, and until then most helpers cannot reach it
+   * either. Suspecting it is left to the nodes that are already connected to it.
+   */
+  #mayBeConnecting(member: Member, nowMs: number): boolean {
+    const { floodPeersMax, probeTimeoutMs } = this.#options.config;
+    if (this.#table.size <= floodPeersMax || member.status !== 'alive') return false;
+    member.connectingUntilMs ??= nowMs + (this.#table.size * probeTimeoutMs) / 2;
+    return nowMs < member.connectingUntilMs;
   }
 
   #helpers(target: NodeId): readonly NodeId[] {
