@@ -220,7 +220,8 @@ export class Transport {
     if (this.#isClosed || peer.dialing !== null) return;
     if (peer.redial !== null) clearTimeout(peer.redial);
     const { nowMs, random } = this.#options;
-    const spreadMs = Math.max(0, this.#meshSize - dialsAtOnce) * spreadMsPerPeer * this.timeoutFactor;
+    const spreadMs =
+      Math.max(0, this.#meshSize - dialsAtOnce) * spreadMsPerPeer * this.timeoutFactor;
     peer.mayDialAtMs = nowMs() + delayMs;
     peer.redial = setTimeout(() => void this.#dial(peer), delayMs + random.next() * spreadMs);
   }
