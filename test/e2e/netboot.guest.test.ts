@@ -172,6 +172,18 @@ describe('DHCP', slow, () => {
     );
     expect(await lease('laptop')).toContain('no lease');
   });
+
+  test("announces the cluster's syslog and mail servers with a lease", async () => {
+    await lan.trellis('env set syslog.role provisioner');
+    await lan.trellis('env set mail.local 10.44.0.25');
+    client.writeFile('/root/leased', '#!/bin/sh\nenv\n', 0o755);
+    const request = 'busybox udhcpc -fqnB -t3 -T2 -s /root/leased -V trellis-live -O 7 -O 69';
+    const options = await eventually(async () => {
+      const printed = await client.mustExec(request);
+      return printed.includes('opt69=0a2c0019') && printed;
+    }, soon);
+    expect(options).toMatch(/^opt7=(0a2c00010a2c0002|0a2c00020a2c0001)$/m);
+  });
 });
 
 describe('admission', slow, () => {
