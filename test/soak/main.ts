@@ -87,7 +87,8 @@ async function runEvent(
   const victim = hosts.find(({ index }) => isPrimary && index === primary) ?? anyHost;
   const isPlanned = kind === 'rollout' || kind === 'upgrade';
   deployment.entry = random.pick(production.filter((index) => index !== victim.index));
-  say(`${kind}${isPlanned ? '' : ` on ${victim.name}`}; the primary is h${primary + 1}`);
+  const roles = `the primary is h${primary + 1}; new connections use h${deployment.entry + 1}`;
+  say(`${kind}${isPlanned ? '' : ` on ${victim.name}`}; ${roles}`);
   const startMs = Date.now();
   await inject(deployment, load, kind, victim);
   const next = await deployment.untilRecovered();
