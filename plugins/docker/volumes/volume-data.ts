@@ -68,7 +68,8 @@ export class VolumeData {
     this.#empty.delete(name);
     const content = await this.#contentOf(directory, entriesMax);
     if (content === null) return;
-    this.#initialContents.delete(name);
+    // A scan since the container's creation has mistaken the image's files for data.
+    this.forget([name]);
     this.#initialContents.set(name, content);
     const [oldest] = this.#initialContents.keys();
     if (this.#initialContents.size > initialContentsMax && oldest !== undefined)
@@ -78,8 +79,10 @@ export class VolumeData {
 
   async holdsData(name: string, directory: string): Promise<boolean> {
     if (this.#full.has(name)) return true;
-    const { files, hash } = this.#initialContents.get(name) ?? nothing;
+    const initial = this.#initialContents.get(name);
+    const { files, hash } = initial ?? nothing;
     const now = await this.#contentOf(directory, files);
+    if (this.#initialContents.get(name) !== initial) return await this.holdsData(name, directory);
     if (now?.hash === hash) return false;
     this.#full.add(name);
     return true;

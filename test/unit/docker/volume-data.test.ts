@@ -44,3 +44,16 @@ test('counts preexisting files and unreadable volumes as data', async () => {
   mkdirSync(join(root, 'gone'));
   expect(await data.holdsData('gone', join(root, 'gone'))).toBe(false);
 });
+
+test.each(['finishes', 'only starts'])(
+  "does not count the image's files as data after a scan that %s before they are recorded",
+  async (when) => {
+    const data = open();
+    await data.expect('v', null);
+    writeFileSync(join(volume, 'default'), 'as the image has it');
+    const scan = data.holdsData('v', volume);
+    if (when === 'finishes') await scan;
+    await Promise.all([data.begin('v', volume), scan]);
+    expect(await data.holdsData('v', volume)).toBe(false);
+  },
+);
