@@ -258,7 +258,7 @@ export class ManagedStorage {
     this.#viewing = new AbortController();
     const signal = AbortSignal.any([this.#viewing.signal, this.#stop.signal]);
     try {
-      if (this.hasCopy) {
+      if (this.#state.role !== 'active') {
         // Only a routine transfer includes a manual snapshot that is still missing here.
         await this.follow();
         if (this.#replicator.isWaiting) this.#abortTransfer('a backup is starting');

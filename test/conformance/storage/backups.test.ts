@@ -111,3 +111,17 @@ test('with snapshots, a view on a standby has writes that are not yet due for re
   put(a, 'mark', 'two');
   expect(await b.running!.withView(storageId, async (view) => markIn(view.directory))).toBe('two');
 });
+
+test('with snapshots, a view on a standby has the writes made during its initial copy', async () => {
+  const disk = { type: 'ext4', megabytes: 800 } as const;
+  const [a, b] = [await rig.addHost('aaaa', disk), await rig.addHost('bbbb', disk)];
+  a.settings = b.settings = { replication: 'snapshots', intervalMs: 10_000 };
+  const viewed = Promise.withResolvers<string>();
+  rig.onSend = () => {
+    rig.onSend = () => undefined;
+    put(a, 'mark', 'late');
+    viewed.resolve(b.running!.withView(storageId, async (view) => markIn(view.directory)));
+  };
+  const [mark] = await Promise.all([viewed.promise, rig.begin(a)]);
+  expect(mark).toBe('late');
+});
