@@ -25,6 +25,8 @@ test('swaps primary and replica incrementally without data loss, even while a th
   writeFileSync(join(a.path, 'large'), large());
   put(a, 'mark', '1');
   await replicated([b, c], 'mark', '1');
+  // The other hosts keep the snapshot that c last reported.
+  await until(() => expect(c.fact?.storage[0]?.version).toBe(c.row()?.version));
   await c.running?.stop();
 
   const before = rig.sentBytes;
