@@ -259,8 +259,6 @@ export class ManagedStorage {
     const signal = AbortSignal.any([this.#viewing.signal, this.#stop.signal]);
     try {
       if (this.#state.role !== 'active') {
-        // Only a routine transfer includes a manual snapshot that is still missing here.
-        await this.follow();
         if (this.#replicator.isWaiting) this.#abortTransfer('a backup is starting');
         await this.#pull(true, 'fresh');
       }

@@ -3,7 +3,15 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Replacement } from '../../../plugins/storage/host/replace-data.ts';
-import { PoolRig, quarantinedDirs, replicaOf, sh, snapshotsOf, workOf } from './pools.ts';
+import {
+  PoolRig,
+  quarantinedDirs,
+  replicated,
+  replicaOf,
+  sh,
+  snapshotsOf,
+  workOf,
+} from './pools.ts';
 import { get, put, storageId, until, type RigHost } from './two-hosts.ts';
 
 let rig: PoolRig;
@@ -125,3 +133,26 @@ test('with snapshots, a view on a standby has the writes made during its initial
   const [mark] = await Promise.all([viewed.promise, rig.begin(a)]);
   expect(mark).toBe('late');
 });
+
+test.each(['a backup', 'a move'])(
+  'a standby gets the manual snapshots that were taken just before %s',
+  async (event) => {
+    const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
+    await rig.begin(a);
+    put(a, 'mark', 'one');
+    await replicated([b], 'mark', 'one');
+    a.isServing = false;
+    const labels = ['first', 'second', 'third', 'fourth'];
+    for (const label of labels) await a.running!.takeSnapshot(storageId, label);
+    put(a, 'mark', 'two');
+    a.isServing = true;
+    const mark =
+      event === 'a move'
+        ? rig.move(a, b, 2).then(() => get(b, 'mark'))
+        : b.running!.withView(storageId, async (view) => markIn(view.directory));
+    expect(await mark).toBe('two');
+    expect(snapshotsOf(b).filter(({ reason }) => reason === 'manual')).toMatchObject(
+      labels.map((label) => ({ label })),
+    );
+  },
+);

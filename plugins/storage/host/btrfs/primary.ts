@@ -157,14 +157,14 @@ export class SnapshotPrimary {
   }
 
   /** Returns the snapshot that a standby needs next, or undefined if it is up to date. */
-  #nextFor({ have, isLast }: Request): Snapshot | undefined {
+  #nextFor({ have }: Request): Snapshot | undefined {
     const current = this.#current();
     if (current === undefined || current.version <= have) return undefined;
     // A standby that is behind skips intermediate automatic snapshots. It does receive every manual, pre-update and
     // pre-rollback snapshot, because users may want to restore those.
     const isSkipped = ({ storage, epoch, version, kind }: Snapshot): boolean =>
       kind !== 'auto' && storage === current.storage && epoch === current.epoch && version > have;
-    return (have > 0 && !isLast ? this.#history.all.find(isSkipped) : undefined) ?? current;
+    return (have > 0 ? this.#history.all.find(isSkipped) : undefined) ?? current;
   }
 
   async #send(

@@ -38,6 +38,17 @@ export class SnapshotStandby {
   }
 
   async pull(active: Active, kind: PullKind, signal: AbortSignal): Promise<void> {
+    // The primary sends missing manual snapshots first, so getting every write can take several transfers.
+    let isNewest: boolean;
+    do isNewest = await this.#pullNext(active, kind, signal);
+    while (!isNewest && kind !== 'routine');
+    // Skip deleting expired snapshots after the final transfer of a move, so that the service's start on this host is
+    // not delayed.
+    if (kind !== 'final') await this.#history.prune();
+  }
+
+  /** Receives one snapshot, and returns whether the primary had no newer one. */
+  async #pullNext(active: Active, kind: PullKind, signal: AbortSignal): Promise<boolean> {
     const { status, ports } = this.#parts;
     const { id, role, epoch, version } = status.state;
     const have = role === 'copy' && epoch === active.epoch ? version : 0;
@@ -53,7 +64,7 @@ export class SnapshotStandby {
       const offeredMs = this.#nowMs();
       if (offer === undefined) {
         if (isLast) status.copied({ epoch, version }, offeredMs);
-        return;
+        return true;
       }
       const snapshot = parseSnapshot(offer.name);
       if (snapshot?.epoch !== active.epoch)
@@ -61,17 +72,15 @@ export class SnapshotStandby {
       const isNew = !this.#history.all.some(({ name }) => name === offer.name);
       if (isNew) await this.#receive(offer, this.#chunks(messages, offer), signal);
       await this.#adopt(snapshot, isNew);
+      if (offer.ageMs === null) return false;
       // Nothing is written during the final transfer, so the replica is current however long it took.
-      if (kind === 'final') status.copied(snapshot, this.#nowMs());
-      else if (offer.ageMs !== null) status.copied(snapshot, offeredMs - offer.ageMs);
+      status.copied(snapshot, kind === 'final' ? this.#nowMs() : offeredMs - offer.ageMs);
+      return true;
     } finally {
       this.isWaiting = false;
       status.progress = null;
       stream.abort('the transfer finished');
     }
-    // Skip deleting expired snapshots after the final transfer of a move, so that the service's start on this host is
-    // not delayed.
-    if (kind !== 'final') await this.#history.prune();
   }
 
   #parents(): readonly string[] {
