@@ -12,6 +12,8 @@ import { isBefore } from '../../crdt/environments.ts';
 import { previousVersionsOf } from '../plan/rollout/rollout-records.ts';
 
 const collectIntervalMs = 10 * 60_000;
+/** The first collection comes early, so that a host that restarts often still frees its disk. */
+const firstCollectionMs = 2 * 60_000;
 /**
  * Newly stored data is protected from garbage collection for this long, because an image is stored before any service
  * references it.
@@ -25,7 +27,7 @@ export function collectBlobs(
   { clock, log }: { readonly clock: Clock; readonly log: Log },
   neededByPlugins: () => readonly string[],
 ): () => void {
-  return every(clock, collectIntervalMs, () => {
+  const collect = (): void => {
     const roots = neededByPlugins() as readonly Hash[];
     const needed = new Set([
       ...blobsToKeep(node, blobs),
@@ -50,7 +52,8 @@ export function collectBlobs(
         },
         (error: unknown) => log.warn('blobs.not-collected', { error: String(error) }),
       );
-  });
+  };
+  return every(clock, collectIntervalMs, collect, firstCollectionMs);
 }
 
 /**

@@ -330,6 +330,7 @@ async function purge(parts: Parts, signal: AbortSignal): Promise<void> {
   const files = [
     'volumes.json',
     'volume-beginnings.json',
+    'unused-images.json',
     'addresses.json',
     'carried',
     'ended.json',

@@ -4,6 +4,8 @@
  * An image from the cluster is tagged `trellis.internal/<cluster8>-<host4>:<manifest>`. The tag protects it from being
  * pruned as dangling and marks it as managed by Trellis.
  */
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import type { ImageInspectInfo } from 'dockerode';
 import type { Hash } from '../../../crdt/ids.ts';
 import { isHealthCheck } from '../../../crdt/containers/image-health.ts';
@@ -18,6 +20,7 @@ import { tagImage, removeImage, splitTag, type ImageNames } from './image-names.
 import { inspectImage, listImages, queryContainers } from '../engine/calls.ts';
 import { unlessMissing } from '../engine/errors.ts';
 import { label } from '../labels.ts';
+import { StateFile } from '../state-files.ts';
 
 type Tagged = ImageInspectInfo & { readonly Metadata?: { readonly LastTagTime?: string } };
 
@@ -31,10 +34,14 @@ interface Parts {
 
 export class LocalImages {
   readonly #parts: Parts;
-  readonly #unusedSince = new Map<string, number>();
+  readonly #file: StateFile;
+  /** The wall-clock time since which each tag has been unused. It is saved so that restarts do not delay the removal. */
+  #unusedSince: ReadonlyMap<string, number>;
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.#file = new StateFile(join(parts.context.stateDir, 'unused-images.json'), 'since');
+    this.#unusedSince = this.#file.readMap<number>(Number.isFinite);
   }
 
   /** Returns an image's ID in the engine, or null if the engine does not have it. */
@@ -131,21 +138,20 @@ export class LocalImages {
     imageIds: ReadonlySet<string>;
   }): Promise<string[]> {
     const removed: string[] = [];
-    const nowMs = this.#parts.context.clock.monotonicMs();
-    const own = await this.#listOwn();
-    for (const { tag, id, manifest } of own) {
-      if (used.isWanted(manifest) || used.imageIds.has(id)) {
-        this.#unusedSince.delete(tag);
-        continue;
-      }
-      const sinceMs = this.#unusedSince.get(tag) ?? nowMs;
-      this.#unusedSince.set(tag, sinceMs);
-      if (nowMs - sinceMs < this.#parts.config.imageGraceMs || !(await this.remove(tag))) continue;
-      removed.push(tag);
-      await this.#parts.names.takeBack(id);
+    const { context, config, names } = this.#parts;
+    const nowMs = context.clock.wallMs();
+    const unusedSince = new Map<string, number>();
+    for (const { tag, id, manifest } of await this.#listOwn()) {
+      if (used.isWanted(manifest) || used.imageIds.has(id)) continue;
+      const sinceMs = Math.min(this.#unusedSince.get(tag) ?? nowMs, nowMs);
+      if (nowMs - sinceMs >= config.imageGraceMs && (await this.remove(tag))) {
+        removed.push(tag);
+        await names.takeBack(id);
+      } else unusedSince.set(tag, sinceMs);
     }
-    for (const tag of this.#unusedSince.keys())
-      if (!own.some((image) => image.tag === tag)) this.#unusedSince.delete(tag);
+    const isChanged = !isDeepStrictEqual(unusedSince, this.#unusedSince);
+    this.#unusedSince = unusedSince;
+    if (isChanged) await this.#file.write(unusedSince);
     return removed;
   }
 
