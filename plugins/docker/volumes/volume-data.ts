@@ -68,7 +68,7 @@ export class VolumeData {
     this.#empty.delete(name);
     const content = await this.#contentOf(directory, entriesMax);
     if (content === null) return;
-    // A scan since the container's creation has mistaken the image's files for data.
+    // A scan since the container's creation may have mistaken the image's files for data.
     this.forget([name]);
     this.#initialContents.set(name, content);
     const [oldest] = this.#initialContents.keys();
@@ -82,6 +82,7 @@ export class VolumeData {
     const initial = this.#initialContents.get(name);
     const { files, hash } = initial ?? nothing;
     const now = await this.#contentOf(directory, files);
+    // Scan again if the initial content was recorded in the meantime.
     if (this.#initialContents.get(name) !== initial) return await this.holdsData(name, directory);
     if (now?.hash === hash) return false;
     this.#full.add(name);
