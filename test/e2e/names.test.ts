@@ -487,6 +487,47 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     expect(output().filter((line) => /^20004 (?!(c1)+$)/.test(line))).toEqual([]);
   });
 
+  it('reset connections that the daemon proxies to the previous host of an exclusive service, and no others', async () => {
+    const published = (number: number) => ({
+      name: `p${number}`,
+      number: 20_000 + number,
+      fixed: { number, reach: 'cluster' as const, isPublic: true },
+    });
+    const on = (place: object) =>
+      viewOf(h1, [
+        portOf({ ...published(21), ...place, isExclusive: true }),
+        portOf({ ...published(22), ...place }),
+      ]);
+    const [before, after] = [on({ remote: [h2.ip] }), on({ local: [c1] })];
+    const echo = `for (const port of [20021, 20022])
+      require('net').createServer(s=>s.on('error',()=>0).pipe(s)).listen(port,()=>console.log(port))`;
+    const server = await h2.spawn([process.execPath, '-e', echo]);
+    onTestFinished(() => server.signal('KILL'));
+    await eventually(() => server.log().includes('20022'), { withinMs: 30_000 });
+    const program = `
+      import { once } from 'node:events';
+      import { connect } from 'node:net';
+      import { startNames } from '${new URL('../testbed/names-runner.ts', import.meta.url).href}';
+      const [before, after, config] = ${JSON.stringify([before, after, config])};
+      const names = await startNames({ view: before, config });
+      await names.reconcile(before, AbortSignal.timeout(60_000));
+      const clients = [connect(21, '127.0.0.1'), connect(22, '127.0.0.1')];
+      const ask = (client) => {
+        if (client.errored) return client.errored.code;
+        client.write('open');
+        return once(client, 'data').then(String, (error) => error.code);
+      };
+      for (const client of clients) client.on('error', () => undefined);
+      console.log(...(await Promise.all(clients.map(ask))));
+      await names.reconcile(after, AbortSignal.timeout(60_000));
+      console.log(...(await Promise.all(clients.map(ask))));
+      for (const client of clients) client.destroy();
+      await names.stop();`;
+    expect(await h1.mustExec([process.execPath, '--input-type=module', '-e', program])).toBe(
+      'open open\nECONNRESET open\n',
+    );
+  });
+
   it('are restored from disk after a reboot', async () => {
     const sorted = async () => (await tablesOf(h1, iptables)).split('\n').toSorted();
     const own = viewOf(h1, [portOf({ local: [c1, c2] })]);

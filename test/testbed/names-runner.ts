@@ -5,7 +5,12 @@
 import { mkdirSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
 import { namesPlugin } from '../../plugins/names/host/names.ts';
-import type { DesiredView, PluginContext, ReconcileOutcome } from '../../plugins/api.ts';
+import type {
+  DesiredView,
+  PluginContext,
+  ReconcileOutcome,
+  RunningPlugin,
+} from '../../plugins/api.ts';
 
 export interface NamesCall {
   readonly action: 'reconcile' | 'purge';
@@ -17,8 +22,7 @@ export interface NamesCall {
 
 export const namesStateDir = '/var/lib/trellis/plugins/names';
 
-if (import.meta.main) {
-  const call = JSON.parse(await text(process.stdin)) as NamesCall;
+export function startNames(call: Pick<NamesCall, 'view' | 'config'>): Promise<RunningPlugin> {
   mkdirSync(namesStateDir, { recursive: true });
   const log = {
     debug: () => undefined,
@@ -36,7 +40,12 @@ if (import.meta.main) {
     publish: () => undefined,
     blobs: {} as PluginContext['blobs'],
   };
-  const running = await namesPlugin(call.config).start(context);
+  return namesPlugin(call.config).start(context);
+}
+
+if (import.meta.main) {
+  const call = JSON.parse(await text(process.stdin)) as NamesCall;
+  const running = await startNames(call);
   const outcomes: (ReconcileOutcome & { tookMs: number })[] = [];
   const signal = AbortSignal.timeout(30_000);
   if (call.action === 'purge') await running.purge(signal);

@@ -140,6 +140,10 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
     for (const { place, ways } of places) await this.#held.hold(place, ways);
   }
 
+  resetProxied(target: string): void {
+    this.#held.resetProxied(target);
+  }
+
   release(): void {
     this.#held.keepOnly([]);
   }

@@ -327,6 +327,7 @@ export class RunningNames implements RunningPlugin {
       exclusive[key] = targets.length === 0 ? before : current;
       if (targets.length === 0) continue;
       for (const gone of before.filter((target) => !current.includes(target))) {
+        this.#parts.fixed.resetProxied(gone);
         const isDone = await closeConnections(addresses, String(port), gone, signal);
         if (!isDone) this.#parts.context.log.info('names.conntrack-missing', { ports: 1 });
       }

@@ -77,7 +77,8 @@ const proxiedMax = 256;
 export class ReservedPorts {
   /** The reserved ports by protocol and port number, and also by address for those on a specific address. */
   readonly #held = new Map<string, Reservation>();
-  #proxied = 0;
+  /** The clients of proxied connections, each with its target ('address:port'). */
+  readonly #proxied = new Map<Socket, string>();
 
   has(place: PortBinding): boolean {
     if (this.#held.has(keyOf(place))) return true;
@@ -138,6 +139,12 @@ export class ReservedPorts {
     }
   }
 
+  /** Resets the proxied connections to a target ('address:port'), including those that it has not accepted yet. */
+  resetProxied(target: string): void {
+    for (const [client, to] of this.#proxied)
+      if (to === target && !client.destroyed) client.resetAndDestroy();
+  }
+
   #drop({ place, sockets }: Reservation): void {
     this.#held.delete(keyOf(place));
     for (const close of sockets) close();
@@ -146,17 +153,17 @@ export class ReservedPorts {
   #proxy(client: Socket, [way]: readonly Target[]): void {
     // Destroying the client also closes the upstream socket.
     client.on('error', () => client.destroy());
-    if (way === undefined || this.#proxied >= proxiedMax) {
+    if (way === undefined || this.#proxied.size >= proxiedMax) {
       client.resetAndDestroy();
       return;
     }
-    this.#proxied++;
+    this.#proxied.set(client, way.to);
     const [host = '', port = ''] = way.to.split(':');
     const service = connect({ host, port: Number(port), allowHalfOpen: true });
     service.on('error', () => client.resetAndDestroy());
     service.on('close', () => client.destroy());
     client.on('close', () => {
-      this.#proxied--;
+      this.#proxied.delete(client);
       service.destroy();
     });
     client.pipe(service).pipe(client);
