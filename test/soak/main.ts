@@ -7,13 +7,12 @@ import { SimRandom } from '../sim/sim-random.ts';
 import { WriteLoad } from '../testbed/write-load.ts';
 import { Deployment, patiently, production, staging } from './deployment.ts';
 import type { SoakHost } from './host.ts';
+import { Schedule, type Kind } from './schedule.ts';
 import { firstOverlap, trendsOf, type Trend, type Usage } from './verdicts.ts';
 
 /** A replica may take over if it is at most this far behind; see reference/storage.md. */
 const lostMsMax = 10_000;
 const logDir = 'dist/soak';
-const repeated = ['power cut', 'partition', 'full disk', 'rollout'] as const;
-type Kind = (typeof repeated)[number] | 'upgrade';
 type Samples = ReadonlyMap<SoakHost, Usage[]>;
 
 const { values: options } = parseArgs({
@@ -24,18 +23,10 @@ const { values: options } = parseArgs({
 });
 assert(Number(options.minutes) > 0, '--minutes must be a positive number');
 const random = new SimRandom(options.seed);
+const schedule = new Schedule(random, [...production, staging]);
 
 function say(text: string): void {
   console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
-}
-
-/** Yields every kind once in each round, in random order. The upgrade comes early, because it restarts all daemons. */
-function* schedule(untilMs: number): Generator<Kind> {
-  let round: Kind[] = [...repeated, 'upgrade'];
-  do {
-    while (round.length > 0) yield* round.splice(random.index(round.length), 1);
-    round = [...repeated];
-  } while (Date.now() < untilMs);
 }
 
 async function inject(
@@ -81,10 +72,7 @@ async function runEvent(
   kind: Kind,
   primary: number,
 ): Promise<number> {
-  // The first host never loses power, so that its daemon lives long enough to show leaks.
-  const hosts = deployment.hosts.slice(kind === 'power cut' ? 1 : 0);
-  const [anyHost, isPrimary] = [random.pick(hosts), random.chance(0.5)];
-  const victim = hosts.find(({ index }) => isPrimary && index === primary) ?? anyHost;
+  const victim = deployment.hosts[schedule.victim(kind, primary)]!;
   const isPlanned = kind === 'rollout' || kind === 'upgrade';
   deployment.entry = random.pick(production.filter((index) => index !== victim.index));
   const roles = `the primary is h${primary + 1}; new connections use h${deployment.entry + 1}`;
@@ -114,6 +102,7 @@ async function runEvent(
     'lost more than the last writes before the failover',
   );
   await deployment.bank.checkIntegrity();
+  await deployment.bank.compactHistory();
   await deployment.compareReplicas();
   await deployment.discardQuarantined();
   return next;
@@ -127,7 +116,7 @@ function allTrends(samples: Samples): readonly (Trend & { readonly host: string 
 
 async function soak(deployment: Deployment, load: WriteLoad, samples: Samples): Promise<void> {
   let primary = await deployment.untilRecovered();
-  for (const kind of schedule(Date.now() + Number(options.minutes) * 60_000)) {
+  for (const kind of schedule.events(Date.now() + Number(options.minutes) * 60_000)) {
     primary = await runEvent(deployment, load, kind, primary);
     for (const [host, usage] of samples) usage.push(await host.usage());
   }
@@ -148,7 +137,6 @@ async function saveLogs(host: SoakHost): Promise<void> {
   const { stdout } = await host.exec(
     'trellis status; trellis findings; journalctl -o short-precise -n 20000',
   );
-  mkdirSync(logDir, { recursive: true });
   writeFileSync(`${logDir}/${host.name}.log`, stdout);
 }
 
@@ -162,8 +150,11 @@ async function main(): Promise<void> {
     await soak(deployment, load, samples);
   } finally {
     console.table(allTrends(samples));
+    mkdirSync(logDir, { recursive: true });
+    for (const [{ name }, usage] of samples)
+      writeFileSync(`${logDir}/${name}-usage.json`, JSON.stringify(usage, null, 2));
     await Promise.all(deployment.hosts.filter(({ isOn }) => isOn).map(saveLogs));
-    say(`the hosts' logs are in ${logDir}`);
+    say(`the hosts' logs and usage samples are in ${logDir}`);
     deployment.bank.disconnect();
     await load.stop();
   }

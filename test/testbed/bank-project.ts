@@ -99,6 +99,14 @@ export class BankProject implements DatabaseProject {
     if (totals.length !== 1) throw new Error(`pgbench's totals differ: ${totals.join(', ')}`);
   }
 
+  /** Replaces pgbench's history with one row that has the same total, so that the database does not keep growing. */
+  async compactHistory(): Promise<void> {
+    await this.#query(`LOCK pgbench_history;
+      CREATE TEMP TABLE total AS SELECT sum(delta) FROM pgbench_history;
+      TRUNCATE pgbench_history;
+      INSERT INTO pgbench_history (delta) TABLE total`);
+  }
+
   disconnect(): void {
     this.#session?.psql.kill();
     this.#pgbench?.kill();
