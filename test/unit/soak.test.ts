@@ -17,7 +17,7 @@ describe('the soak test', () => {
     expect(events.slice(0, 5).toSorted()).toEqual([...round, 'upgrade']);
     expect(events.slice(5).toSorted()).toEqual(round);
     const victims = (kind: 'partition' | 'power cut', count: number) =>
-      Array.from({ length: count }, () => schedule.victim(kind, 0)).toSorted();
+      Array.from({ length: count }, () => schedule.victim(kind, 0)).toSorted((a, b) => a - b);
     expect(victims('partition', 8)).toEqual([0, 0, 0, 0, 0, 1, 2, 3]);
     expect(victims('power cut', 6)).toEqual([1, 1, 2, 2, 3, 3]);
   });
