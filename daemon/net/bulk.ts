@@ -54,8 +54,9 @@ export class Bulk {
   ): Promise<Stream> {
     const { signal, isSmall = false } = options;
     const both = timeoutOr(this.#options.openTimeoutMs, signal);
+    let connection: Connection | undefined;
     try {
-      const connection = await this.#connection(node, isSmall);
+      connection = await this.#connection(node, isSmall);
       const first = this.#firstStreams.get(connection);
       if (first !== undefined) await first;
       both.throwIfAborted();
@@ -66,6 +67,8 @@ export class Bulk {
       if (first === undefined) this.#firstStreams.set(connection, Promise.allSettled([opening]));
       return await opening;
     } catch (error) {
+      const hasTimedOut = both.reason instanceof Error && both.reason.name === 'TimeoutError';
+      if (hasTimedOut && connection !== undefined) this.#retire(node, connection);
       if (signal?.aborted === true) throw signal.reason;
       throw this.unreachable(node, error);
     }
@@ -82,6 +85,16 @@ export class Bulk {
     const connection = this.#connections.get(node);
     if (connection !== undefined) abortConnection(connection, reason);
     this.#connections.delete(node);
+  }
+
+  /**
+   * Stops using a second connection that did not respond. Nothing pings it, so this is the only sign that a router has
+   * dropped it. Its other streams may continue, because it may only be congested.
+   */
+  #retire(node: NodeId, connection: Connection): void {
+    if (this.#connections.get(node) !== connection) return;
+    this.#connections.delete(node);
+    if (connection.streams.length === 0) abortConnection(connection, 'no response');
   }
 
   async #connection(node: NodeId, isSmall: boolean): Promise<Connection> {

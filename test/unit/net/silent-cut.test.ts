@@ -148,3 +148,21 @@ test('a peer that does not respond to sent frames is dropped long before the idl
   all.heal();
   await eventually(() => a.network.connected().length === 1, { withinMs: 5_000 });
 });
+
+test.each([
+  ['the default timeout', 500, () => ({})],
+  ['a shorter timeout of their own', 60_000, () => ({ signal: AbortSignal.timeout(500) })],
+])(
+  'calls with %s recover after a router forgets its connections',
+  async (_, streamStepMs, options) => {
+    const { a, b } = await pair({ ...limits, dialTimeoutMs: 4_000, streamStepMs });
+    b.network.onCall((_from, request) => Promise.resolve(request));
+    const echo = async () => {
+      const reply = await a.network.call(b.id, bytes('hello'), options());
+      return Buffer.from(reply).toString();
+    };
+    expect(await eventually(echo, { withinMs: 15_000 })).toBe('hello');
+    for (const link of links) link.forgetConnections();
+    expect(await eventually(echo, { withinMs: 15_000 })).toBe('hello');
+  },
+);

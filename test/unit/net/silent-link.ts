@@ -6,6 +6,7 @@ export class SilentLink {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   #isCut = false;
+  #generation = 0;
 
   private constructor(server: Server) {
     this.#server = server;
@@ -32,6 +33,11 @@ export class SilentLink {
     this.#isCut = false;
   }
 
+  /** Breaks all existing connections, including idle ones, as a NAT router does when it restarts. */
+  forgetConnections(): void {
+    this.#generation++;
+  }
+
   async close(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
     await new Promise((resolve) => this.#server.close(resolve));
@@ -39,17 +45,18 @@ export class SilentLink {
 
   #forward(near: Socket, far: Socket): void {
     let isLost = this.#isCut;
+    const generation = this.#generation;
     for (const [from, to] of [
       [near, far],
       [far, near],
     ] as const) {
       this.#sockets.add(from);
       from.on('data', (bytes) => {
-        isLost ||= this.#isCut;
+        isLost ||= this.#isCut || generation !== this.#generation;
         if (!isLost) to.write(bytes);
       });
       from.on('close', () => {
-        isLost ||= this.#isCut;
+        isLost ||= this.#isCut || generation !== this.#generation;
         if (!isLost) to.destroy();
       });
       // The close handler passes a reset on to the other side, unless the link is cut.
