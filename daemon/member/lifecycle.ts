@@ -66,6 +66,7 @@ export class MemberLifecycle {
   readonly #options: MemberLifecycleOptions;
   readonly #alerts: AlertWatch;
   #apiPort = 0;
+  #starting: Promise<void> = Promise.resolve();
 
   /** Throws ROSTER_LOST if the stored list of cluster members is missing or does not include this host. */
   constructor(options: MemberLifecycleOptions) {
@@ -136,7 +137,12 @@ export class MemberLifecycle {
     return this.#apiPort;
   }
 
-  async start(): Promise<void> {
+  start(): Promise<void> {
+    this.#starting = this.#start();
+    return this.#starting;
+  }
+
+  async #start(): Promise<void> {
     const { settings, api } = this.#options;
     const { member, leases } = this;
     await member.start();
@@ -164,6 +170,10 @@ export class MemberLifecycle {
    * unless forced.
    */
   async leave({ isForced, reason }: LeaveRequest, control: Control): Promise<number> {
+    // Only a plugin that has started can remove its containers and rules.
+    if (!this.workload.isStarted) control.progress('waiting for the daemon to finish starting');
+    // A host must also be able to leave after a failed start.
+    await Promise.allSettled([this.#starting]);
     const { node, network } = this.member;
     const isOut = node.exclusion() !== null;
     const others = isOut ? [] : node.allMembers().filter((other) => !other.isSelf);

@@ -84,12 +84,29 @@ it('the next release takes over a running service without a restart and under th
   );
 });
 
-it('uninstalling leaves nothing on the host, and the cluster keeps working without it', async () => {
-  const uninstall = `sh ${home}/share/install.sh uninstall`;
-  const { code, stderr } = await host.exec(uninstall, { timeoutMs: 120_000 });
+it('uninstalling leaves nothing on the host, even while its daemon is starting', async () => {
+  expect(await host.mustExec('iptables-save')).toContain('TRELLIS');
+  await cluster.signalDaemon(host.index, 'TERM');
+  await cluster.daemon(host.index).exited;
+  // A paused engine delays the start of the plugins that follow the Docker plugin.
+  await cluster.signalEngine(host.index, 'STOP');
+  await cluster.startDaemon(host.index);
+  const uninstall = `sh ${home}/share/install.sh uninstall 2>/tmp/uninstall.log`;
+  const uninstalling = host.exec(uninstall, { timeoutMs: 120_000 });
+  try {
+    await eventually(() => /finish starting|removing/.test(contentOf('/tmp/uninstall.log')), {
+      withinMs: 60_000,
+    });
+  } finally {
+    await cluster.signalEngine(host.index, 'CONT');
+  }
+  const { code } = await uninstalling;
+  const stderr = await host.mustExec('cat /tmp/uninstall.log; rm /tmp/uninstall.log');
   expect({ code, stderr }).toMatchObject({ code: 0 });
   expect(written()).toEqual(bare);
-  expect((await host.exec('iptables-save')).stdout.toLowerCase()).not.toContain('trellis');
+  const rules = await host.mustExec('iptables-save');
+  const output = `${stderr}\n${cluster.log(host.index).slice(-4_000)}`;
+  expect(rules.toLowerCase(), output).not.toContain('trellis');
   expect((await host.exec('docker ps -aq')).stdout).toBe('');
   await cluster.waitReady(3);
 });
