@@ -126,11 +126,13 @@ export class PluginHost {
 
   /**
    * Removes everything that the plugins manage on this host, in reverse start order. Returns a message for each plugin
-   * whose cleanup failed.
+   * whose cleanup failed or that never started.
    */
   async purge(signal: AbortSignal): Promise<readonly string[]> {
     this.#cancelStarts();
-    const left: string[] = [];
+    const left = [...this.disabled].map(
+      ([name, reason]) => `${name}: the plugin has not started (${reason})`,
+    );
     for (const { name, running } of this.#started.toReversed()) {
       try {
         await running.purge(signal);

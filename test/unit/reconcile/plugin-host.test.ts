@@ -130,6 +130,14 @@ describe('plugin host', () => {
     expect(calls).toContain('a stops');
   });
 
+  test('reports that it cannot purge a plugin that failed to start', async () => {
+    const { host, plugin } = world();
+    await host.start([plugin({ name: 'bad', start: () => Promise.reject(new Error('no disk')) })]);
+    expect(await host.purge(new AbortController().signal)).toEqual([
+      'bad: the plugin has not started (no disk)',
+    ]);
+  });
+
   test("scopes reconcile requests, facts and the state directory to the plugin's name", async () => {
     const { host, plugin, said: calls } = world();
     await host.start([
