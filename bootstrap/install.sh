@@ -141,8 +141,13 @@ uninstall_host() {
   refuse_package
   packages=$(cat "$prefix/engine-packages" 2>/dev/null) || packages=
   program_packages=$(cat "$prefix/program-packages" 2>/dev/null | tr '\n' ' ') || program_packages=
+  effect='stops all services on this host and deletes its state'
+  if [ -e "$state/cluster.json" ] && ! daemon_answers; then
+    say "warning: the daemon is not responding, so this host cannot leave its cluster, and its containers and iptables rules stay; after uninstalling, run 'trellis host remove' on another host"
+    effect="deletes this host's state"
+  fi
   if [ -e "$state/cluster.json" ] && [ -t 0 ]; then
-    printf 'This stops all services on this host and deletes its state in %s, including any keys stored there. Continue? [y/N] ' "$state" >&2
+    printf 'This %s in %s, including any keys stored there. Continue? [y/N] ' "$effect" "$state" >&2
     read -r answer
     case $answer in [Yy]*) ;; *) fail 3 'nothing was changed' ;; esac
   fi

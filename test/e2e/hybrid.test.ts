@@ -197,10 +197,11 @@ describe('a hybrid cluster', { timeout: 300_000 }, () => {
   test('closes its ports in firewalld when uninstalled, and fails over only on request if that is manual', async () => {
     await on(0, 'systemctl stop other');
     await trellis('env set failover manual');
-    await on(
+    const output = await on(
       1,
-      'systemctl stop trellis trellis-guard; sh /usr/local/lib/trellis/*/share/install.sh uninstall',
+      'systemctl stop trellis trellis-guard; sh /usr/local/lib/trellis/*/share/install.sh uninstall 2>&1',
     );
+    expect(output).toContain('this host cannot leave its cluster');
     expect(
       await on(1, 'firewall-cmd --list-ports; firewall-cmd --permanent --list-ports'),
     ).not.toMatch(/744|8443/);
