@@ -4,7 +4,7 @@
  * parked leases (those reserved for it without renewal), because it will not be back soon, if ever.
  */
 import type { LeaseApi } from './api.ts';
-import type { LeaseStatus } from '../lease/guard-api.ts';
+import { handoverInProgress, type LeaseStatus } from '../lease/guard-api.ts';
 import { isServiceOrStorageLease, type LeaseName } from '../lease/model.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { isHeld } from '../plan/leases/holders.ts';
@@ -13,6 +13,7 @@ import { reasonOf } from '../../plugins/shared/reason.ts';
 
 export interface YieldOptions {
   readonly link: Pick<LeaseApi, 'status' | 'command'>;
+  readonly clock: Clock;
   /** The reason why the host is giving up its leases, which is reported to other hosts. */
   readonly reason: string;
   /**
@@ -32,7 +33,6 @@ export interface YieldOptions {
 }
 
 export interface LeaveOptions extends Omit<YieldOptions, 'reason'> {
-  readonly clock: Clock;
   readonly self: HostId;
   readonly planner: LeaseName;
   /** Whether there are live members that could replace this host as a voter. */
@@ -97,10 +97,9 @@ function heldBy({ link, keepsParked }: Pick<YieldOptions, 'link' | 'keepsParked'
  * latest data. After a plain release, the next holder would start from its existing replica, which may be behind.
  */
 async function giveAway(name: LeaseName, options: YieldOptions): Promise<string | null> {
-  const { link, signal, reason, isShutdown = false } = options;
+  const { link, signal, isShutdown = false } = options;
   // Only service and storage leases can be handed over, so a lease held for a daemon task is simply released.
   if (!isServiceOrStorageLease(name)) return await release(name, options);
-  const what = { kind: 'switch', name, to: null, reason } as const;
   try {
     const lease = link.status()?.leases.find((one) => one.name === name);
     if (lease?.state === 'parked') {
@@ -113,11 +112,28 @@ async function giveAway(name: LeaseName, options: YieldOptions): Promise<string 
           : `cannot end this host's reservation of lease ${name}: ${reply.code}`;
     }
     if (isShutdown && options.isSoleVoter === true) return null;
-    if ((await link.command(what, signal)).isOk) return null;
+    if (await handOver(name, options)) return null;
   } catch {
     // Ignore the error and try a plain release, which reports the problem if the guard process is unreachable.
   }
   return isShutdown ? null : await release(name, options);
+}
+
+/**
+ * Returns whether the lease has left this host. Waits for a handover that is already in progress, as after a drain,
+ * because a release would abort it before the latest data is transferred. The guard limits how long it can take.
+ */
+async function handOver(
+  name: LeaseName,
+  { link, clock, signal, reason }: YieldOptions,
+): Promise<boolean> {
+  while (!signal.aborted) {
+    const reply = await link.command({ kind: 'switch', name, to: null, reason }, signal);
+    if (reply.isOk || reply.code === 'LEASE_NOT_HELD') return true;
+    if (reply.details['reason'] !== handoverInProgress) break;
+    await new Promise<void>((resolve) => clock.setTimer(pollMs, resolve));
+  }
+  return false;
 }
 
 async function release(
@@ -126,7 +142,8 @@ async function release(
 ): Promise<string | null> {
   try {
     const reply = await link.command({ kind: 'release', name, reason }, signal);
-    return reply.isOk ? null : `cannot release lease ${name}: ${reply.code}`;
+    if (reply.isOk || reply.code === 'LEASE_NOT_HELD') return null;
+    return `cannot release lease ${name}: ${reply.code}`;
   } catch (error) {
     return `cannot release lease ${name}: ${reasonOf(error)}`;
   }

@@ -4,7 +4,7 @@ import type { Acceptor } from './voter/acceptor.ts';
 import type { LeaseAgent } from './holder/agent.ts';
 import type { Chain } from './chain/chain.ts';
 import { pauseMsMax } from './holder/gate.ts';
-import type { GuardCommand, GuardReply } from './guard-api.ts';
+import { handoverInProgress, type GuardCommand, type GuardReply } from './guard-api.ts';
 import { leaseLimits, type Instant, type LeaseName } from './model.ts';
 import { clockMarginMs, clockRateError } from './profiles.ts';
 import type { Shared } from './shared.ts';
@@ -229,7 +229,7 @@ export class Commands {
     }
     if (!this.#isHeld(id, agent, turn)) return;
     const reason = lease.handovers.source.isGiving
-      ? 'a handover is in progress'
+      ? handoverInProgress
       : lease.gate.pause(turn, maxMs, id);
     if (reason !== null) this.#busy(id, agent, reason, turn);
   }
@@ -252,8 +252,7 @@ export class Commands {
         name,
         reason: 'an operator froze the lease or its environment',
       });
-    else if (lease.handovers.source.isGiving)
-      this.#busy(id, agent, 'a handover is in progress', turn);
+    else if (lease.handovers.source.isGiving) this.#busy(id, agent, handoverInProgress, turn);
     else if (lease.isParking)
       this.#busy(id, agent, 'it is being parked (reserved for this host indefinitely)', turn);
     else if (to !== null && !others.includes(to))

@@ -11,6 +11,9 @@ import type { ChosenConfig, Epoch, Fence, LeaseName, OnLoss, Owner, ProfileName 
 
 export const guardApiVersion = 1;
 
+/** The reason in a LEASE_BUSY reply while the lease is being handed over or released. The daemon retries on it. */
+export const handoverInProgress = 'a handover is in progress';
+
 /** The complete desired state that the daemon sends to its guard process. */
 export interface GuardDesired {
   readonly v: 1;

@@ -186,7 +186,7 @@ export class MemberLifecycle {
     // Release the leases before leaving the cluster, because this host must still be able to reach the other hosts to
     // give up its leases and its place in the quorum.
     const kept = await this.leases.leave(control.signal, (text) => control.progress(text));
-    for (const what of kept) control.progress(`could not release: ${what}`);
+    for (const what of kept) control.progress(`warning: ${what}`);
     control.progress('notifying the other hosts');
     const toldPeers = await this.member.depart(reason);
     control.progress('removing Trellis resources from this host');

@@ -31,7 +31,7 @@ services:
 const serve = `#!/bin/sh
 cp /run/trellis/lease/epoch /www/index.html
 httpd -f -p 80 -h /www &
-trap exit TERM
+trap '[ -e /ignore-term ] && wait; exit' TERM
 wait
 `;
 
@@ -241,6 +241,26 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
     await cluster.waitReady(3);
     expect(await holder()).toMatchObject(after);
     expect(await stateOn(before.index)).toBe('exited');
+  });
+
+  it('finishes a handover that is in progress when its host gives up its leases', async () => {
+    const { index } = await holder();
+    await cluster.login(index);
+    await cluster.bed
+      .host(index)
+      .mustExec(`docker exec $(docker ps -qf label=trellis.service=one) sh -c ': >/ignore-term'`);
+    const yieldDuringHandover = async () => {
+      await eventually(
+        async () => (await cluster.leaseStatus(index)).leases.some(({ moving }) => moving),
+        { withinMs: 30_000, everyMs: 20, what: 'the handover has begun' },
+      );
+      await cluster.json(index, ['lease', 'yield']);
+    };
+    await Promise.all([
+      cluster.json(index, ['lease', 'switch', 'one', '--yes']),
+      yieldDuringHandover(),
+    ]);
+    expect((await holder()).index).not.toBe(index);
   });
 
   it('is handed over when its host leaves the cluster, and nothing is left on that host', async () => {

@@ -79,6 +79,7 @@ async function yieldAll(
   const reason = 'its host is shutting down';
   const left = await yieldWork({
     link,
+    clock: context.clock,
     signal,
     reason,
     keepsParked,
