@@ -28,6 +28,8 @@ export interface StorageDriver {
   activate(id: ObjectId, epoch: number): Promise<void>;
   /** Runs the final transfer before this host takes over from `holder`, which has stopped its services. */
   settle(id: ObjectId, holder: HostId): Promise<Eligibility>;
+  /** Waits for the replicas to get the last writes, after the services have stopped. Rejects on a timeout. */
+  flush(id: ObjectId): Promise<void>;
   /** Tells the plugin that all services that use this storage's lease have stopped on this host. */
   ended(id: ObjectId): void;
   /**

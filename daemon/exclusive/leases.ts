@@ -136,6 +136,7 @@ export class Leases implements PlanningLeases {
     this.jobs = new JobScheduler({ node, withLease, clock, log });
     this.runner = this.#makeRunner();
     this.workload = new LeaseWorkload({
+      self: options.member.node.self.host,
       clock,
       log,
       guard: link,

@@ -100,8 +100,8 @@ async function giveAway(name: LeaseName, options: YieldOptions): Promise<string 
   const { link, signal, isShutdown = false } = options;
   // Only service and storage leases can be handed over, so a lease held for a daemon task is simply released.
   if (!isServiceOrStorageLease(name)) return await release(name, options);
+  const lease = link.status()?.leases.find((one) => one.name === name);
   try {
-    const lease = link.status()?.leases.find((one) => one.name === name);
     if (lease?.state === 'parked') {
       // A parked lease is reserved for this host indefinitely. End the reservation first, or no other host could
       // acquire the lease if this one never returns.
@@ -116,7 +116,10 @@ async function giveAway(name: LeaseName, options: YieldOptions): Promise<string 
   } catch {
     // Ignore the error and try a plain release, which reports the problem if the guard process is unreachable.
   }
-  return isShutdown ? null : await release(name, options);
+  if (isShutdown) return null;
+  if (!signal.aborted)
+    options.progress(`no host could take over ${lease?.title ?? name}; stopping its services`);
+  return await release(name, options);
 }
 
 /**

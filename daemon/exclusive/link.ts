@@ -26,7 +26,7 @@ import {
 import { guardRunFiles, type GuardStart } from '../lease/guard-start.ts';
 import { isSupervised } from '../guard/supervisor.ts';
 import { LineSplitter } from '../guard/lines.ts';
-import type { Epoch, LeaseName } from '../lease/model.ts';
+import { isServiceOrStorageLease, type Epoch, type LeaseName } from '../lease/model.ts';
 import { isOpenHere } from '../plan/leases/holders.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 
@@ -56,6 +56,7 @@ const retryMsMax = 2_000;
 const spawnPauseMsMin = 1_000;
 const spawnPauseMsMax = 60_000;
 const helloLimitMs = 5_000;
+const startupPollMs = 50;
 const replyLimitMs = 15_000;
 /**
  * The timeout for commands that move a lease. It covers the longest stop grace period, the final sync and the start on
@@ -142,8 +143,17 @@ export class LeaseLink implements LeaseApi {
     return this.#request<GuardStatus>((id) => ({ kind: 'status', id }), replyLimitMs, signal);
   }
 
-  command(command: GuardCommand, signal: AbortSignal): Promise<GuardReply> {
-    return this.#request<GuardReply>(
+  async command(command: GuardCommand, signal: AbortSignal): Promise<GuardReply> {
+    // The guard recognizes the daemon by its first desired state. Until then, it would kill a workload instead of
+    // asking the daemon to stop it gracefully.
+    while (
+      stopsWorkload(command) &&
+      this.#desired === '' &&
+      this.#guard !== null &&
+      !signal.aborted
+    )
+      await new Promise<void>((resolve) => this.#options.clock.setTimer(startupPollMs, resolve));
+    return await this.#request<GuardReply>(
       (id) => ({ kind: 'command', id, command }),
       limitOf(command),
       signal,
@@ -424,6 +434,13 @@ export class LeaseLink implements LeaseApi {
   #unreachable(reason = this.#reason): ClusterError {
     return new ClusterError('GUARD_UNREACHABLE', { host: this.#options.hostName(), reason });
   }
+}
+
+function stopsWorkload(command: GuardCommand): boolean {
+  return (
+    (command.kind === 'switch' || command.kind === 'release') &&
+    isServiceOrStorageLease(command.name)
+  );
 }
 
 function gatesOf(leases: readonly LeaseStatus[]): ReadonlyMap<LeaseName, HeldGate> {

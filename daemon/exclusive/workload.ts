@@ -18,6 +18,8 @@ export interface StorageControl {
   activate(lease: LeaseName, epoch: Epoch, signal: AbortSignal): Promise<void>;
   /** Fetches the final changes after the holder's workload has stopped. Rejects with the reason if it cannot. */
   settle(lease: LeaseName, from: string, signal: AbortSignal): Promise<void>;
+  /** Waits a limited time for the replicas to get the last writes of a workload that has stopped. */
+  flush?(lease: LeaseName): Promise<void>;
   /** Called when the lease is no longer held and nothing runs under it. */
   ended(lease: LeaseName): void;
   /** Returns the reason why no workload can start on the storage on this host, or null if one can. */
@@ -27,6 +29,7 @@ export interface StorageControl {
 }
 
 export interface LeaseWorkloadOptions {
+  readonly self: string;
   readonly clock: Clock;
   readonly log: Log;
   readonly guard: Pick<LeaseApi, 'command'>;
@@ -70,6 +73,7 @@ export class LeaseWorkload {
   /** The guard's requests that are currently being processed. */
   readonly #asked = new Set<string>();
   readonly #ending = new AbortController();
+  readonly #attached = Promise.withResolvers<void>();
 
   constructor(options: LeaseWorkloadOptions) {
     this.#options = options;
@@ -79,6 +83,7 @@ export class LeaseWorkload {
   attach(control: ExclusiveControl | null, storage: StorageControl | null): void {
     this.#control = control;
     this.#storage = storage;
+    this.#attached.resolve();
     control?.askLater((leases) => this.#options.later(leases));
     this.gatesChanged();
   }
@@ -201,7 +206,7 @@ export class LeaseWorkload {
         this.#options.onStop?.(notice.name, 'leave');
         this.#stopping.add(notice.name);
         this.gatesChanged();
-        this.#once(notice, () => this.#stop(notice.name, notice.id));
+        this.#once(notice, () => this.#stop(notice.name, notice.id, notice.to));
         return;
       case 'settle':
         this.#once(notice, () => this.#settle(notice.name, notice.id, notice.from));
@@ -282,15 +287,18 @@ export class LeaseWorkload {
     this.#sendCommand({ kind: 'prepared', name, id, isReady: why === null, why: why ?? '' });
   }
 
-  async #stop(name: LeaseName, id: string): Promise<void> {
+  async #stop(name: LeaseName, id: string, to: string): Promise<void> {
     const limit = AbortSignal.timeout(stopLimitMs);
     const signal = AbortSignal.any([limit, this.#ending.signal]);
     let why = '';
     try {
       // Locks and job leases have no containers, so a hung container engine must not delay their release.
       if (isServiceOrStorageLease(name)) {
+        if (this.#control === null) await this.#attached.promise;
         if (this.#control === null) throw new Error('the container engine is not connected yet');
         await this.#control.stopAll(name, signal);
+        // A release has no successor that would fetch the last writes.
+        if (to === this.#options.self) await this.#storageOf(name)?.flush?.(name);
       }
     } catch (error) {
       why = reasonOf(error);

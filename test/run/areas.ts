@@ -137,6 +137,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
     'power-cut.guest',
     'real-databases',
     'storage-snapshots',
+    'storage-handover',
     'storage-disks',
     'storage-local',
     'systemd',

@@ -152,6 +152,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'compose-secrets': 120,
   'compose-hosts': 150,
   'storage-snapshots': 200,
+  'storage-handover': 50,
   'rollout-compose': 200,
   guards: 200,
   'rollout-failures': 180,

@@ -340,6 +340,8 @@ export const clusterCommands = section('cluster', {
   }),
   leave: command({
     summary: 'Leave the cluster gracefully and clean up this host',
+    about:
+      'Exclusive services move to other hosts first. If you interrupt that step, moves that have begun still finish, and this host stays a member.',
     ...mutation('local'),
     timeLimitMs: joinTimeLimitMs,
     flags: [

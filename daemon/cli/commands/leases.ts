@@ -184,7 +184,7 @@ export const leaseCommands = section('leases', {
     view: parkSummary,
   }),
   'lease yield': command({
-    summary: "Hand over all of this host's leases before shutting it down",
+    summary: "Hand over this host's exclusive services before shutting it down",
     about:
       'If no other host is ready for a lease, its workload is stopped gracefully and the lease is released. This host then acquires no leases for ten minutes. When systemd or ' +
       'OpenRC shuts the host down, this happens automatically for all leases that are not parked.',

@@ -28,6 +28,7 @@ import type {
 import { epochElsewhere, StorageStatus, type StorageRow, type Active } from './storage-status.ts';
 import { freshState, withKnownVersion, type StorageState } from './state.ts';
 import type { Eligibility } from '../../storage-api.ts';
+import { waitForReplicas } from './wait-for-replicas.ts';
 import { lostCode } from './directory-identity.ts';
 
 export interface ManagedOptions extends HostParts {
@@ -491,6 +492,13 @@ export class ManagedStorage {
       isFit: false,
       why: this.#status.fault ?? 'its replica does not have the latest writes',
     };
+  }
+
+  /** On a primary whose services have stopped: gives the last writes a version, and waits for the replicas to get it. */
+  async flush(): Promise<void> {
+    if (this.desired.driver === 'local' || this.#state.role !== 'active') return;
+    await this.#alone(() => this.#replicator.poll(true));
+    await waitForReplicas(this.#parts);
   }
 
   async #demote(epoch: number): Promise<void> {

@@ -4,7 +4,7 @@
  * then `replicator.ts` (the two replication methods) and `layout.ts` (the files next to a path).
  */
 import { mkdir, rm } from 'node:fs/promises';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { ReplicationMethod, StorageFact } from '../../../crdt/facts/storage-fact.ts';
@@ -21,6 +21,7 @@ import { Changes } from './btrfs/changes.ts';
 import type { ListedSnapshot } from './btrfs/replicator.ts';
 import type { Snapshot } from './btrfs/snapshots.ts';
 import { SnapshotSupport } from './btrfs/support.ts';
+import { failureOf, partsOf } from './desired-storage.ts';
 import { CopyRequests } from './copy-requests.ts';
 import { ReplicationScheduler } from './replication-scheduler.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
@@ -95,6 +96,7 @@ class Storage implements RunningStorage {
   #lost: ReadonlyMap<string, StorageRow> = new Map();
   /** Resolves when the current or first reconcile finishes. Until then, this host's storage is unknown. */
   #reconciled = Promise.withResolvers<void>();
+  readonly #firstReconcile = this.#reconciled.promise;
   #isReconciling = true;
   /** The wall-clock time at which each storage's services stopped, until it is used again. */
   readonly #endedMs = new Map<string, number>();
@@ -131,7 +133,11 @@ class Storage implements RunningStorage {
       const [desired, managed] = [this.#desired.get(id), this.#managed.get(id)];
       return desired === undefined || managed === undefined ? null : { desired, managed };
     });
-    this.#ports.serve((from, stream) => requests.serve(from, stream));
+    this.#ports.serve(async (from, stream) => {
+      // Just after a restart, a refusal would abort a handover, although the storage only has to be opened.
+      await this.#firstReconcile;
+      await requests.serve(from, stream);
+    });
     this.#timer = setTimeout(() => void this.#round(), pollIntervalMs);
     // Publish on a separate timer, so that other hosts learn about a slow scan while it runs.
     this.#publishTimer = setInterval(() => {
@@ -301,6 +307,10 @@ class Storage implements RunningStorage {
     const fitness = (await managed?.settle(holder)) ?? { isFit: true, why: '' };
     this.#publish();
     return fitness;
+  }
+
+  async flush(id: ObjectId): Promise<void> {
+    await (await this.#ready(id))?.flush();
   }
 
   /**
@@ -575,26 +585,4 @@ class Storage implements RunningStorage {
     this.#published = text;
     this.#context.publish(fact);
   }
-}
-
-/** Returns the paths within a storage that containers mount. */
-function partsOf(
-  { path }: Pick<DesiredStorage, 'path'>,
-  instances: DesiredView['instances'],
-): readonly string[] {
-  const mounts = instances.flatMap((one) => one.mounts ?? []);
-  return mounts.flatMap(({ source, part }) =>
-    part?.storage === path && source !== path ? [relative(path, source)] : [],
-  );
-}
-
-function failureOf(desired: DesiredStorage, error: unknown): ItemFailure {
-  const reason = reasonOf(error);
-  return {
-    item: `storage ${desired.name}`,
-    code: 'STORAGE_FAILED',
-    message: reason,
-    details: { storage: desired.name, reason },
-    isTransient: true,
-  };
 }

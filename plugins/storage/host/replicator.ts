@@ -54,8 +54,8 @@ export interface Replicator {
   readonly recognition: DirectoryIdentity;
   /** Makes this host the primary under the given lease epoch, and puts its newest data at the storage's path. */
   promote(epoch: number): Promise<void>;
-  /** On the primary: assigns a new version if there have been writes. */
-  poll(): Promise<void>;
+  /** On the primary: assigns a new version if there have been writes. With `isFinal`, even if none is due yet. */
+  poll(isFinal?: boolean): Promise<void>;
   /** On the primary: sends data to a standby. */
   serve(incoming: IncomingRequest): Promise<void>;
   /** On the primary: replaces the data with quarantined data. */

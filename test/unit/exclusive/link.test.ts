@@ -221,6 +221,7 @@ describe("the daemon's connection to its guard", () => {
   test('matches replies to commands, and fails pending commands when the guard disconnects', async () => {
     await expect(link.testGate(signal)).rejects.toMatchObject({ code: 'GUARD_UNREACHABLE' });
     await connected();
+    link.push(desired('a'));
     const release = link.command({ kind: 'release', name: db, reason: '' }, signal);
     const park = link.command({ kind: 'park', name: null }, signal);
     const ids = async (): Promise<number[]> =>

@@ -20,6 +20,7 @@ function rig(storage: Partial<StorageControl>) {
     queueMicrotask(fire);
   };
   const workload = new LeaseWorkload({
+    self: 'h1',
     clock: { monotonicMs: () => nowMs, setTimer } as unknown as Clock,
     log,
     guard: {

@@ -80,9 +80,9 @@ export class SnapshotReplicator implements Replicator {
     status.state = state;
   }
 
-  async poll(): Promise<void> {
+  async poll(isFinal = false): Promise<void> {
     await this.#history.evictIfFull();
-    await this.#primary.poll();
+    await this.#primary.poll(isFinal);
     await this.subvolumes.mount('in-the-way');
     if (!this.#isInFstab) await this.subvolumes.mountAtBoot();
     this.#isInFstab = true;

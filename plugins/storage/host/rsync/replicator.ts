@@ -41,7 +41,8 @@ export class RsyncReplicator implements Replicator {
     status.state = await layout.promote(status.state, epoch);
   }
 
-  async poll(): Promise<void> {
+  async poll(isFinal = false): Promise<void> {
+    if (isFinal) return void (await this.#primary.look(scanAtRest));
     const { context, status } = this.#parts;
     const startedMs = context.clock.monotonicMs();
     if (startedMs < this.#scanAtMs) return;

@@ -72,7 +72,13 @@ export class RsyncStandby {
       const isRestless = pass >= openPassesMax || this.#nowMs() < this.#restlessUntilMs;
       const isSnapshot = !isLast && isRestless;
       const beganMs = this.#nowMs();
-      const version = await this.#pullOnce(active, { isSnapshot, isLast }, signal);
+      const version = await this.#pullOnce(active, { isSnapshot, isLast }, signal).catch(
+        (error: unknown) => {
+          // Services that are stopping cannot be paused, so start the next attempt without a pause.
+          this.#restlessUntilMs = Number.NEGATIVE_INFINITY;
+          throw error;
+        },
+      );
       if (isSnapshot && pass > 0) this.#restlessUntilMs = this.#nowMs() + restlessMs;
       // The primary may reuse a consistent copy that it made shortly before the request, so allow for its age. The
       // final transfer of a move is always current, because the services have stopped.
