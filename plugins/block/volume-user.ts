@@ -157,8 +157,10 @@ async function mount(array: RaidArray, path: string): Promise<void> {
   if ((await mountOptions(array)) !== null) return;
   await mkdir(path, { recursive: true });
   if ((await readdir(path)).length > 0) throw new Error(`${path} is not empty`);
+  // Both mounts share one systemd unit. If only the upper one has `_netdev`, the unit's dependencies change while it
+  // stops, and the shutdown hangs.
   if ((await optionsOf(placeholderOf(array))) === null)
-    await runSlow('mount', '-t', 'tmpfs', '-o', 'ro', placeholderOf(array), path);
+    await runSlow('mount', '-t', 'tmpfs', '-o', 'ro,_netdev', placeholderOf(array), path);
   // A container may have kept the file system mounted. Exit code 1 means that e2fsck has corrected something.
   const check = '[ -e "/sys/fs/ext4/${0##*/}" ] || e2fsck -p "$0" >&2 || [ $? = 1 ]';
   await runSlow('sh', '-c', check, await realpath(array.device)).catch((error: unknown) => {

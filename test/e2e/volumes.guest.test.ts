@@ -30,6 +30,7 @@ describe('a diskless host', slow, () => {
 
   test('joins, is no voter, and grows while it runs', async () => {
     first = await bed.add('install ID --diskless 8Gi');
+    await first.run('echo hello | tee /srv/note /etc/note');
     await inSync('db-001.root');
     expect(await trellis('host ls')).toMatch(/db-001 .*voter=never/);
     await expect(trellis('pool add db-001 --size 1Gi --yes')).rejects.toThrow('diskless');
@@ -40,7 +41,7 @@ describe('a diskless host', slow, () => {
   });
 
   test('is cloned while it runs, with its files and without its identity', async () => {
-    const before = await first.run(`echo hello | tee /srv/note /etc/note >/dev/null; ${identity}`);
+    const before = await first.run(identity);
     const clone = await bed.add('clone db-001 ID');
     expect(await clone.run('cat /srv/note /etc/note')).toBe('hello\nhello\n');
     const lines = new Set(`${before}\n${await clone.run(identity)}`.split('\n').filter(Boolean));
