@@ -53,7 +53,7 @@ export function parkSummary(data: ParkAnswer): string {
 
 export function yieldSummary(data: YieldAnswer): string {
   return data.leases.length === 0
-    ? `${data.host} holds no leases`
+    ? `${data.host} released no leases`
     : `${data.host} released ${data.leases.join(', ')}`;
 }
 
