@@ -258,12 +258,16 @@ export class ManagedStorage {
     if (this.#viewing !== null) throw new Error('another backup of it is in progress');
     this.#viewing = new AbortController();
     const signal = AbortSignal.any([this.#viewing.signal, this.#stop.signal]);
+    const pull = (): Promise<boolean> => {
+      if (this.#replicator.isWaiting) this.#abortTransfer('a backup is starting');
+      return this.#pull(true, 'fresh');
+    };
     try {
-      if (this.#state.role !== 'active') {
-        if (this.#replicator.isWaiting) this.#abortTransfer('a backup is starting');
-        await this.#pull(true, 'fresh');
-      }
-      return await withView(this.#parts, this.#replicator, signal, work);
+      return await withView(
+        this.#parts,
+        { replicator: () => this.#replicator, pull, signal },
+        work,
+      );
     } finally {
       this.#viewing = null;
     }

@@ -69,6 +69,30 @@ describe.each(['snapshots', 'rsync'] as const)('with %s', (method) => {
     });
   });
 
+  test('a view has the version that the primary assigned to its last write', async () => {
+    const [a, b] = await start();
+    for (const host of [a, b]) {
+      const before = a.row()!.version;
+      put(a, 'mark', `for ${host.id}`);
+      const startedMs = Date.now();
+      const { version, asOfMs } = await host.running!.withView(storageId, async (view) => view);
+      expect(version!.epoch).toBe(1);
+      expect(version!.version).toBeGreaterThan(before);
+      expect(version!.version).toBeLessThanOrEqual(a.row()!.version);
+      expect(Math.abs(asOfMs - startedMs)).toBeLessThan(3_000);
+    }
+  });
+
+  test('a standby that cannot reach the primary provides no view', async () => {
+    const [a, b] = await start();
+    a.isServing = false;
+    put(a, 'mark', 'two');
+    const read = () => b.running!.withView(storageId, async (view) => markIn(view.directory));
+    await expect(read()).rejects.toThrow('cannot fetch the latest writes');
+    a.isServing = true;
+    expect(await read()).toBe('two');
+  });
+
   test('a failed download, a full disk and a crash leave the data as it is, and nothing else', async () => {
     const [a] = await start();
     const fail = replacement(async (directory) => {
