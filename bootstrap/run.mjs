@@ -13,6 +13,7 @@ const targets = {
   start,
   // `npm test` runs the essential tests, which take five minutes.
   test: (args) => node(['test/run/main.ts', 'quick', ...args]),
+  'test:ci': (args) => node(['test/run/main.ts', 'ci', ...args]),
   'test:full': (args) => node(['test/run/main.ts', 'full', ...args]),
   generate: () => node(['bootstrap/generate.ts']),
   check,

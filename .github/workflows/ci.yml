@@ -22,4 +22,6 @@ jobs:
         with:
           node-version: 24
       # The tests create network namespaces and container engines, and install the packages that they need.
-      - run: sudo env "PATH=$PATH" .ci/run
+      # .ci/run also compares this commit with the released versions, but that script is not in this repository.
+      - name: Run .ci/run (skips released.sh, the comparison with released versions)
+        run: sudo env "PATH=$PATH" .ci/run

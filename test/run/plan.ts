@@ -1,22 +1,36 @@
 /** Selects the test files for a run and groups them into jobs. Each job is one Vitest process. */
-import { fullOnly, secondsOf, weightOf } from './durations.ts';
+import { levelOf } from './levels.ts';
+import type { Mode, Options } from './options.ts';
 
-/** `quick` is `npm test`, `full` is `npm run test:full`, `e2e` is `npm run e2e`. */
-export type Mode = 'quick' | 'full' | 'e2e';
+/** What a job runs besides Vitest: nothing that has deadlines, a cluster or a browser, or emulated machines. */
+export type Load = 'light' | 'heavy' | 'guests';
 
 export interface Job {
   readonly name: string;
   /** Project names from vitest.config.ts. */
   readonly projects: readonly string[];
-  /** The files and options to pass to Vitest. */
+  /** The files, or the user's filters and options, to pass to Vitest. */
   readonly args: readonly string[];
-  /** The job's CPU weight; see `weightOf`. */
-  readonly weight: number;
+  readonly load: Load;
 }
 
 const quickDir = 'test/e2e/quick';
-/** The only quick end-to-end test that does not use the shared cluster. */
-const tour = `${quickDir}/readme-tour.test.ts`;
+/** The quick end-to-end tests that do not use the shared cluster. */
+const standalone = [`${quickDir}/readme-tour.test.ts`];
+
+/** Files of the `unit` project share a process, up to this number. Results are stored after each batch. */
+const batchFilesMax = 60;
+
+/** The assumed duration in seconds of a file that has never run in this clone, by the first of these folders that contains it. */
+const assumedSeconds = {
+  'e2e/quick': 40,
+  e2e: 200,
+  model: 60,
+  page: 40,
+  conformance: 30,
+  sim: 10,
+  property: 5,
+};
 
 function projectOf(file: string): string {
   if (file.startsWith(`${quickDir}/`)) return 'e2e-quick';
@@ -24,37 +38,68 @@ function projectOf(file: string): string {
   return ['e2e', 'conformance', 'page', 'model'].includes(layer) ? layer : 'unit';
 }
 
-/** Returns the files in `tests` that belong to this kind of run. */
-export function selectTests(mode: Mode, isFull: boolean, tests: readonly string[]): string[] {
-  const isQuick = (file: string): boolean =>
-    ['unit', 'conformance', 'e2e-quick'].includes(projectOf(file)) && !fullOnly.includes(file);
-  return tests.filter(
-    (file) => (isFull || isQuick(file)) && (mode !== 'e2e' || file.startsWith('test/e2e/')),
-  );
+function loadOf(file: string): Load {
+  if (file.includes('.guest.')) return 'guests';
+  return /^test\/(e2e|page)\//.test(file) ? 'heavy' : 'light';
 }
 
 /**
- * Creates one job for each end-to-end file that starts its own hosts, and one for each other test layer. The longest
- * job comes first.
+ * Returns the files in `tests` that belong to this run. Shards depend only on the file names, so that machines with
+ * different stored durations agree on them.
  */
-export function jobsOf(files: readonly string[], isFull = false): Job[] {
-  const nameOf = (file: string): string => {
-    if (projectOf(file) === 'e2e' || file === tour) return file;
-    return projectOf(file) === 'e2e-quick' ? quickDir : file.split('/', 2).join('/');
+export function selectTests(
+  { mode, size, shard }: Pick<Options, 'mode' | 'size' | 'shard'>,
+  tests: readonly string[],
+): string[] {
+  const isSelected = (file: string): boolean => {
+    if (mode === 'e2e') return file.startsWith(size === 'quick' ? `${quickDir}/` : 'test/e2e/');
+    return size !== 'quick' || levelOf(file) === mode;
   };
-  return [...Map.groupBy(files, nameOf)]
-    .map(([name, args]) => ({
-      name,
-      projects: [...new Set(args.map(projectOf))],
-      args,
-      weight: isFull ? weightOf(name) : 1,
-    }))
-    .toSorted((a, b) => secondsOf(b.name) - secondsOf(a.name));
+  return tests
+    .filter(isSelected)
+    .toSorted()
+    .filter((_, place) => shard === null || place % shard.count === shard.index - 1);
+}
+
+/** Groups the files into jobs. The longest comes first, because it would otherwise run alone at the end. */
+export function jobsOf(files: readonly string[], storedMs: ReadonlyMap<string, number>): Job[] {
+  const durationOf = ({ args }: Job): number =>
+    args.reduce((sum, file) => sum + (storedMs.get(file) ?? assumedMs(file)), 0);
+  return [...Map.groupBy(files, groupOf).values()]
+    .flatMap(batchesOf)
+    .map(jobOf)
+    .toSorted((a, b) => durationOf(b) - durationOf(a));
+}
+
+/** Returns the job for files that can share a process. */
+export function jobOf(files: readonly string[]): Job {
+  const [first = ''] = files;
+  return {
+    name: files.length === 1 ? first : `${first} and ${files.length - 1} more`,
+    projects: [projectOf(first)],
+    args: files,
+    load: loadOf(first),
+  };
+}
+
+function groupOf(file: string): string {
+  if (projectOf(file) === 'unit') return file.split('/', 2).join('/');
+  return projectOf(file) === 'e2e-quick' && !standalone.includes(file) ? quickDir : file;
+}
+
+function batchesOf(files: readonly string[]): string[][] {
+  return [...Map.groupBy(files, (_, place) => Math.floor(place / batchFilesMax)).values()];
+}
+
+function assumedMs(file: string): number {
+  const [, seconds = 1] =
+    Object.entries(assumedSeconds).find(([dir]) => file.startsWith(`test/${dir}/`)) ?? [];
+  return seconds * 1_000;
 }
 
 /**
- * Creates a single job that passes the user's filters and options to Vitest unchanged, whichever kind of run their
- * files belong to.
+ * Creates a single job that passes the user's filters and options to Vitest unchanged, whichever level their files
+ * belong to.
  */
 export function typedJob(mode: Mode, args: readonly string[]): Job {
   const names = (word: string): boolean => args.some((argument) => argument.includes(word));
@@ -62,5 +107,5 @@ export function typedJob(mode: Mode, args: readonly string[]): Job {
     mode === 'e2e' || names('e2e')
       ? ['e2e-quick', 'e2e']
       : ['unit', 'conformance', ...['model', 'page'].filter((layer) => names(`test/${layer}`))];
-  return { name: args.join(' '), projects, args, weight: 1 };
+  return { name: args.join(' '), projects, args, load: names('guest') ? 'guests' : 'heavy' };
 }

@@ -1,67 +1,52 @@
 /**
- * Runs test jobs in parallel. Most end-to-end tests mainly wait, but some use the CPU for minutes, so no fixed limit
- * works well. A few jobs always run, and more are started only while there is spare CPU time.
+ * Runs test jobs with a fixed, low concurrency, and repeats failed files. The limits do not follow the CPU usage,
+ * because clusters are mostly idle but lose their leases when several of them are busy at the same moment.
  */
-import os from 'node:os';
-import { measureFor } from '../await.ts';
+import { jobOf, type Job } from './plan.ts';
+import { hasPassed, type Result } from './results.ts';
 
-export interface Limits {
-  /** Jobs up to this total weight run regardless of the load. */
-  readonly min: number;
-  readonly max: number;
-  /** Samples CPU usage for a while, and returns whether there is capacity for another job. */
-  readonly hasCapacity: () => Promise<boolean>;
+const jobsMax = 3;
+const heavyJobsMax = 2;
+/** With more failed files than this, the code is broken rather than flaky, and repeating them would only take time. */
+export const retriesMax = 10;
+
+function canRunTogether(jobs: readonly Job[]): boolean {
+  if (jobs.some(({ load }) => load === 'guests')) return jobs.length === 1;
+  const heavy = jobs.filter(({ load }) => load === 'heavy');
+  return jobs.length <= jobsMax && heavy.length <= heavyJobsMax;
 }
 
-/** The sampling period, which is long enough to cover the startup of the most recently added job. */
-const sampleMs = 4_000;
-/**
- * The CPU usage above which no job is added. The rest is reserved for bursts, so that tests with deadlines are not
- * starved.
- */
-const busyShareMax = 0.7;
-
-export const machineLimits: Limits = {
-  min: Math.max(3, os.availableParallelism()),
-  max: Math.min(12, 2 + 2 * os.availableParallelism()),
-  async hasCapacity() {
-    const before = cpuTimes();
-    await measureFor(sampleMs);
-    const after = cpuTimes();
-    return 1 - (after.idle - before.idle) / (after.total - before.total) < busyShareMax;
-  },
-};
-
-function cpuTimes(): { idle: number; total: number } {
-  const all = os.cpus().map(({ times }) => times);
-  return {
-    idle: all.reduce((sum, { idle }) => sum + idle, 0),
-    total: all.flatMap(Object.values<number>).reduce((sum, ms) => sum + ms, 0),
-  };
-}
-
-/** Starts the jobs in the given order, and returns their results in that order. */
-export async function runAll<Job extends { readonly weight: number }, Result>(
+/** Runs all jobs. Whenever one ends, it starts the first waiting jobs that fit. */
+export async function runAll(
   jobs: readonly Job[],
-  run: (job: Job) => Promise<Result>,
-  { min, max, hasCapacity }: Limits,
+  run: (job: Job) => Promise<Result[]>,
 ): Promise<Result[]> {
-  const results: Promise<Result>[] = [];
-  const running = new Map<Promise<boolean>, number>();
-  const weightWith = (job: Job): number =>
-    [...running.values()].reduce((sum, weight) => sum + weight, job.weight);
-  for (const job of jobs) {
-    while (running.size > 0 && weightWith(job) > min) {
-      const spare = job.weight === 1 && weightWith(job) <= max ? [hasCapacity()] : [];
-      if (await Promise.race([...running.keys(), ...spare])) break;
+  const results: Result[] = [];
+  const waiting = new Set(jobs);
+  const running = new Map<Job, Promise<void>>();
+  const finish = async (job: Job): Promise<void> => {
+    results.push(...(await run(job)));
+    running.delete(job);
+  };
+  while (waiting.size + running.size > 0) {
+    for (const job of waiting) {
+      if (!canRunTogether([...running.keys(), job])) continue;
+      waiting.delete(job);
+      running.set(job, finish(job));
     }
-    const result = run(job);
-    const ended = result.then(() => {
-      running.delete(ended);
-      return false;
-    });
-    running.set(ended, job.weight);
-    results.push(result);
+    await Promise.race(running.values());
   }
-  return Promise.all(results);
+  return results;
+}
+
+/** Runs each failed file once more, alone, and returns the results with those of the second attempts. */
+export async function retryFailed(
+  results: readonly Result[],
+  run: (job: Job, firstFailures: readonly string[]) => Promise<Result[]>,
+): Promise<Result[]> {
+  const failed = results.filter((result) => !hasPassed(result));
+  if (failed.length > retriesMax) return [...results];
+  const final = results.filter(hasPassed);
+  for (const { files, failures } of failed) final.push(...(await run(jobOf(files), failures)));
+  return final;
 }

@@ -1,4 +1,4 @@
-/** Runs one test job. Tests are counted from Vitest's report, and a crash of Vitest counts as a failure. */
+/** Runs one test job in a Vitest process. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -15,14 +15,7 @@ import path from 'node:path';
 import { root, toolEnv } from '../../bootstrap/setup.mjs';
 import { killLeftovers } from './leftovers.ts';
 import type { Job } from './plan.ts';
-
-export interface Result {
-  readonly passed: number;
-  readonly failed: number;
-  /** One line for each of the first few failures. */
-  readonly failures: readonly string[];
-  readonly durations: readonly { readonly file: string; readonly ms: number }[];
-}
+import { resultsOf, type FileReport, type Result } from './results.ts';
 
 export interface JobOptions {
   readonly env: object;
@@ -34,40 +27,14 @@ export interface JobOptions {
   readonly signal: AbortSignal;
 }
 
-interface FileReport {
-  readonly name: string;
-  readonly status: string;
-  readonly message?: string;
-  readonly startTime: number;
-  readonly endTime: number;
-  readonly assertionResults: readonly {
-    readonly status: string;
-    readonly fullName: string;
-    readonly failureMessages: readonly string[];
-  }[];
-}
-
-/** The maximum number of failures per job in the summary. All failures appear in the earlier output. */
-const failuresMax = 20;
-
-export async function runVitest(job: Job, options: JobOptions): Promise<Result> {
+export async function runVitest(job: Job, options: JobOptions): Promise<Result[]> {
   const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-test-'));
   try {
     const startMs = performance.now();
     const status = await spawnVitest(job, dir, options);
-    const result = readReport(job, path.join(dir, 'report.json'), status);
     const ms = performance.now() - startMs;
-    const left = await killLeftovers(dir);
-    return {
-      passed: result.passed,
-      failed: result.failed + left.length,
-      failures: [
-        ...result.failures,
-        ...left.map((one) => `${job.name} left a process running: ${one}`),
-      ],
-      // Use the total time, because Vitest's report excludes hooks, in which end-to-end tests set up their hosts.
-      durations: job.name.endsWith('.test.ts') ? [{ file: job.name, ms }] : result.durations,
-    };
+    const reports = readReports(path.join(dir, 'report.json'));
+    return resultsOf(job, { status, ms, reports, leftovers: await killLeftovers(dir) });
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
@@ -82,6 +49,8 @@ async function spawnVitest(job: Job, dir: string, options: JobOptions): Promise<
     '--reporter=default',
     '--reporter=json',
     `--outputFile.json=${path.join(dir, 'report.json')}`,
+    // The runner decides how many files run at once.
+    ...(options.isLive ? [] : ['--maxWorkers=1']),
     ...job.args,
   ];
   const env = toolEnv(process.execPath, options.env);
@@ -117,42 +86,8 @@ function raiseCpuShare(pid: number | undefined): void {
   if (existsSync(file)) writeFileSync(file, '-5');
 }
 
-function readReport(job: Job, report: string, status: number | null): Result {
-  const crash = `${job.name}: vitest exited with ${status ?? 'a signal'}`;
-  if (!existsSync(report)) return { passed: 0, failed: 1, failures: [crash], durations: [] };
-  const { numPassedTests, numFailedTests, testResults } = JSON.parse(
-    readFileSync(report, 'utf8'),
-  ) as { numPassedTests: number; numFailedTests: number; testResults: FileReport[] };
-  const failed = numFailedTests + testResults.filter(hasFailedOutsideTests).length;
-  const isCrashed = failed === 0 && status !== 0;
-  return {
-    passed: numPassedTests,
-    failed: isCrashed ? 1 : failed,
-    failures: isCrashed ? [crash] : testResults.flatMap(failuresOf).slice(0, failuresMax),
-    durations: testResults.map(({ name, startTime, endTime }) => ({
-      file: path.relative(root, name),
-      ms: endTime - startTime,
-    })),
-  };
-}
-
-/** Whether the file failed to load, or one of its hooks failed. */
-function hasFailedOutsideTests(file: FileReport): boolean {
-  return file.status === 'failed' && file.assertionResults.every((one) => one.status !== 'failed');
-}
-
-/**
- * Returns one line per failed test, or one for the whole file, with the file name, the test name and the start of the
- * error message.
- */
-function failuresOf(file: FileReport): string[] {
-  const name = path.relative(root, file.name);
-  if (hasFailedOutsideTests(file)) return [`${name}: ${firstLine(file.message)}`];
-  return file.assertionResults
-    .filter((result) => result.status === 'failed')
-    .map((result) => `${name} > ${result.fullName}: ${firstLine(result.failureMessages[0])}`);
-}
-
-function firstLine(message = ''): string {
-  return (message.split('\n', 1)[0] ?? '').slice(0, 300);
+function readReports(file: string): FileReport[] {
+  if (!existsSync(file)) return [];
+  const { testResults } = JSON.parse(readFileSync(file, 'utf8')) as { testResults: FileReport[] };
+  return testResults.map((report) => ({ ...report, name: path.relative(root, report.name) }));
 }

@@ -30,7 +30,7 @@ test('rejects an unknown target and lists the known ones', () => {
   const { status, stderr } = run('tset');
   expect(status).toBe(1);
   expect(stderr).toContain(
-    "unknown target 'tset'; use one of start, test, test:full, generate, check, sim, model, e2e, bench, shots, build",
+    "unknown target 'tset'; use one of start, test, test:ci, test:full, generate, check, sim, model, e2e, bench, shots, build",
   );
 });
 

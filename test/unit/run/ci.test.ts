@@ -20,9 +20,16 @@ function write(file: string, script: string): void {
   writeFileSync(at, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
 }
 
-/** Runs `.ci/run`. `check` and `tests` are the shell commands that stand in for `npm run check` and `npm test`. */
-function ci(check: string, tests: string): { lines: string[]; status: number | null } {
-  write('bin/npm', `case "$*" in 'run check') ${check} ;; test) ${tests} ;; *) exit 99 ;; esac`);
+/** Runs `.ci/run`. The arguments stand in for `npm run check`, `npm test` and `npm run test:ci`. */
+function ci(
+  check: string,
+  tests: string,
+  more = "echo '10 passed, 0 failed'",
+): { lines: string[]; status: number | null } {
+  write(
+    'bin/npm',
+    `case "$*" in 'run check') ${check} ;; test) ${tests} ;; 'run test:ci') ${more} ;; *) exit 99 ;; esac`,
+  );
   const env = { PATH: `${path.join(dir, 'bin')}:/usr/bin:/bin` };
   const run = spawnSync(path.join(dir, 'clone/.ci/run'), [], { encoding: 'utf8', env });
   return { lines: run.stdout.trimEnd().split('\n'), status: run.status };
@@ -32,9 +39,18 @@ const good = "echo 'fast: 7 passed, 0 failed'; echo '7 passed, 0 failed'";
 
 test('the last line counts all static checks as one test, and the comparison with the last release as another', () => {
   expect(ci('true', good)).toEqual({ lines: expect.anything(), status: 0 });
-  expect(ci('true', good).lines.at(-1)).toBe('8 passed, 0 failed');
+  expect(ci('true', good).lines.at(-1)).toBe('18 passed, 0 failed');
   write('shared/checks/released.sh', 'test "$1" = .');
-  expect(ci('true', good).lines.at(-1)).toBe('9 passed, 0 failed');
+  expect(ci('true', good).lines.at(-1)).toBe('19 passed, 0 failed');
+});
+
+test('says that it skips the comparison if the script is missing', () => {
+  expect(ci('true', good).lines).toContain('skipped ../shared/checks/released.sh: not found');
+});
+
+test('fails if a test of the CI level fails', () => {
+  const { lines, status } = ci('true', good, "echo '9 passed, 1 failed'; exit 1");
+  expect([lines.at(-1), status]).toEqual(['17 passed, 1 failed', 1]);
 });
 
 test('runs all steps even if one fails', () => {
@@ -43,7 +59,7 @@ test('runs all steps even if one fails', () => {
   expect(lines.slice(-3)).toEqual([
     '  npm run check ended with 2',
     '  ../shared/checks/released.sh ended with 1',
-    '5 passed, 4 failed',
+    '15 passed, 4 failed',
   ]);
   expect(status).toBe(1);
 });
@@ -59,6 +75,6 @@ test.each([
 ])('counts a test run that %s as a failure', (_, tests, reported) => {
   const { lines, status } = ci('true', tests);
   expect(lines).toContain(reported);
-  expect(lines.at(-1)).toMatch(/^\d passed, 1 failed$/);
+  expect(lines.at(-1)).toMatch(/^\d+ passed, 1 failed$/);
   expect(status).toBe(1);
 });

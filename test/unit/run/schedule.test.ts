@@ -1,61 +1,73 @@
-import { spawn } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
-import { expect, onTestFinished, test } from 'vitest';
-import { eventually } from '../../await.ts';
-import { killLeftovers } from '../../run/leftovers.ts';
-import { runAll } from '../../run/schedule.ts';
+import { describe, expect, test } from 'vitest';
+import { jobOf, type Job } from '../../run/plan.ts';
+import type { Result } from '../../run/results.ts';
+import { retriesMax, retryFailed, runAll } from '../../run/schedule.ts';
 
-test('starts jobs in order: the minimum number at any load, and up to the maximum while the CPU has capacity', async () => {
-  const ends: (() => void)[] = [];
-  let isIdle = false;
-  let samples = 0;
-  const hasCapacity = (): Promise<boolean> => {
-    samples += 1;
-    return new Promise((resolve) => setImmediate(resolve, isIdle));
+const resultOf = (files: readonly string[], ...failures: string[]): Result => ({
+  files,
+  passed: 1,
+  failures,
+  ms: 1,
+});
+
+/** Runs one job for each name, and returns which jobs were running whenever one started. */
+async function overlaps(...names: string[]): Promise<string[]> {
+  const running = new Set<string>();
+  const seen: string[] = [];
+  const run = async ({ name, args }: Job): Promise<Result[]> => {
+    running.add(name.slice('test/'.length));
+    seen.push([...running].join(' '));
+    await new Promise(setImmediate);
+    running.delete(name.slice('test/'.length));
+    return [resultOf(args)];
   };
-  const run = (job: object) => new Promise((resolve) => ends.push(() => resolve(job)));
-  const jobs = ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => ({ name, weight: 1 }));
-  const all = runAll(jobs, run, { min: 2, max: 4, hasCapacity });
-  const started = (count: number) => eventually(() => ends.length === count, { withinMs: 10_000 });
+  const results = await runAll(
+    names.map((name) => jobOf([`test/${name}`])),
+    run,
+  );
+  expect(results).toHaveLength(names.length);
+  return seen;
+}
 
-  await eventually(() => samples > 10, { withinMs: 10_000 });
-  expect(ends).toHaveLength(2);
-  ends[1]?.();
-  await started(3);
-  isIdle = true;
-  await started(5);
-  ends[0]?.();
-  await started(6);
-  for (const end of ends) end();
-  expect(await all).toEqual(jobs);
-});
-
-test('a heavy job waits until its weight fits, even while the CPU has capacity', async () => {
-  const ends = new Map<string, () => void>();
-  const run = ({ name }: { name: string }) =>
-    new Promise((resolve) => ends.set(name, () => resolve(name)));
-  const jobs = Object.entries({ a: 2, b: 1, c: 2 }).map(([name, weight]) => ({ name, weight }));
-  const all = runAll(jobs, run, { min: 3, max: 6, hasCapacity: () => Promise.resolve(true) });
-
-  await new Promise(setImmediate);
-  expect([...ends.keys()]).toEqual(['a', 'b']);
-  ends.get('a')?.();
-  await eventually(() => ends.has('c'), { withinMs: 10_000 });
-  for (const end of ends.values()) end();
-  expect(await all).toEqual(['a', 'b', 'c']);
-});
-
-test('reports and kills only the detached processes that a job left behind', async () => {
-  const mark = `/nowhere/${randomUUID()}`;
-  const env = { PATH: `${process.env['PATH']}:${mark}` };
-  const left = spawn('sleep', ['601'], { env, detached: true, stdio: 'ignore' });
-  const other = spawn('sleep', ['602'], { stdio: 'ignore' });
-  onTestFinished(() => {
-    for (const child of [left, other]) child.kill();
+describe('the scheduler', () => {
+  test('runs three jobs at once', async () => {
+    const seen = await overlaps('unit/a', 'unit/b', 'unit/c', 'unit/d');
+    expect(seen.slice(2)).toEqual(['unit/a unit/b unit/c', 'unit/b unit/c unit/d']);
   });
-  const ended = once(left, 'exit');
-  expect(await killLeftovers(mark, 0)).toEqual(['sleep 601']);
-  expect(await ended).toEqual([null, 'SIGKILL']);
-  expect(other.signalCode).toBeNull();
+
+  test('runs at most two clusters or browsers, and fills the third place with a light job', async () => {
+    const seen = await overlaps('e2e/a', 'page/b', 'e2e/c', 'unit/d');
+    expect(seen.slice(2)).toEqual(['e2e/a page/b unit/d', 'page/b unit/d e2e/c']);
+  });
+
+  test('runs emulated machines alone', async () => {
+    const seen = await overlaps('e2e/a.guest.test.ts', 'unit/b', 'e2e/c.guest.test.ts');
+    expect(seen).toEqual(['e2e/a.guest.test.ts', 'unit/b', 'e2e/c.guest.test.ts']);
+  });
+});
+
+describe('a retry', () => {
+  test('runs each failed file once, one after the other, and replaces its result', async () => {
+    const events: string[] = [];
+    const run = async ({ name, args }: Job, failures: readonly string[]): Promise<Result[]> => {
+      events.push(`${name} after ${failures.join()}`);
+      await new Promise(setImmediate);
+      events.push('end');
+      return [name === 'b' ? resultOf(args) : resultOf(args, 'again')];
+    };
+    const first = [resultOf(['a']), resultOf(['b'], 'late'), resultOf(['c'], 'wrong')];
+    expect(await retryFailed(first, run)).toEqual([
+      resultOf(['a']),
+      resultOf(['b']),
+      resultOf(['c'], 'again'),
+    ]);
+    expect(events).toEqual(['b after late', 'end', 'c after wrong', 'end']);
+  });
+
+  test('does not happen if many files have failed', async () => {
+    const first = Array.from({ length: retriesMax + 1 }, (_, n) => resultOf([`${n}`], 'wrong'));
+    expect(await retryFailed(first, ({ args }) => Promise.resolve([resultOf(args)]))).toEqual(
+      first,
+    );
+  });
 });

@@ -3,8 +3,6 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { areas } from '../../run/areas.ts';
-import { fullOnly } from '../../run/durations.ts';
-import { jobsOf, selectTests, typedJob, type Mode } from '../../run/plan.ts';
 import { testsSince } from '../../run/since.ts';
 import { filesOf, root } from '../house/repository.ts';
 
@@ -97,45 +95,4 @@ test('a changed source file selects its own tests, and not all tests', () => {
   expect(tests).toContain('test/unit/names.test.ts');
   expect(tests).toContain('test/e2e/names.test.ts');
   expect(tests.length).toBeLessThan(files.filter((file) => file.endsWith('.test.ts')).length / 4);
-});
-
-describe('a test run', () => {
-  const tests = filesOf('test/**/*.test.ts');
-  const projects = (mode: Mode, isFull: boolean): string[] =>
-    [
-      ...new Set(jobsOf(selectTests(mode, isFull, tests)).flatMap((job) => job.projects)),
-    ].toSorted();
-
-  test('includes the quick end-to-end tests, and all of them with --full', () => {
-    expect(projects('quick', false)).toEqual(['conformance', 'e2e-quick', 'unit']);
-    expect(projects('e2e', false)).toEqual(['e2e-quick']);
-    expect(projects('e2e', true)).toEqual(['e2e', 'e2e-quick']);
-  });
-
-  test('in full mode includes every file exactly once', () => {
-    const jobs = jobsOf(selectTests('full', true, tests));
-    expect(jobs.flatMap((job) => job.args).toSorted()).toEqual(tests);
-  });
-
-  test('in quick mode skips the slow files', () => {
-    expect(selectTests('quick', false, [...fullOnly, 'test/e2e/names.test.ts'])).toEqual([]);
-  });
-
-  test('includes a named file, whichever project it belongs to', () => {
-    const named = (mode: Mode, word: string) => typedJob(mode, [word]).projects;
-    expect(named('quick', 'test/unit/names')).toEqual(['unit', 'conformance']);
-    expect(named('quick', 'test/e2e/names')).toEqual(['e2e-quick', 'e2e']);
-    expect(named('e2e', 'names')).toEqual(['e2e-quick', 'e2e']);
-    expect(named('quick', 'test/page/views')).toContain('page');
-  });
-
-  test('keeps the files of the shared cluster in one job, and starts the longest job first', () => {
-    const files = ['fence', 'quick/everyday', 'quick/partition', 'machines.guest'];
-    const jobs = jobsOf(files.map((name) => `test/e2e/${name}.test.ts`));
-    expect(jobs.map(({ name, args }) => [name, args.length])).toEqual([
-      ['test/e2e/machines.guest.test.ts', 1],
-      ['test/e2e/quick', 2],
-      ['test/e2e/fence.test.ts', 1],
-    ]);
-  });
 });
