@@ -13,8 +13,8 @@ import {
 } from '../../bootstrap/packages.mjs';
 import { fail, root, say } from '../../bootstrap/setup.mjs';
 import { cleanUpAbandoned } from '../testbed/cleanup.ts';
-import { areas } from './areas.ts';
 import { changedSince, contentId, readSources } from './changes.ts';
+import { loadFeatures } from './features.ts';
 import { parseOptions, UsageError, type Mode, type Options } from './options.ts';
 import { jobsOf, selectTests, typedJob, type Job } from './plan.ts';
 import { isSuccess, summaryOf, type Result } from './results.ts';
@@ -30,7 +30,7 @@ const isRoot = process.getuid?.() === 0;
 const interrupt = new AbortController();
 const startMs = performance.now();
 
-if (options.isList) console.log(selectFiles().join('\n'));
+if (options.isList) console.log((await selectFiles()).join('\n'));
 else {
   const results = await (options.args.length > 0 ? runNamed(options.args) : runSelected());
   say(`the tests took ${elapsed()}`);
@@ -49,10 +49,10 @@ function readOptions(): Options {
   }
 }
 
-function selectFiles(): string[] {
+async function selectFiles(): Promise<string[]> {
   if (options.since === null) return selectTests(options, allTests);
   const changed = changedSince(options.since);
-  const files = selectTests(options, testsSince(changed, readSources(), areas));
+  const files = selectTests(options, testsSince(changed, readSources(), await loadFeatures()));
   say(
     `${changed.length} files changed since ${options.since}, affecting ${files.length} test files`,
   );
@@ -61,7 +61,7 @@ function selectFiles(): string[] {
 
 /** Runs the files of a level that have not passed yet, and repeats those that fail. */
 async function runSelected(): Promise<Result[]> {
-  const files = selectFiles();
+  const files = await selectFiles();
   const reused = store.resume(files, options.isFresh);
   if (reused.length > 0)
     say(

@@ -5,16 +5,19 @@
  * are imports and any other quoted project path, because tests also start programs and read files. Type-only imports
  * are ignored, because they cannot change a result.
  *
- * End-to-end tests start the whole product, so this rule would select all of them. They are selected by a table of
- * folders instead, and only their imports from test/ are followed.
+ * End-to-end tests start the whole product, so this rule would select all of them. Only their references within test/
+ * are followed. A change to the product selects those of the CI level, and those that use a feature which contains or
+ * imports the changed file; see features.ts.
  */
 import { posix as path } from 'node:path';
+import type { Feature } from './features.ts';
+import { levelOf } from './levels.ts';
 
 /** File contents by path, relative to the project root. */
 export type Sources = ReadonlyMap<string, string>;
 
-/** Maps each folder to its end-to-end tests; see areas.ts. */
-export type Areas = Readonly<Record<string, readonly string[]>>;
+/** The files that each file references. */
+type References = ReadonlyMap<string, readonly string[]>;
 
 /** Changes to these files affect every test. */
 const affectsAll =
@@ -23,46 +26,81 @@ const affectsAll =
 /** These tests check all files in the project, whatever they import. */
 const alwaysAffected = /^test\/unit\/house\//;
 
-const isE2e = (file: string): boolean => file.startsWith('test/e2e/');
+/** Nearly every end-to-end test imports this file, so what it mentions says nothing about a test. */
+const commonHelper = 'test/testbed/cluster.ts';
 
-export function testsSince(changed: readonly string[], sources: Sources, areas: Areas): string[] {
+const isE2e = (file: string): boolean => file.startsWith('test/e2e/');
+const isTestCode = (file: string): boolean => file.startsWith('test/');
+const isProduct = (file: string): boolean => !/^(test|\.ci|\.github)\/|\.md$/.test(file);
+const isIn = ({ dirs }: Feature, file: string): boolean =>
+  dirs.some((dir) => file.startsWith(`${dir}/`));
+
+export function testsSince(
+  changed: readonly string[],
+  sources: Sources,
+  features: readonly Feature[],
+): string[] {
   const tests = [...sources.keys()].filter((file) => file.endsWith('.test.ts')).toSorted();
   if (changed.some((file) => affectsAll.test(file))) return tests;
-  const named = referencesByFile(sources);
-  const concerned = new Set(changed.flatMap((file) => e2eOf(file, areas) ?? tests.filter(isE2e)));
-  const isReached = (test: string): boolean => {
-    if (!isE2e(test)) return reaches(test, changed, (file) => named.get(file) ?? []);
-    const inTests = (file: string) =>
-      (named.get(file) ?? []).filter((one) => one.startsWith('test/'));
-    return concerned.has(test) || reaches(test, changed, inTests);
+  const references = referencesByFile(sources);
+  const product = changed.filter(isProduct);
+  const affected = affectedFeatures(product, references, features);
+  const documented = changed.map(testOfDocument);
+  const common = reachedFrom(commonHelper, references, isTestCode);
+
+  const isAffected = (test: string): boolean => {
+    const reached = reachedFrom(test, references, isE2e(test) ? isTestCode : () => true);
+    if (alwaysAffected.test(test) || changed.some((file) => reached.has(file))) return true;
+    if (!isE2e(test)) return false;
+    if (documented.includes(test) || (product.length > 0 && levelOf(test) !== 'full')) return true;
+    const code = [...reached.difference(common)].map((file) =>
+      withoutComments(sources.get(file) ?? ''),
+    );
+    return affected.some((feature) => usesFeature(test, code.join('\n'), feature));
   };
-  return tests.filter((test) => alwaysAffected.test(test) || isReached(test));
+  return tests.filter(isAffected);
 }
 
-/** Returns the end-to-end tests that a file affects, or null if none of its parent folders is in the table. */
-function e2eOf(file: string, areas: Areas): string[] | null {
-  if (file === 'README.md') return ['test/e2e/quick/readme-tour.test.ts'];
-  if (file.startsWith('daemon/docs/guides/')) return ['test/e2e/guides.test.ts'];
-  if (file.startsWith('test/') || file.endsWith('.md')) return [];
-  for (let dir = path.dirname(file); dir !== '.'; dir = path.dirname(dir)) {
-    const names = areas[dir];
-    if (names !== undefined) return names.map((name) => `test/e2e/${name}.test.ts`);
-  }
-  return null;
+/** Returns the end-to-end test that runs the commands in a document. */
+function testOfDocument(file: string): string | null {
+  if (file === 'README.md') return 'test/e2e/quick/readme-tour.test.ts';
+  return file.startsWith('daemon/docs/guides/') ? 'test/e2e/guides.test.ts' : null;
 }
 
-function reaches(
-  from: string,
+/** Returns the features that contain one of the files, and the plugins that import one directly. */
+function affectedFeatures(
   changed: readonly string[],
-  next: (file: string) => readonly string[],
-): boolean {
-  const wanted = new Set(changed);
-  const seen = new Set([from]);
-  for (const file of seen) {
-    if (wanted.has(file)) return true;
-    for (const one of next(file)) seen.add(one);
-  }
-  return false;
+  references: References,
+  features: readonly Feature[],
+): Feature[] {
+  const importers = [...references]
+    .filter(
+      ([file, named]) => file.startsWith('plugins/') && changed.some((one) => named.includes(one)),
+    )
+    .map(([file]) => file);
+  return features.filter((feature) =>
+    [...changed, ...importers].some((file) => isIn(feature, file)),
+  );
+}
+
+/** Whether a test is named after the feature, imports from it, or contains one of its phrases. */
+function usesFeature(test: string, code: string, { name, dirs, phrases }: Feature): boolean {
+  if (path.basename(test).includes(name.replace(/s$/, ''))) return true;
+  if (dirs.some((dir) => dir.includes('/') && code.includes(`../${dir}/`))) return true;
+  // Tests write a command as `storage ls`, `['storage', 'ls']` or `storage/ls`.
+  const words = code.replaceAll(/^import [^;]*;/gm, '').replaceAll(/',\s*'|\//g, ' ');
+  return phrases.some((phrase) => new RegExp(`(?<!\\w)${phrase}(?!\\w)`).test(words));
+}
+
+function reachedFrom(
+  from: string,
+  references: References,
+  isFollowed: (file: string) => boolean,
+): Set<string> {
+  const reached = new Set([from]);
+  for (const file of reached)
+    for (const one of references.get(file) ?? []) if (isFollowed(one)) reached.add(one);
+  return reached;
 }
 
 /** Maps each file to the files that it references. A reference to a folder covers everything in it. */
@@ -85,8 +123,10 @@ function referencesByFile(sources: Sources): Map<string, string[]> {
 
 /** Returns the quoted paths in the code. Comments are skipped, because they mention files that they do not use. */
 function quotedPaths(text: string): string[] {
-  const code = text
-    .replaceAll(/^\s*(?:\/\/|\/?\*).*$/gm, '')
-    .replaceAll(/^(?:import|export) type [^;]*;/gm, '');
+  const code = withoutComments(text).replaceAll(/^(?:import|export) type [^;]*;/gm, '');
   return [...code.matchAll(/['"`]([\w@.-]+(?:\/[\w@.-]+)+)\/?['"`]/g)].map(([, name = '']) => name);
+}
+
+function withoutComments(text: string): string {
+  return text.replaceAll(/^\s*(?:\/\/|\/?\*).*$/gm, '');
 }

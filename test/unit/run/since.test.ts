@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { areas } from '../../run/areas.ts';
+import { loadFeatures } from '../../run/features.ts';
 import { testsSince } from '../../run/since.ts';
 import { filesOf, root } from '../house/repository.ts';
 
@@ -13,7 +13,8 @@ const sources = new Map(
     'daemon/net/listen.ts': "import type { id } from '../../crdt/ids.ts';",
     'daemon/docs/net.md': 'See `daemon/net/dial.ts`.',
     'daemon/main.ts': "import './net/dial.ts';\nimport './net/listen.ts';",
-    'plugins/names/host/rules.ts': '',
+    'plugins/names/host/rules.ts': "import '../../shared/tools.ts';",
+    'plugins/shared/tools.ts': '',
     'test/fixtures/old/a.json': '{}',
     'test/testbed/cluster.ts': "const program = 'daemon/main.ts';",
     'test/testbed/image.ts': '',
@@ -28,29 +29,52 @@ const sources = new Map(
       "import '../../testbed/cluster.ts';\nimport '../../testbed/image.ts';",
   }),
 );
-const table = { 'plugins/names': ['names'], 'daemon/docs': [], bootstrap: ['quick/tour'] };
+const table = [{ name: 'names', dirs: ['plugins/names'], phrases: ['name ls', 'aliases:'] }];
 const since = (...changed: string[]): string[] =>
   testsSince(changed, sources, table).filter((file) => file !== 'test/unit/house/code.test.ts');
 
-const e2e = ['test/e2e/names.test.ts', 'test/e2e/quick/tour.test.ts'];
+const journey = 'test/e2e/quick/tour.test.ts';
+const e2e = ['test/e2e/names.test.ts', journey];
 
 describe('a changed file selects', () => {
   test('tests that import it directly or indirectly, and tests that spawn it', () => {
     const fast = ['test/conformance/start.test.ts', 'test/unit/dial.test.ts'];
-    expect(since('daemon/net/dial.ts')).toEqual([fast[0], ...e2e, fast[1]]);
-    expect(since('crdt/ids.ts')).toEqual([fast[0], ...e2e, fast[1]]);
+    expect(since('daemon/net/dial.ts')).toEqual([fast[0], journey, fast[1]]);
+    expect(since('crdt/ids.ts')).toEqual([fast[0], journey, fast[1]]);
   });
 
   test('tests that read its folder', () => {
     expect(since('test/fixtures/old/a.json')).toEqual(['test/unit/golden.test.ts']);
   });
 
-  test('the end-to-end tests mapped to its folder, or all of them if the folder is not mapped', () => {
-    expect(since('plugins/names/host/rules.ts')).toEqual(['test/e2e/names.test.ts']);
-    expect(since('plugins/names/deep/down.ts')).toEqual(['test/e2e/names.test.ts']);
-    expect(since('bootstrap/new.sh')).toEqual(['test/e2e/quick/tour.test.ts']);
-    expect(since('plugins/new/first.ts')).toEqual(e2e);
-    expect(since('Dockerfile')).toEqual(e2e);
+  test('the journeys, and the end-to-end tests that are named after its plugin', () => {
+    expect(since('plugins/names/deep/down.ts')).toEqual(e2e);
+    expect(since('Dockerfile')).toEqual([journey]);
+  });
+
+  test('the end-to-end tests of a plugin that imports it', () => {
+    expect(since('plugins/shared/tools.ts')).toEqual(e2e);
+  });
+
+  test.each([
+    ["await run(['name', 'ls']);", true],
+    ["await ask('name/ls');", true],
+    ['const file = `aliases: {}`;', true],
+    ["import type { Row } from '../../plugins/names/answers.ts';", true],
+    ["import '../testbed/lookup.ts';", true],
+    ['// As in `name ls`.', false],
+    ["import '../testbed/cluster.ts';", false],
+  ])('an end-to-end test with the code %s: %s', (code, isSelected) => {
+    const other = 'test/e2e/other.test.ts';
+    const helpers = ['cluster', 'lookup'].map(
+      (name) => [`test/testbed/${name}.ts`, "run('name ls');"] as const,
+    );
+    const selected = testsSince(
+      ['plugins/names/new.ts'],
+      new Map([...helpers, [other, code]]),
+      table,
+    );
+    expect(selected).toEqual(isSelected ? [other] : []);
   });
 
   test('the end-to-end tests that use it if it is part of the testbed', () => {
@@ -80,19 +104,28 @@ describe('a changed file selects', () => {
   });
 });
 
-test('all folders and end-to-end tests in the mapping exist', () => {
-  const files = filesOf('test/e2e/**/*.test.ts');
-  const named = Object.values(areas).flat();
-  expect(named.filter((name) => !files.includes(`test/e2e/${name}.test.ts`))).toEqual([]);
-  const dirs = Object.keys(areas).filter((dir) => filesOf(`${dir}/**/*`).length === 0);
-  expect(dirs).toEqual([]);
-});
-
-test('a changed source file selects its own tests, and not all tests', () => {
+describe('in this project, a change', async () => {
   const files = filesOf('{daemon,crdt,plugins,bootstrap,test}/**/*.{ts,mjs,sh,json}');
   const project = new Map(files.map((file) => [file, readFileSync(path.join(root, file), 'utf8')]));
-  const tests = testsSince(['plugins/names/host/rules.ts'], project, areas);
-  expect(tests).toContain('test/unit/names.test.ts');
-  expect(tests).toContain('test/e2e/names.test.ts');
-  expect(tests.length).toBeLessThan(files.filter((file) => file.endsWith('.test.ts')).length / 4);
+  const features = await loadFeatures();
+  const e2eCount = filesOf('test/e2e/**/*.test.ts').length;
+
+  test('to a feature is recognized, because its folders exist', () => {
+    const dirs = features.flatMap((feature) => feature.dirs);
+    expect(dirs.filter((dir) => !files.some((file) => file.startsWith(`${dir}/`)))).toEqual([]);
+  });
+
+  test.each([
+    ['daemon/lease/new.ts', 'database', 0.7],
+    ['plugins/storage/host/new.ts', 'backup-restore', 0.5],
+    ['plugins/block/new.ts', 'pools.guest', 0.25],
+    ['plugins/names/host/rules.ts', 'names', 0.3],
+    ['daemon/net/new.ts', 'quick/partition', 0.25],
+  ])('to %s selects %s, and leaves out many other end-to-end tests', (file, name, shareMax) => {
+    const selected = testsSince([file], project, features).filter((one) =>
+      one.startsWith('test/e2e/'),
+    );
+    expect(selected).toContain(`test/e2e/${name}.test.ts`);
+    expect(selected.length / e2eCount).toBeLessThan(shareMax);
+  });
 });
