@@ -22,6 +22,8 @@ export interface WaitOptions {
  *
  * An exception counts as "not yet", so the check may use assertions. At the deadline, this throws an error with the
  * last exception's message or the last value. A check that never settles also counts as pending, and is abandoned.
+ *
+ * A TypeError is a mistake in the test and is thrown at once. Use `?.` for a value that may not exist yet.
  */
 export async function eventually<T>(
   check: () => T | Promise<T>,
@@ -90,6 +92,7 @@ async function pollUntil<T>(
     }
     if (result.kind === 'value') poll.pending = `the check returned ${inspect(result.value)}`;
     if (result.kind === 'error') {
+      if (isMistake(result.error)) throw result.error;
       poll.pending = result.error instanceof Error ? result.error.message : inspect(result.error);
       poll.cause = result.error;
     }
@@ -140,6 +143,11 @@ async function pollOnce<T>(check: () => T | Promise<T>, leftMs: number): Promise
   const result = await Promise.race([poll, limit]);
   stop.abort();
   return result;
+}
+
+/** `fetch` reports network errors as a TypeError with a cause, and those may pass. */
+function isMistake(error: unknown): boolean {
+  return error instanceof TypeError && error.cause === undefined;
 }
 
 function isDone(value: unknown): boolean {

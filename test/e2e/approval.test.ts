@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { PlanAnswer } from '../../daemon/operations/edit-answers.ts';
 import { eventually } from '../await.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
 
 const [admin, ben] = [0, 1];
@@ -13,7 +13,11 @@ const app = (version: number): string =>
   `apiVersion: trellis/v1\nservices: { app: { role: web, image: 'demo/idle:1', stopGrace: 1s, count: { perHost: 1 }, env: { VERSION: '${version}' } } }\n`;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 2, roles: [['web'], ['web']] });
+  cluster = await TestCluster.create({
+    hosts: 2,
+    roles: [['web'], ['web']],
+    daemonEnv: relaxedTimeouts,
+  });
   await makeImage(cluster.bed.host(admin), 'demo/idle:1', { command: ['sleep', '3600'] });
   await cluster.json(admin, ['image', 'push', 'demo/idle:1']);
   await cluster.mustApply(admin, app(1));

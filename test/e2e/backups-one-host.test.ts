@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { BackupResult } from '../../plugins/backups/answers.ts';
 import { eventually } from '../await.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
 
 const options = { timeout: 180_000 };
@@ -19,7 +19,7 @@ const removeRestic = `set -e; mkdir -p /srv/apt/restic/DEBIAN /srv/apt/restic/us
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 1 });
+  cluster = await TestCluster.create({ hosts: 1, daemonEnv: relaxedTimeouts });
   await cluster.bed.host(0).mustExec('echo long-password | trellis secret put password');
 }, 300_000);
 

@@ -146,8 +146,11 @@ describe('a repository on S3', () => {
       await untilReplicated();
       await deploy("repository: offsite, schedule: '* * * * *'");
       const status = async () =>
-        (await cluster.ask<RepositoryRow[]>(2, 'repository/ls'))[0]!.storage[0]!;
-      await eventually(async () => (await status()).state === 'ok', { ...soon, withinMs: 120_000 });
+        (await cluster.ask<RepositoryRow[]>(2, 'repository/ls'))[0]?.storage[0];
+      await eventually(async () => (await status())?.state === 'ok', {
+        ...soon,
+        withinMs: 120_000,
+      });
       await deploy(`repository: offsite, ${never}, keep: { last: 2 }`);
       expect(await cluster.containers(0)).toEqual(containers);
       expect([0, 1].map((i) => cluster.log(i).includes('backup.task-done'))).toEqual([false, true]);

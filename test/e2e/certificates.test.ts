@@ -7,7 +7,7 @@ import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
 import type { CertificateRow, SiteAddAnswer } from '../../plugins/sites/operations/site-answers.ts';
 import { eventually } from '../await.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { ExternalMachine } from '../testbed/external-machine.ts';
 import { siteImage } from '../testbed/site-image.ts';
 
@@ -18,7 +18,11 @@ const soon = { withinMs: 120_000, everyMs: 250 };
 const keys = '/var/lib/trellis/plugins/certificates';
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 3, roles: [['web'], ['web'], []] });
+  cluster = await TestCluster.create({
+    hosts: 3,
+    roles: [['web'], ['web'], []],
+    daemonEnv: relaxedTimeouts,
+  });
   [h1, h2, h3] = cluster.bed.hosts;
   outside = await ExternalMachine.beside(cluster);
   await siteImage(h1!, 'demo/site:1', { version: '1' });

@@ -1,7 +1,7 @@
 /** Tests a Compose project that publishes port 22 and a large port range, and has Traefik labels. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
 
 const file = '/root/git/compose.yaml';
@@ -20,7 +20,7 @@ const project = `services:
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 1 });
+  cluster = await TestCluster.create({ hosts: 1, daemonEnv: relaxedTimeouts });
   await makeImage(cluster.bed.hosts[0]!, 'demo/git:1');
   cluster.bed.hosts[0]!.writeFile(file, project);
   cluster.bed.hosts[0]!.writeFile('/etc/ssh/sshd_config', 'Port 2222\n');

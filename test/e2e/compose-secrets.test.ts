@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { OperatorRow } from '../../daemon/operations/operators/operator-answers.ts';
 import type { SecretRow } from '../../plugins/secrets/operations/answers.ts';
 import { eventually } from '../await.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { containsValue, filesWithValue } from '../testbed/find-value.ts';
 import { makeImage } from '../testbed/image.ts';
 
@@ -42,7 +42,11 @@ const write = (path: string, text: string): void =>
   cluster.bed.host(0).writeFile(`/root/${path}`, text);
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 2, roles: [['app'], ['other']] });
+  cluster = await TestCluster.create({
+    hosts: 2,
+    roles: [['app'], ['other']],
+    daemonEnv: relaxedTimeouts,
+  });
   await cluster.json(0, ['host', 'set', 'h2', 'voter=never', '--wait']);
   await makeImage(cluster.bed.host(0), 'demo/app:1', { changes: ['VOLUME /cache'] });
 }, 300_000);

@@ -10,7 +10,7 @@ import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts'
 import type { SecretChange, SecretRow } from '../../plugins/secrets/operations/answers.ts';
 import type { CertificateRow } from '../../plugins/sites/operations/site-answers.ts';
 import { eventually } from '../await.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { ExternalMachine } from '../testbed/external-machine.ts';
 import { makeImage, webImage } from '../testbed/image.ts';
 
@@ -25,7 +25,11 @@ let h1: LocalHost;
 let h2: LocalHost;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 2, roles: [[], ['web']] });
+  cluster = await TestCluster.create({
+    hosts: 2,
+    roles: [[], ['web']],
+    daemonEnv: relaxedTimeouts,
+  });
   [h1, h2] = [cluster.bed.host(0), cluster.bed.host(1)];
   await cluster.json(0, ['host', 'set', 'h2', 'voter=never', '--wait']);
   await webImage(h1, 'demo/app:1', 'hello');

@@ -190,7 +190,7 @@ async function moveFromClient(): Promise<void> {
 
 /** Waits until the client commits a row after the given time. */
 async function waitCommitted(sinceMs: number, withinMs = 40_000): Promise<void> {
-  await eventually(() => loop!.inserts().findLast(({ isOk }) => isOk)!.atMs > sinceMs, {
+  await eventually(() => loop!.inserts().some(({ isOk, atMs }) => isOk && atMs > sinceMs), {
     withinMs,
     everyMs: 20,
     what: 'a row is committed',

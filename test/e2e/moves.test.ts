@@ -1,7 +1,7 @@
 /** Moving, splitting and scaling services, and removing a host, with real containers. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { webImage } from '../testbed/image.ts';
 import { longTimeoutMs, requestLoop } from '../testbed/request-loop.ts';
 
@@ -35,7 +35,11 @@ const containers = () =>
   );
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 3, roles: [['web', 'lb'], ['web'], ['web']] });
+  cluster = await TestCluster.create({
+    hosts: 3,
+    roles: [['web', 'lb'], ['web'], ['web']],
+    daemonEnv: relaxedTimeouts,
+  });
   await webImage(cluster.bed.host(0), 'demo/shop:1', 'shop');
   await cluster.waitVoters(3);
   for (const index of [1, 2]) await cluster.login(index);

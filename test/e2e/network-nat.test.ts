@@ -113,8 +113,8 @@ describe('hosts behind NAT', { timeout: 300_000 }, () => {
     await eventually(() => tenures.look().some(({ to }) => to > 30), soon);
     await eventually(async () => {
       const [row] = await cluster.ask<StorageRow[]>(0, 'storage/ls');
-      const isReady = row!.hosts.some(({ state, isInSync }) => state === 'replica' && isInSync);
-      expect(isReady, JSON.stringify(row!.hosts)).toBe(true);
+      const isReady = row?.hosts.some(({ state, isInSync }) => state === 'replica' && isInSync);
+      expect(isReady, JSON.stringify(row?.hosts)).toBe(true);
       return true;
     }, soon);
     const { index, epoch } = (await cluster.holders('storage numbers'))[0]!;

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../await.ts';
 import { nginxFiles } from '../testbed/cached-files.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { makeImage, webImage } from '../testbed/image.ts';
 
 const guide: URL = new URL('../../daemon/docs/guides/own-load-balancer.md', import.meta.url);
@@ -13,7 +13,11 @@ const onHost = (script: string): Promise<string> => cluster.bed.host(0).mustExec
 
 beforeAll(async () => {
   const nginx = readFileSync(`${await nginxFiles()}/usr/sbin/nginx`);
-  cluster = await TestCluster.create({ hosts: 2, roles: [['web'], ['web']] });
+  cluster = await TestCluster.create({
+    hosts: 2,
+    roles: [['web'], ['web']],
+    daemonEnv: relaxedTimeouts,
+  });
   const host = cluster.bed.host(0);
   host.writeFile('/var/lib/nginx-program', nginx, 0o755);
   await webImage(host, 'demo/shop:1', 'shop');

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../await.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { dataServicesArchive, importDataServices } from '../testbed/data-services-image.ts';
 import { makeImage } from '../testbed/image.ts';
 
@@ -29,7 +29,11 @@ let cluster: TestCluster;
 
 beforeAll(async () => {
   await dataServicesArchive();
-  cluster = await TestCluster.create({ hosts: 1, roles: [['web', 'data-services']] });
+  cluster = await TestCluster.create({
+    hosts: 1,
+    roles: [['web', 'data-services']],
+    daemonEnv: relaxedTimeouts,
+  });
   await makeImage(cluster.bed.host(0), 'demo/idle:1', { files: {}, command: ['sleep', '9999'] });
 }, 40 * 60_000);
 

@@ -118,7 +118,9 @@ describe('a volume', slow, () => {
   const opened = (after: number) =>
     eventually(async () => {
       const [copy] = await copiesOn(0);
-      return copy!.epoch > after && (await io(copy!, 'read 0 4k')) === 0 && copy!;
+      return (
+        copy !== undefined && copy.epoch > after && (await io(copy, 'read 0 4k')) === 0 && copy
+      );
     }, soon);
 
   test('gets no holder without the kernel modules, and is not formatted', async () => {
@@ -199,7 +201,7 @@ describe('a volume', slow, () => {
   test('waits while the disk of a pool is not mounted', async () => {
     await host(0).mustExec(`mv ${dir} /root/away`);
     await eventually(
-      async () => (await list()).volumes[0]!.details.includes('is its disk mounted?'),
+      async () => (await list()).volumes[0]?.details.includes('is its disk mounted?'),
       soon,
     );
     await expect(trellis('storage init db --on h2 --yes')).rejects.toThrow('never received data');

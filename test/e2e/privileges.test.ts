@@ -2,14 +2,18 @@
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../await.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
 
 const [admin, operator] = [0, 1];
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 2, roles: [['web'], ['web']] });
+  cluster = await TestCluster.create({
+    hosts: 2,
+    roles: [['web'], ['web']],
+    daemonEnv: relaxedTimeouts,
+  });
   await makeImage(cluster.bed.host(admin), 'demo/idle:1', { command: ['sleep', '3600'] });
   await cluster.json(admin, ['image', 'push', 'demo/idle:1']);
   const add = ['operator', 'add', 'ben', '--right', 'operator', '--env', 'prod'];

@@ -1,7 +1,7 @@
 /**
  * Upgrades hosts one at a time from the first release, and from the previous release, to this one, and then downgrades
  * them. Meanwhile, operators run commands on a host that still has the old release. No container may be recreated
- * unless requested, and no data may be lost.
+ * unless requested, and no data may be lost. Only the full run starts from the first release.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { layOut } from '../../bootstrap/build.ts';
 import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
 import { eventually } from '../await.ts';
+import { testSize } from '../run/test-size.ts';
 import { BundledCluster, layOutCommit, releasedCommits } from '../testbed/bundled-cluster.ts';
 import { webImage } from '../testbed/image.ts';
 import { Testbed } from '../testbed/testbed.ts';
@@ -128,88 +129,91 @@ async function notes(): Promise<number> {
 const note = '/srv/notes/kept';
 const released = releasedCommits();
 
-describe.each([
-  ['first', released.at(0)],
-  ['previous', released.at(-1)],
-])('from the %s release', (release, commit) => {
-  let before: Record<string, string>;
+const first = ['first', released.at(0)] as const;
+const previous = ['previous', released.at(-1)] as const;
 
-  beforeAll(() => startCluster(commit), 600_000);
-  afterAll(() => cluster?.destroy());
+describe.each(testSize({ quick: [previous], full: [first, previous] }))(
+  'from the %s release',
+  (release, commit) => {
+    let before: Record<string, string>;
 
-  test(
-    'hosts are upgraded one at a time without recreating a container',
-    { timeout: 600_000 },
-    async () => {
-      await allIsWell();
-      cluster.bed.host(await notes()).writeFile(note, 'written under the old release\n');
-      before = await running();
-      expect(Object.keys(before)).toHaveLength(4);
-      for (const index of [0, 1]) {
-        await change(index, 'new');
+    beforeAll(() => startCluster(commit), 600_000);
+    afterAll(() => cluster?.destroy());
+
+    test(
+      'hosts are upgraded one at a time without recreating a container',
+      { timeout: 600_000 },
+      async () => {
+        await allIsWell();
+        cluster.bed.host(await notes()).writeFile(note, 'written under the old release\n');
+        before = await running();
+        expect(Object.keys(before)).toHaveLength(4);
+        for (const index of [0, 1]) {
+          await change(index, 'new');
+          await allIsWell();
+          await expectSameContainers(before);
+        }
+      },
+    );
+
+    test(
+      'commands on a host with the old release do what was requested and nothing else',
+      { timeout: 600_000 },
+      async () => {
+        const old = 2;
+        const same = (await cluster.apply(old, desired())).data as ApplyAnswer;
+        expect([same.hash, same.plan?.steps]).toEqual([null, []]);
+        await cluster.mustApply(old, desired(extra));
+        await cluster.json(old, ['service', 'restart', 'more', '--wait']);
+        await cluster.json(old, ['role', 'add', 'other', '--host', 'h1', '--wait']);
+        await allIsWell();
+        expect(await running(['more'])).toEqual(before);
+        // The instances on the drained host are recreated, and all others are left unchanged.
+        const kept = await notes();
+        const name = `h${[0, 1].filter((index) => index !== kept)[0]! + 1}`;
+        await cluster.json(old, ['host', 'drain', name, '--wait']);
+        await cluster.json(old, ['host', 'undrain', name, '--wait']);
+        await allIsWell();
+        const others = (all: Record<string, string>) =>
+          Object.fromEntries(Object.entries(all).filter(([key]) => !key.startsWith(name)));
+        expect(others(await running(['more']))).toEqual(others(before));
+        before = await running();
+      },
+    );
+
+    test(
+      'everything keeps running and nothing is lost when the last host is upgraded and all are then downgraded',
+      { timeout: 900_000 },
+      async () => {
+        await change(2, 'new');
         await allIsWell();
         await expectSameContainers(before);
-      }
-    },
-  );
-
-  test(
-    'commands on a host with the old release do what was requested and nothing else',
-    { timeout: 600_000 },
-    async () => {
-      const old = 2;
-      const same = (await cluster.apply(old, desired())).data as ApplyAnswer;
-      expect([same.hash, same.plan?.steps]).toEqual([null, []]);
-      await cluster.mustApply(old, desired(extra));
-      await cluster.json(old, ['service', 'restart', 'more', '--wait']);
-      await cluster.json(old, ['role', 'add', 'other', '--host', 'h1', '--wait']);
-      await allIsWell();
-      expect(await running(['more'])).toEqual(before);
-      // The instances on the drained host are recreated, and all others are left unchanged.
-      const kept = await notes();
-      const name = `h${[0, 1].filter((index) => index !== kept)[0]! + 1}`;
-      await cluster.json(old, ['host', 'drain', name, '--wait']);
-      await cluster.json(old, ['host', 'undrain', name, '--wait']);
-      await allIsWell();
-      const others = (all: Record<string, string>) =>
-        Object.fromEntries(Object.entries(all).filter(([key]) => !key.startsWith(name)));
-      expect(others(await running(['more']))).toEqual(others(before));
-      before = await running();
-    },
-  );
-
-  test(
-    'everything keeps running and nothing is lost when the last host is upgraded and all are then downgraded',
-    { timeout: 900_000 },
-    async () => {
-      await change(2, 'new');
-      await allIsWell();
-      await expectSameContainers(before);
-      for (const index of indexes) {
-        // The first release has only one address per instance, so it recreates any container that a rolling update
-        // moved to a second address.
-        const recreated = release === 'first' ? await onSecondAddress(index) : [];
-        await change(index, 'old');
-        await allIsWell();
-        for (const key of recreated)
-          before[key] = await eventually(
-            async () => {
-              const id = (await running())[key];
-              return id !== before[key] && id;
-            },
-            { withinMs: 30_000, everyMs: 250, what: `${key} to be recreated` },
-          );
-        await expectSameContainers(before);
-      }
-      const host = cluster.bed.host(await notes());
-      expect(await host.mustExec(['cat', note])).toBe('written under the old release\n');
-      await eventually(
-        async () => (await cluster.ps(2)).every(({ state }) => state === 'running'),
-        {
-          withinMs: 30_000,
-          what: 'everything runs',
-        },
-      );
-    },
-  );
-});
+        for (const index of indexes) {
+          // The first release has only one address per instance, so it recreates any container that a rolling update
+          // moved to a second address.
+          const recreated = release === 'first' ? await onSecondAddress(index) : [];
+          await change(index, 'old');
+          await allIsWell();
+          for (const key of recreated)
+            before[key] = await eventually(
+              async () => {
+                const id = (await running())[key];
+                return id !== before[key] && id;
+              },
+              { withinMs: 30_000, everyMs: 250, what: `${key} to be recreated` },
+            );
+          await expectSameContainers(before);
+        }
+        const host = cluster.bed.host(await notes());
+        expect(await host.mustExec(['cat', note])).toBe('written under the old release\n');
+        await eventually(
+          async () => (await cluster.ps(2)).every(({ state }) => state === 'running'),
+          {
+            withinMs: 30_000,
+            what: 'everything runs',
+          },
+        );
+      },
+    );
+  },
+);

@@ -132,7 +132,7 @@ describe('automatic plans', { timeout: 180_000 }, () => {
         const shown = await Promise.all(others.map(details));
         const [first] = shown;
         for (const one of shown) expect(one.planner).toEqual(first?.planner);
-        expect(first?.planner?.epoch).toBeGreaterThan(planner.epoch);
+        expect(first?.planner?.epoch ?? 0).toBeGreaterThan(planner.epoch);
         return {
           index: names.indexOf(first?.planner?.host ?? ''),
           epoch: first?.planner?.epoch ?? 0,

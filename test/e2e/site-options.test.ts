@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { SiteAddAnswer, SiteRow } from '../../plugins/sites/operations/site-answers.ts';
 import { eventually } from '../await.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { siteImage } from '../testbed/site-image.ts';
 
 let cluster: TestCluster;
@@ -15,7 +15,7 @@ const soon = { withinMs: 60_000, everyMs: 250 };
 const project = '/run/blog/compose.yaml';
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 1, roles: [['web']] });
+  cluster = await TestCluster.create({ hosts: 1, roles: [['web']], daemonEnv: relaxedTimeouts });
   host = cluster.bed.host(0);
   await siteImage(host, 'demo/site:1', { version: '1' });
 }, 600_000);

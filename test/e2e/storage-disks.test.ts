@@ -4,13 +4,17 @@
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../await.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
 
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 2, roles: [['data'], ['data']] });
+  cluster = await TestCluster.create({
+    hosts: 2,
+    roles: [['data'], ['data']],
+    daemonEnv: relaxedTimeouts,
+  });
   const command = ['sh', '-c', 'trap exit TERM; exec >>/data/log; while date; do sleep 0.2; done'];
   await makeImage(cluster.bed.host(0), 'demo/writer:1', { command });
 }, 300_000);

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import { eventually } from '../await.ts';
-import { TestCluster } from '../testbed/cluster.ts';
+import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { counterImage, counterService, Tenures } from '../testbed/counter.ts';
 
 const desired = `apiVersion: trellis/v1
@@ -19,7 +19,11 @@ let cluster: TestCluster;
 let tenures: Tenures;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 2, roles: [['data'], ['data']] });
+  cluster = await TestCluster.create({
+    hosts: 2,
+    roles: [['data'], ['data']],
+    daemonEnv: relaxedTimeouts,
+  });
   await cluster.login(1);
   tenures = new Tenures(cluster.bed.hosts);
   await counterImage(cluster.bed.host(0));

@@ -33,6 +33,12 @@ export interface ClusterOptions extends TestbedOptions {
  */
 export const guardBackMsMax = 700;
 
+/**
+ * The `daemonEnv` of tests that are not about timing, so that a busy machine does not make a host count as dead. Lease
+ * timing stays the same.
+ */
+export const relaxedTimeouts = { TRELLIS_TIMEOUT_FACTOR: '4' };
+
 export interface CliResult {
   readonly code: number;
   /** The parsed standard output, or null if it is not JSON. */

@@ -19,7 +19,8 @@ let shared: TestCluster | null = null;
 
 /**
  * Returns a cluster of three hosts with container engines, an operator logged in on each, and no running services. h1
- * has the image `demo/site:1`, a web server that responds with "site". A cluster that cannot be reset is recreated.
+ * has the image `demo/site:1`, a web server that responds with "site". Throws if the cluster cannot be reset, because
+ * it then failed to recover from the previous file. The next file gets a new cluster.
  */
 export async function sharedCluster(): Promise<TestCluster> {
   if (shared !== null) {
@@ -29,15 +30,18 @@ export async function sharedCluster(): Promise<TestCluster> {
       await resetCluster(before);
       return (shared = before);
     } catch (error) {
-      console.log(`recreating the shared cluster: ${(error as Error).message}`);
       await before.destroy();
+      const reason = (error as Error).message;
+      throw new Error(`the shared cluster did not recover from the previous file: ${reason}`, {
+        cause: error,
+      });
     }
   }
   const created = await TestCluster.create({ hosts: count, roles: indexes.map(() => roles) });
-  shared = created;
   for (const index of indexes.slice(1)) await created.login(index);
   await webImage(created.bed.host(0), 'demo/site:1', 'site');
   await created.mustApply(0, base, ['--source', 'base']);
+  shared = created;
   return created;
 }
 

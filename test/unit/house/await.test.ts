@@ -1,4 +1,7 @@
-import { describe, expect, test } from 'vitest';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../../await.ts';
 
 describe('eventually', () => {
@@ -16,6 +19,27 @@ describe('eventually', () => {
       return true;
     };
     expect(await eventually(check, { withinMs: 2000, everyMs: 1 })).toBe(true);
+  });
+
+  test('fails at the first TypeError', async () => {
+    const rows: { isReady: boolean }[] = [];
+    const check = (): boolean => {
+      const [row] = rows.splice(0, 1, { isReady: true });
+      return row!.isReady;
+    };
+    await expect(eventually(check, { withinMs: 2000 })).rejects.toThrow(TypeError);
+  });
+
+  test('accepts a network error of fetch as "not yet"', async () => {
+    let requests = 0;
+    const server = createServer((request, response) =>
+      ++requests === 1 ? request.socket.destroy() : response.end(),
+    );
+    onTestFinished(() => void server.close());
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+    await eventually(async () => (await fetch(url)).ok, { withinMs: 20_000 });
+    expect(requests).toBe(2);
   });
 
   test('names what is still pending at the deadline', async () => {
