@@ -6,8 +6,6 @@ import { ExclusiveRig } from '../testbed/exclusive-rig.ts';
 
 let rig: ExclusiveRig;
 const all = [0, 1, 2, 3, 4] as const;
-/** A failover takes two seconds. The rest is a margin for a machine that is busy running five hosts. */
-const takeoverMsMax = 10_000;
 
 beforeAll(async () => {
   rig = await ExclusiveRig.create({ hosts: 5 });
@@ -30,21 +28,6 @@ async function healed(): Promise<void> {
   const later = await rig.waitWriting();
   expect([later.host, later.epoch]).toEqual([host, epoch]);
 }
-
-describe('a power cut', { timeout: 240_000 }, () => {
-  it('on the lease holder moves the workload to another host, where it stays when the first host returns', async () => {
-    const index = await rig.holder();
-    const cutMs = monotonicMs();
-    await rig.cluster.bed.host(index).powerCut();
-    const next = await rig.waitWriting({ notBy: nameOf(index), sinceMs: cutMs });
-    const takeoverMs = Math.round(next.firstMs - cutMs);
-    console.log('power cut with five voters:', JSON.stringify({ takeoverMs }));
-    expect(takeoverMs).toBeLessThan(takeoverMsMax);
-    await rig.restore(index);
-    expect(await rig.waitWriting()).toMatchObject({ host: next.host, epoch: next.epoch });
-    rig.expectNoOverlap();
-  });
-});
 
 describe('a partition of five hosts', { timeout: 240_000 }, () => {
   it('into three and two, with the holder in the minority, makes the majority take over', async () => {

@@ -12,6 +12,8 @@ import { ExclusiveRig, lease } from '../testbed/exclusive-rig.ts';
 
 let rig: ExclusiveRig;
 const takeoverMs: number[] = [];
+/** A failover takes two seconds. The rest is a margin for a busy machine. */
+const takeoverMsMax = 10_000;
 /**
  * The times at which the target of a switchover loses power, measured from when the holder starts to stop the workload,
  * which takes five seconds. After that, the workload may end up on any of the three hosts.
@@ -35,15 +37,17 @@ afterAll(async () => {
 const nameOf = (index: number): string => rig.cluster.bed.host(index).name;
 
 describe('an exclusive workload', { timeout: 240_000 }, () => {
-  it('fails over soon after its host loses power, and never runs twice', async () => {
+  it('fails over soon after its host loses power, does not move back, and never runs twice', async () => {
     for (let round = 0; round < 3; round++) {
       const index = await rig.holder();
       const cutMs = monotonicMs();
       await rig.cluster.bed.host(index).powerCut();
       const next = await rig.waitWriting({ notBy: nameOf(index), sinceMs: cutMs });
       takeoverMs.push(Math.round(next.firstMs - cutMs));
-      rig.expectNoOverlap();
+      expect(next.firstMs - cutMs).toBeLessThan(takeoverMsMax);
       await rig.restore(index);
+      expect(await rig.waitWriting()).toMatchObject({ host: next.host, epoch: next.epoch });
+      rig.expectNoOverlap();
     }
   });
 

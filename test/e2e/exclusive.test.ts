@@ -1,6 +1,6 @@
 /**
  * Tests one exclusive service on three hosts with real container engines and guard processes. It runs on one host, is
- * on standby on the others, survives the loss of its daemon, and fails over soon after its host loses power.
+ * on standby on the others, survives the loss of its daemon, and is handed over on request.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts';
@@ -210,36 +210,6 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
     // The epoch may rise by more than one, because an attempt that a busy voter answers too late also uses one up.
     expect(after.epoch).toBeGreaterThan(before.epoch);
     await eventually(async () => (await stateOn(to)) === 'running', { withinMs: 10_000 });
-    expect(await stateOn(before.index)).toBe('exited');
-  });
-
-  it('fails over with a higher epoch after a power cut', async () => {
-    const growingMs = performance.now();
-    await cluster.waitVoters(3);
-    timings['still to three voters'] = Math.round(performance.now() - growingMs);
-    const before = await holder();
-    const from = (before.index + 1) % 3;
-    const beganMs = performance.now();
-    await cluster.bed.host(before.index).powerCut();
-    const cutMs = performance.now();
-    const epoch = await eventually(
-      async () => {
-        const answer = await epochFrom(from);
-        return answer !== null && answer > before.epoch && answer;
-      },
-      { withinMs: 30_000, everyMs: 10, what: 'it responds again' },
-    );
-    timings['power cut to first answer'] = Math.round(performance.now() - beganMs);
-    timings['of that the cut itself'] = Math.round(cutMs - beganMs);
-    const after = await holder();
-    expect(after.index).not.toBe(before.index);
-    expect(after.epoch).toBe(epoch);
-    // The host comes back as a standby, and its old container does not run.
-    await cluster.bed.host(before.index).boot();
-    await cluster.bed.host(before.index).startEngine();
-    await cluster.startDaemon(before.index);
-    await cluster.waitReady(3);
-    expect(await holder()).toMatchObject(after);
     expect(await stateOn(before.index)).toBe('exited');
   });
 
