@@ -6,7 +6,7 @@ import { defineConfig } from 'vitest/config';
  * - `conformance`: individual components on a real kernel and container engine
  * - `model`: the lease protocol, model-checked with Spin
  * - `page`: the web UI in a browser, against a simulated cluster
- * - `e2e-quick`: the end-to-end scenarios of `npm test`, on real hosts, engines and networks
+ * - `e2e-quick`: the short end-to-end scenarios, on real hosts, engines and networks
  * - `e2e`: all other end-to-end tests
  *
  * All but the first two are included only when a run names them (`--project e2e`, or a path such as test/e2e), so that
