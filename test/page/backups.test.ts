@@ -15,7 +15,12 @@ import { PageWorld } from './world.ts';
 const dir = mkdtempSync(join(tmpdir(), 'trellis-backups-'));
 const repository = { name: 'nas', url: join(dir, 'nas'), passwordSecret: 'password' };
 const credential = (name: string) => ({ name, version: '', text: 'password', isNeeded: true });
-const host = { secrets: { credential }, runDir: join(dir, 'run'), stateDir: join(dir, 'state') };
+const host = {
+  hostId: 'h1',
+  secrets: { credential },
+  runDir: join(dir, 'run'),
+  stateDir: join(dir, 'state'),
+};
 const restic = new Restic(host, repository);
 const options = { signal: new AbortController().signal };
 

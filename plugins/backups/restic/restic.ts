@@ -7,6 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { readText } from '../../shared/atomic-file.ts';
 import { programPath } from '../../shared/install-package.ts';
 import { problemIn, resticError } from './errors.ts';
+import { abandonedHostname, mayUnlockAsSystem, withHostname } from './locks.ts';
 import { prepare, sshLog, type ResticHost, type Setup } from './setup.ts';
 import type { RepositorySpec } from '../schema/kind.ts';
 
@@ -55,12 +56,17 @@ export class Restic {
     args: readonly string[],
     options: ResticOptions,
   ): Promise<Result> {
-    const { runDir } = this.#host;
+    const { hostId, runDir } = this.#host;
     await mkdir(runDir, { recursive: true, mode: 0o700 });
     const dir = await mkdtemp(join(runDir, 'restic-'));
     try {
       const setup = await prepare(this.#host, this.repository, dir, options.progress ?? (() => {}));
-      const result = await runUnlocked(await withAlias(setup, runDir, options), args, options);
+      const result = await runUnlocked(
+        hostId,
+        await withAlias(setup, runDir, options),
+        args,
+        options,
+      );
       if (result.code === 0 || codes.includes(result.code ?? 0)) return result;
       const ofSsh = setup.masker.mask((await readText(join(dir, sshLog))) ?? '');
       throw resticError(this.repository, args[0] ?? '', ofSsh + result.stderr);
@@ -83,23 +89,39 @@ async function withAlias(setup: Setup, runDir: string, { cwd }: ResticOptions): 
   return { ...setup, env: { ...setup.env, PWD: link } };
 }
 
-/** Retries while the repository is locked. `restic unlock` removes only the locks of processes that are gone. */
+/** Retries while the repository is locked, and removes stale locks in between. */
 async function runUnlocked(
+  hostId: string,
   setup: Setup,
   args: readonly string[],
   options: ResticOptions,
 ): Promise<Result> {
   const { signal, progress, lockWaitMs = lockWaitMsDefault } = options;
   const endMs = performance.now() + lockWaitMs;
-  for (let attempt = 0; ; attempt++) {
+  const unlocked = new Set<string>();
+  for (let attempt = 0; ;) {
     const result = await runOnce(setup, args, options);
-    const isLocked = result.code !== 0 && problemIn(result.stderr) === 'locked';
-    if (!isLocked || (attempt > 0 && performance.now() >= endMs)) return result;
+    if (result.code === 0 || problemIn(result.stderr) !== 'locked') return result;
+    const hostname = setup.hostname === null ? undefined : abandonedHostname(hostId, result.stderr);
+    if (hostname !== undefined && !unlocked.has(hostname)) {
+      unlocked.add(hostname);
+      await runOnce({ ...setup, hostname }, ['unlock'], { signal });
+      continue;
+    }
+    if (attempt > 0 && performance.now() >= endMs) return result;
     if (attempt === 1) progress?.('waiting for another restic process to unlock the repository');
     // Random delays keep hosts that started together from blocking each other again.
-    await pause(Math.min(attempt, 15) * 2_000 * Math.random(), undefined, { signal });
-    await runOnce(setup, ['unlock'], { signal });
+    await pause(Math.min(attempt++, 15) * 2_000 * Math.random(), undefined, { signal });
+    await removeExpiredLocks(setup, signal);
   }
+}
+
+async function removeExpiredLocks(setup: Setup, signal: AbortSignal): Promise<void> {
+  const run = async (args: readonly string[]): Promise<string | null> => {
+    const { code, stdout } = await runOnce(setup, args, { signal });
+    return code === 0 ? stdout : null;
+  };
+  if (setup.hostname !== null || (await mayUnlockAsSystem(run, Date.now()))) await run(['unlock']);
 }
 
 async function runOnce(
@@ -110,7 +132,9 @@ async function runOnce(
   signal.throwIfAborted();
   // An orphaned restic would go on using directories that the next daemon deletes or fills.
   const tied = programPath('setpriv') === undefined ? [] : ['setpriv', '--pdeathsig', 'KILL', '--'];
-  const [program = '', ...words] = [...tied, 'restic', ...setup.args, ...args];
+  const command = [...tied, 'restic', ...setup.args, ...args];
+  const [program = '', ...words] =
+    setup.hostname === null ? command : withHostname(setup.hostname, command);
   const child = spawn(program, words, { env: setup.env, cwd: cwd?.path ?? '/' });
   let [stdout, stderr] = ['', ''];
   let timer: NodeJS.Timeout | undefined;

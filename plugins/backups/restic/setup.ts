@@ -7,10 +7,12 @@ import { Masker } from '../../shared/masker.ts';
 import { installCommand } from '../../shared/packages.ts';
 import { parseCredentials, parsePassword } from '../credentials.ts';
 import { failure } from './errors.ts';
+import { uniqueHostname } from './locks.ts';
 import type { RepositorySpec } from '../schema/kind.ts';
 import { parseLocation, type Location } from '../schema/location.ts';
 
 export interface ResticHost {
+  readonly hostId: string;
   readonly secrets: Pick<SecretSource, 'credential'>;
   /** A private directory in memory. */
   readonly runDir: string;
@@ -21,6 +23,8 @@ export interface ResticHost {
 export interface Setup {
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
+  /** The hostname that restic writes into its locks, or null for the system's. */
+  readonly hostname: string | null;
   readonly masker: Masker;
 }
 
@@ -93,6 +97,7 @@ export async function prepare(
       RESTIC_CACHE_DIR: join(host.stateDir, 'cache'),
       RESTIC_PROGRESS_FPS: '0.5',
     },
+    hostname: await uniqueHostname(host.hostId),
     masker: new Masker([...Object.values(hidden), credentials]),
   };
 }

@@ -100,7 +100,8 @@ export class BackupAgent implements Backups {
     // The values arrive a moment after the plan that gives them to this host.
     for (let ms = 0; ms < secretWaitMs && secretsOf(repository).some(isAwaited); ms += 100)
       await pause(100, undefined, { signal: this.#stopping.signal });
-    return new (await import('../restic/restic.ts')).Restic({ ...this.#dirs, secrets }, repository);
+    const host = { ...this.#dirs, hostId: this.#node.self.host, secrets };
+    return new (await import('../restic/restic.ts')).Restic(host, repository);
   }
 
   storeClusterBackup: Backups['storeClusterBackup'] = (input, signal, names) => {
