@@ -9,7 +9,7 @@ import type { PlanInputs } from '../../crdt/plan.ts';
 import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
 import { mightHold } from '../plan/leases/candidates.ts';
 import type { FilesNow } from '../plan/leases/candidate-dynamics.ts';
-import { mayKeepData, type VolumeData } from '../plan/data/volume-data.ts';
+import type { VolumeData } from '../plan/data/volume-data.ts';
 import { storageOf, type LeaseSubject } from '../plan/leases/leases.ts';
 import { filesOf, isHostLocal, fileOwnersOf } from '../plan/data/storage-files.ts';
 
@@ -22,8 +22,8 @@ export interface FilesInput {
   readonly storageEpochs: ReadonlyMap<string, number>;
   /** The sequence number of the most recent use of each storage. It is preserved even if all hosts are shut down. */
   readonly storageUses: ReadonlyMap<string, number>;
-  /** Tracks the data that services without storage have written to their images' volumes. Omitted if there is none. */
-  readonly kept?: Pick<VolumeData, 'hostsOf'>;
+  /** Tracks the data that services have written to their images' volumes. Omitted if there is none. */
+  readonly kept?: Pick<VolumeData, 'hostsTying'>;
 }
 
 type Replica = StorageFact['storage'][number];
@@ -39,7 +39,20 @@ export function filesNow(
   lastHolder: HostId | null = null,
 ): FilesNow | null {
   const storage = storageUnder(subject, inputs);
-  if (storage === null) return dataNow(subject, inputs, { ...input, lastHolder });
+  const ofVolumes = dataNow(subject, inputs, { ...input, lastHolder });
+  const ofStorage = storage === null ? null : storageNow(storage, subject, inputs, input);
+  if (ofVolumes === null || ofStorage === null) return ofVolumes ?? ofStorage;
+  const hosts = ofVolumes.hosts.intersection(ofStorage.hosts);
+  const why = hosts.size > 0 ? ofVolumes.why : `${ofStorage.why}, or ${ofVolumes.why}`;
+  return { hosts, why, isPassing: false };
+}
+
+function storageNow(
+  storage: Storage,
+  subject: LeaseSubject,
+  inputs: PlanInputs,
+  input: FilesInput,
+): FilesNow | null {
   if (!(storage.driver === 'sync' || isHostLocal(storage))) return null;
   const isPassing = storage.driver === 'sync';
   const inSync = isPassing ? inSyncOf(storage.id, input) : null;
@@ -77,13 +90,15 @@ function emptyOf(
  */
 function dataNow(
   { services }: LeaseSubject,
-  { hosts }: PlanInputs,
+  inputs: PlanInputs,
   { kept, lastHolder }: Pick<FilesInput, 'kept'> & { readonly lastHolder: HostId | null },
 ): FilesNow | null {
-  const all = services.filter(mayKeepData).map(({ name }) => ({
-    name,
-    found: (kept?.hostsOf(`${name}-0`) ?? []).filter((id) => hosts.some((host) => host.id === id)),
-  }));
+  const { hosts } = inputs;
+  const all = services.map((service) => {
+    const { name } = service;
+    const tying = kept?.hostsTying(`${name}-0`, service, storageOf(service, inputs)) ?? [];
+    return { name, found: tying.filter((id) => hosts.some((host) => host.id === id)) };
+  });
   const own = all.find(({ found }) => found.length > 0);
   if (own === undefined) return null;
   const found = own.found.filter((id) => id === lastHolder);

@@ -9,6 +9,7 @@ import {
   storageReplicas,
 } from './operations/replica-problems.ts';
 import { storageRows } from './operations/storage-rows.ts';
+import { unreplicatedVolumeProblems } from './operations/unreplicated-volumes.ts';
 
 export default defineHooks({
   checks: [
@@ -22,6 +23,12 @@ export default defineHooks({
     },
     { code: 'lost-writes', severity: 'notice', find: lostWriteProblems },
     { code: 'no-data-disk', severity: 'notice', find: dataDiskProblems },
+    {
+      code: 'unreplicated-volume',
+      severity: 'warn',
+      isAdvisory: true,
+      find: unreplicatedVolumeProblems,
+    },
     { code: 'set-aside', severity: 'notice', find: quarantineProblems },
   ],
   backgroundWork: storageProgress,

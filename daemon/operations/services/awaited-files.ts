@@ -1,11 +1,9 @@
 /** Finds services that cannot start because their latest data is on an unreachable host. */
 import type { HostView } from '../../../crdt/model.ts';
-import type { Service } from '../../../crdt/objects.ts';
+import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { mayKeepData } from '../../plan/data/volume-data.ts';
 import { leaseNameOf, leaseOf } from '../../plan/leases/leases.ts';
-import { reportedVolumes } from '../../plan/reported.ts';
-import { describeVolume } from './host-bound-services.ts';
+import { describeVolume, volumeTying } from './host-bound-services.ts';
 import { replicasOf, type HostReplica } from '../data/storage-copies.ts';
 import type { AwaitedFiles } from './conditions.ts';
 
@@ -19,7 +17,16 @@ export function awaitedFiles(
   home: Pick<HostView, 'id'> | null = null,
 ): AwaitedFiles | null {
   const storage = node.envView().storage.get(service.follows ?? '');
-  if (storage === undefined) return awaitedData(node, service, home);
+  const ofStorage = storage === undefined ? null : awaitedStorage(node, service, storage, home);
+  return ofStorage ?? awaitedData(node, service, storage, home);
+}
+
+function awaitedStorage(
+  node: NodeApi,
+  service: Service,
+  storage: Storage,
+  home: Pick<HostView, 'id'> | null,
+): AwaitedFiles | null {
   if (storage.isShared === true) return null;
   const isCopied = storage.driver === 'sync';
   const all = replicasOf(node, storage);
@@ -52,16 +59,19 @@ export function awaitedFiles(
 function awaitedData(
   node: NodeApi,
   service: Service,
+  storage: Storage | undefined,
   home: Pick<HostView, 'id'> | null,
 ): AwaitedFiles | null {
-  if (!mayKeepData(service)) return null;
-  const isOne = service.isExclusive === true || home === null;
+  const lease = leaseOf(service, storage);
+  const holder = lease && node.leaseHolders().get(leaseNameOf(node.env, lease))?.host;
+  // An operator has forced a takeover, or the data is left over from an earlier holder.
+  if (node.hosts().some(({ id, liveness }) => id === holder && liveness === 'alive')) return null;
+  const isOne = lease !== null || home === null;
   for (const host of node.hosts()) {
     if (host.liveness !== 'dead' || (!isOne && host.id !== home.id)) continue;
-    const volumes = reportedVolumes(node.fact('docker', host.node)?.value);
-    const volume = volumes.find((one) => one.service === service.name && one.hasData === true);
+    const volume = volumeTying(node, service, host.id);
     if (volume === undefined) continue;
-    const path = describeVolume(volume.path);
+    const path = describeVolume(volume);
     return { storage: null, path, host: host.name, next: null, isCopied: false };
   }
   return null;

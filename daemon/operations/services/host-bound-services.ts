@@ -8,7 +8,7 @@ import type { EnvView } from '../../../crdt/model.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { VolumeData, mayKeepData } from '../../plan/data/volume-data.ts';
+import { VolumeData, tiesToHost } from '../../plan/data/volume-data.ts';
 import { reportedVolumes } from '../../plan/reported.ts';
 import { isHostLocal } from '../../plan/data/storage-files.ts';
 import { envMembers } from '../../exclusive/members.ts';
@@ -36,10 +36,9 @@ export function boundWorkOn(node: NodeApi, host: HostId): readonly BoundWork[] {
     node.effectivePlacements().flatMap((one) => (one.host === host ? [one.service] : [])),
   );
   const found = new Map<string, Omit<BoundWork, 'services'> & { services: string[] }>();
-  const data = dataOn(node, host);
   for (const service of view.services.values()) {
     const storage = boundStorage(view, service);
-    const path = mayKeepData(service) ? data.get(service.name) : undefined;
+    const path = volumeTying(node, service, host);
     // A per-host service has separate data on each host, so none of its instances needs to move.
     const isOne = service.count.perRole !== undefined;
     const isHere = service.isEnabled && isOne && here.has(service.id);
@@ -61,14 +60,17 @@ export function describeVolume(path: string): string {
   return `the anonymous volume ${path}`;
 }
 
-/** Returns the container path of the anonymous volume in which each service has written data on this host. */
-function dataOn(node: NodeApi, host: HostId): ReadonlyMap<string, string> {
+/** Returns the container path of an anonymous volume whose data keeps a service on this host. */
+export function volumeTying(node: NodeApi, service: Service, host: HostId): string | undefined {
   const owner = node.hosts().find(({ id }) => id === host)?.node;
   const fact = owner === undefined ? null : node.fact('docker', owner);
-  const volumes = reportedVolumes(fact?.value);
-  return new Map(
-    volumes.flatMap(({ service, path, hasData }) => (hasData === true ? [[service, path]] : [])),
-  );
+  const storage = node.envView().storage.get(service.follows ?? '');
+  return reportedVolumes(fact?.value).find(
+    (one) =>
+      one.service === service.name &&
+      one.hasData === true &&
+      tiesToHost(service, storage, one.path),
+  )?.path;
 }
 
 /** Collects the anonymous volumes that contain data, as currently reported by the hosts. */
@@ -91,7 +93,7 @@ export function storageOfLease(
 /** Explains how to make the data available on other hosts. `storage` is null for an anonymous volume. */
 export function replicationAdvice(storage: Pick<Storage, 'name'> | null): string {
   if (storage === null)
-    return 'to make the data movable, put it in replicated storage with `follows` and `mounts`';
+    return 'to make the data movable, put it in replicated storage with `follows` and `imageVolumes: true`';
   const { name } = storage;
   return `to make the data movable, replicate ${name} with \`driver: sync\` and \`exclusive: true\`, or set \`shared: true\` if all hosts mount the same directory`;
 }

@@ -9,7 +9,7 @@ import type { Placement, PlanHost, PlanInputs, Planned } from '../../../crdt/pla
 import type { StorageFiles } from '../../../crdt/facts/storage-files.ts';
 import { eligibilityOf } from '../placement/eligibility.ts';
 import { instanceOf, mayKeepData, type VolumeData } from './volume-data.ts';
-import { storageOf } from '../leases/leases.ts';
+import { leaseOf, storageOf } from '../leases/leases.ts';
 import { isHostLocal } from './storage-files.ts';
 
 /**
@@ -31,12 +31,14 @@ export function placementsByData(
   const services = new Map(inputs.services.map((service) => [service.id, service]));
   const members = new Map(now.hosts().map((host) => [host.id, host]));
   return placements.map((placement) => {
-    const [only, ...others] = kept.hostsOf(instanceOf(placement));
+    const service = services.get(placement.service);
+    if (service === undefined) return placement;
+    const storage = storageOf(service, inputs);
+    const [only, ...others] = kept.hostsTying(instanceOf(placement), service, storage);
     if (only === undefined || only === placement.host || others.length > 0) return placement;
-    const [service, host] = [services.get(placement.service), members.get(only)];
-    if (service === undefined || host === undefined || service.isExclusive === true)
-      return placement;
-    const isThere = mayKeepData(service) && !host.isDrained && mayCarry(service, host);
+    const host = members.get(only);
+    if (host === undefined || leaseOf(service, storage) !== null) return placement;
+    const isThere = !host.isDrained && mayCarry(service, host);
     const isLeft = now.runs(placement, placement.host) && !now.runs(placement, only);
     return isThere && !isLeft ? { ...placement, host: only } : placement;
   });
@@ -52,8 +54,9 @@ export function hostBoundPlacements(
   return (placement) => {
     if (stored.has(placement.service)) return true;
     const service = services.get(placement.service);
-    const hosts = kept.hostsOf(instanceOf(placement));
-    return service !== undefined && hosts.includes(placement.host) && mayKeepData(service);
+    if (service === undefined) return false;
+    const hosts = kept.hostsTying(instanceOf(placement), service, storageOf(service, inputs));
+    return hosts.includes(placement.host);
   };
 }
 

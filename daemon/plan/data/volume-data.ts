@@ -6,20 +6,23 @@
  * Hosts report which volumes have been written to. A dead host's report is discarded after a few days, or as soon as
  * the daemon restarts, so this information is also saved to disk.
  */
+import { parseStoragePart } from '../../../crdt/containers/mount-text.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import type { InstancesFact } from '../../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import type { Service } from '../../../crdt/objects.ts';
+import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { Placement } from '../../../crdt/plan.ts';
 import type { FactEntry, NodeApi } from '../../node-api.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { leaseOf } from '../leases/leases.ts';
+import { isHostLocal } from './storage-files.ts';
 
-/** Maps each instance name to the volume's path inside its container. */
-export type DataOfHost = ReadonlyMap<string, string>;
+/** The volumes that have data, each as its instance's name and its path inside the container. */
+export type DataOfHost = readonly (readonly [instance: string, path: string])[];
 
-/** The maximum number of instances remembered per host, which is also the most that a host reports. */
-const instancesMax = 1_000;
+/** The maximum number of volumes remembered per host, which is also the most that a host reports. */
+const volumesMax = 1_000;
 
 /** Access to the file in which the locations of volume data are saved across daemon restarts. */
 export interface DataFile {
@@ -33,10 +36,8 @@ export interface DataFile {
  */
 const reportedData = memoized(({ volumes }: InstancesFact): DataOfHost | null => {
   if (volumes === undefined || volumes.some(({ hasData }) => hasData === undefined)) return null;
-  return new Map(
-    volumes.flatMap(({ instance, path, hasData }) =>
-      hasData === true ? [[instance, path] as const] : [],
-    ),
+  return volumes.flatMap(({ instance, path, hasData }) =>
+    hasData === true ? [[instance, path] as const] : [],
   );
 });
 
@@ -54,12 +55,29 @@ export function isDataKnown(node: Pick<NodeApi, 'fact'>, hosts: readonly HostVie
 }
 
 /**
- * Whether data in volumes declared by its image can tie a service to a host. False for services that use a Trellis
- * storage, which contains their files, and for per-host services, where each instance has its own data.
+ * Whether the planner takes the data in a service's image volumes into account. It does not for per-host services,
+ * where each instance has its own data, or for services that follow a storage. See `tiesToHost` for the latter.
  */
 export function mayKeepData(service: Pick<Service, 'follows' | 'count' | 'isExclusive'>): boolean {
   const isOne = service.count.perRole !== undefined || service.isExclusive === true;
   return service.follows === undefined && isOne;
+}
+
+/**
+ * Whether data in the image volume at `path` keeps a service on the host that has it. `storage` is the one that the
+ * service follows. Unlike `mayKeepData`, this has no effect on plans, which every release must compute alike.
+ */
+export function tiesToHost(service: Service, storage: Storage | undefined, path: string): boolean {
+  if (storage === undefined) return mayKeepData(service);
+  // Host-local storage ties the service to its host anyway.
+  if (isHostLocal(storage) || service.imageVolumes === true) return false;
+  if (service.count.perRole === undefined && leaseOf(service, storage) === null) return false;
+  // A volume from before the path was mounted from the storage is no longer used.
+  const isMounted = Object.entries(service.mounts ?? {}).some(
+    ([target, part]) =>
+      path === target || (path.startsWith(`${target}/`) && !parseStoragePart(part)?.isReadOnly),
+  );
+  return !isMounted;
 }
 
 export function instanceOf({ serviceName, slot }: Placement): string {
@@ -95,7 +113,7 @@ export class VolumeData {
     const now = new Map<HostId, DataOfHost>();
     for (const { id, node } of hosts) {
       const data = reported.get(node) ?? this.#byHost.get(id);
-      if (data !== undefined && data.size > 0) now.set(id, data);
+      if (data !== undefined && data.length > 0) now.set(id, data);
     }
     const isSame =
       now.size === this.#byHost.size &&
@@ -103,7 +121,7 @@ export class VolumeData {
     if (!isSame) {
       this.#byHost = now;
       this.#byInstance = byInstance(now);
-      const lines = [...now].map(([host, data]) => [host, [...data].slice(0, instancesMax)]);
+      const lines = [...now].map(([host, data]) => [host, data.slice(0, volumesMax)]);
       this.#text = JSON.stringify({ v: 1, hosts: lines });
     }
     // Write even if nothing changed, because an earlier write may have failed.
@@ -128,15 +146,24 @@ export class VolumeData {
     return this.#byInstance.get(instance) ?? [];
   }
 
+  /** Returns the hosts whose data for the instance keeps it there. See `tiesToHost`. */
+  hostsTying(instance: string, service: Service, storage: Storage | undefined): readonly HostId[] {
+    return this.hostsOf(instance).filter((host) =>
+      this.#byHost
+        .get(host)
+        ?.some(([name, path]) => name === instance && tiesToHost(service, storage, path)),
+    );
+  }
+
   pathOf(instance: string, host: HostId): string | undefined {
-    return this.#byHost.get(host)?.get(instance);
+    return this.#byHost.get(host)?.findLast(([name]) => name === instance)?.[1];
   }
 }
 
 function byInstance(byHost: ReadonlyMap<HostId, DataOfHost>): ReadonlyMap<string, HostId[]> {
   const found = new Map<string, HostId[]>();
   for (const [host, data] of byHost)
-    for (const instance of data.keys())
+    for (const instance of new Set(data.map(([name]) => name)))
       found.set(instance, [...(found.get(instance) ?? []), host].toSorted());
   return found;
 }
@@ -145,9 +172,14 @@ function byInstance(byHost: ReadonlyMap<HostId, DataOfHost>): ReadonlyMap<string
 function readFile(text: string | null): ReadonlyMap<HostId, DataOfHost> {
   try {
     const { hosts } = JSON.parse(text ?? '{"hosts":[]}') as {
-      hosts: readonly (readonly [HostId, readonly (readonly [string, string])[]])[];
+      hosts: readonly (readonly [HostId, DataOfHost])[];
     };
-    return new Map(hosts.map(([host, data]) => [host, new Map(data)]));
+    return new Map(
+      hosts.map(([host, data]) => [
+        host,
+        [...data].map(([instance, path]) => [instance, path] as const),
+      ]),
+    );
   } catch {
     return new Map();
   }

@@ -235,7 +235,7 @@ describe("the guard's desired state", () => {
   });
 
   test('keeps a lease on the host where its service wrote to an image volume', () => {
-    const kept = { hostsOf: () => [h2] };
+    const kept = { hostsTying: () => [h2] };
     expect(leaseIn({ kept })).toMatchObject({
       mayAcquire: false,
       why: 'this host does not have the data of db, which is on h2',
@@ -243,9 +243,9 @@ describe("the guard's desired state", () => {
     });
     // If an earlier holder also has data, the last holder's data takes precedence.
     const holders = new Map([[db, { host: h2, epoch: 3 }]]);
-    const both = { hostsOf: () => [h1, h2] };
+    const both = { hostsTying: () => [h1, h2] };
     expect(leaseIn({ kept: both, holders })).toMatchObject({ mayAcquire: false });
-    expect(leaseIn({ kept: { hostsOf: () => [] } })).toMatchObject({ mayAcquire: true });
+    expect(leaseIn({ kept: { hostsTying: () => [] } })).toMatchObject({ mayAcquire: true });
   });
 
   test('blocks a lease with one uncreatable service only while another host could run all of its services', () => {

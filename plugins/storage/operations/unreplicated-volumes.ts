@@ -1,0 +1,27 @@
+/** Reports services that cannot move with their storage, because they have written to a volume outside it. */
+import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { tiesToHost } from '../../../daemon/plan/data/volume-data.ts';
+import { reportedVolumes } from '../../../daemon/plan/reported.ts';
+
+export function unreplicatedVolumeProblems(node: NodeApi): readonly Symptom[] {
+  const view = node.envView();
+  return envMembers(node).flatMap((host) =>
+    reportedVolumes(node.fact('docker', host.node)?.value).flatMap((volume) => {
+      const service = view.services.get(volume.service);
+      const storage = view.storage.get(service?.follows ?? '');
+      if (service === undefined || storage === undefined || volume.hasData !== true) return [];
+      if (!tiesToHost(service, storage, volume.path)) return [];
+      const keep = `set \`imageVolumes: true\` on ${service.name} to move the data into the storage`;
+      return {
+        subject: `${volume.name} on ${host.name}`,
+        objects: objectRefs('service', [service.name]),
+        text: `${service.name} has data in ${volume.path} on ${host.name}, a volume of its image that is outside storage ${storage.name} and does not fail over with it`,
+        todo: volume.isUsed
+          ? keep
+          : `${keep}, or delete it with \`trellis volume rm ${volume.name} --host ${host.name}\``,
+      };
+    }),
+  );
+}
