@@ -57,7 +57,9 @@ describe('replication without enough disk space', () => {
     fill(a, 40);
     await until(
       () =>
-        expect(b.row()?.reason).toMatch(/DISK_FULL: not enough disk space at .*: 41.9 MB needed/),
+        expect(b.row()?.reason ?? '').toMatch(
+          /DISK_FULL: not enough disk space at .*: 41.9 MB needed/,
+        ),
       20_000,
     );
     expect(b.row()).toMatchObject({ state: 'failed', isInSync: false });
@@ -79,7 +81,10 @@ describe('replication without enough disk space', () => {
     })();
     try {
       await until(
-        () => expect(b.row()?.reason).toMatch(/on the primary: not enough disk space at .* needed/),
+        () =>
+          expect(b.row()?.reason ?? '').toMatch(
+            /on the primary: not enough disk space at .* needed/,
+          ),
         60_000,
       );
       expect(existsSync(join(workOf(a), 'snapshot'))).toBe(false);
@@ -243,7 +248,7 @@ test('replaces a storage directory from the lower layer of an overlay with a rep
   put(a, 'n', '2');
   // A file that changed just before a scan gets a second version at the next one.
   await until(() => {
-    expect(a.row()?.version).toBeGreaterThan(0);
+    expect(a.row()?.version ?? 0).toBeGreaterThan(0);
     expect(b.row()).toMatchObject({ isInSync: true, epoch: 2, version: a.row()?.version });
   });
   await rig.hold(b, 3);

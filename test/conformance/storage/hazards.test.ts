@@ -47,8 +47,8 @@ describe('a stale replica', () => {
     await inSync();
     a.isServing = false;
     put(a, 'row', 'never copied');
-    await until(() => expect(a.row()?.version).toBeGreaterThan(b.row()?.version ?? 0));
-    await until(() => expect(b.row()?.reason).toMatch(/UNREACHABLE/));
+    await until(() => expect(a.row()?.version ?? 0).toBeGreaterThan(b.row()?.version ?? 0));
+    await until(() => expect(b.row()?.reason ?? '').toMatch(/UNREACHABLE/));
     b.aheadMs = 60_000;
     await until(() => expect(b.row()).toMatchObject({ isInSync: false }));
     const had = b.row()?.version ?? 0;
@@ -132,7 +132,7 @@ test('replicates files whose names are not valid UTF-8', async () => {
   await inSync();
   const before = a.row()?.version ?? 0;
   writeFileSync(odd, 'changed');
-  await until(() => expect(a.row()?.version).toBeGreaterThan(before), 6_000);
+  await until(() => expect(a.row()?.version ?? 0).toBeGreaterThan(before), 6_000);
   await inSync();
   await rig.hold(b, 2);
   const there = Buffer.concat([Buffer.from(`${b.path}/caf`), Buffer.from([0xe9])]);
@@ -232,7 +232,7 @@ describe('a replica with newer data than the new primary started with', { timeou
     rig.cut.add(c.id);
     put(a, 'row', 'newer');
     const had = b.row()?.version ?? 0;
-    await until(() => expect(b.row()?.version).toBeGreaterThan(had));
+    await until(() => expect(b.row()?.version ?? 0).toBeGreaterThan(had));
     await inSync();
     rig.cut.add(a.id);
     rig.cut.delete(c.id);
@@ -284,7 +284,9 @@ test('names a changing file that is too large for rsync, and does not pause the 
   execFileSync('fallocate', ['-l', '1100M', large]);
   await until(() => {
     execFileSync('touch', [large]);
-    expect(b.row()?.reason).toMatch(/disk\.img \(1\.2 GB\) keeps changing.*storage convert dbdata/);
+    expect(b.row()?.reason ?? '').toMatch(
+      /disk\.img \(1\.2 GB\) keeps changing.*storage convert dbdata/,
+    );
   });
   expect(a.pauses).toBe(0);
 });

@@ -96,7 +96,7 @@ describe("when the primary's directory is deleted and recreated", () => {
     rmSync(a.path, { recursive: true });
     mkdirSync(a.path);
     await reconcileWhenAsked(a, 1, before);
-    await until(() => expect(a.row()?.since).toBeGreaterThan(0));
+    await until(() => expect(a.row()?.since ?? 0).toBeGreaterThan(0));
     for (const epoch of [2, 3]) {
       await rig.hold(a, epoch);
       await until(() => expect(a.row()?.epoch).toBe(epoch));
@@ -195,7 +195,7 @@ test("lets another host take over with its replica while the primary's directory
   expect(await b.running?.settle(storageId, a.id)).toEqual({ isFit: true, why: '' });
   await rig.hold(b, 2);
   expect(get(b, 'row')).toBe('precious');
-  await until(() => expect(b.row()?.version).toBeGreaterThan(0));
+  await until(() => expect(b.row()?.version ?? 0).toBeGreaterThan(0));
   await rig.hold(b, 2);
   await inSync(a, b);
   expect(a.failures).toEqual([]);

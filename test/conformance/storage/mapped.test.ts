@@ -63,7 +63,7 @@ test('detects and replicates a memory-mapped write', async () => {
   await inSync();
   const before = a.row()?.version ?? 0;
   await writer.write('commit 2');
-  await until(() => expect(a.row()?.version).toBeGreaterThan(before));
+  await until(() => expect(a.row()?.version ?? 0).toBeGreaterThan(before));
   await inSync();
   await b.running?.activate(storageId, 2);
   expect(rows()).toBe('commit 2');
@@ -86,7 +86,7 @@ test('copies mapped files again during each pause when other files change consta
       await writer.write(commit);
       await until(() => {
         expect(b.row()).toMatchObject({ state: 'replica', reason: null, epoch: 1 });
-        expect(b.row()?.version).toBeGreaterThan(version + 1);
+        expect(b.row()?.version ?? 0).toBeGreaterThan(version + 1);
       }, 40_000);
     }
   } finally {

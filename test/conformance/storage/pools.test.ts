@@ -107,7 +107,7 @@ test('grows a pool with its data, and deletes old snapshots on a full disk witho
     sh('head -c 20M /dev/zero | tr "\\0" x > "$1/fill-$2"; sync "$1/fill-$2"', a.path, `${index}`);
   // Until the disk is full, a write that fails succeeds once the pool has grown.
   for (let index = 0; index < 36; index++) await until(() => void fill(index));
-  await until(() => expect(b.row()?.reason).toMatch(/DISK_FULL|No space/), 30_000);
+  await until(() => expect(b.row()?.reason ?? '').toMatch(/DISK_FULL|No space/), 30_000);
   expect(readFileSync(join(replicaOf(b), 'mark'), 'utf8')).toBe('kept');
 
   expect(() => sh('head -c 400M /dev/zero > "$1/too-much"', a.path)).toThrow('No space left');

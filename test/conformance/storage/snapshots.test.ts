@@ -84,7 +84,7 @@ test('replicates manual snapshots, keeps them during pruning and can undo a roll
     "not the storage's primary",
   );
   put(a, 'mark', 'bad');
-  await until(() => expect(a.row()?.version).toBeGreaterThan(good.version));
+  await until(() => expect(a.row()?.version ?? 0).toBeGreaterThan(good.version));
   a.isServing = true;
   await replicated([b], 'mark', 'bad');
   expect(snapshotsOf(b)).toContainEqual({ ...good, reason: 'manual' });

@@ -87,7 +87,7 @@ describe('replicated storage', () => {
     await inSync(b);
     const { unlinkSync } = await import('node:fs');
     unlinkSync(join(a.path, 'gone'));
-    await until(() => expect(a.row()?.version).toBeGreaterThan(b.row()?.version ?? 0));
+    await until(() => expect(a.row()?.version ?? 0).toBeGreaterThan(b.row()?.version ?? 0));
     await inSync(b);
     await b.running?.activate(storageId, 2);
     expect(readdirSync(b.path)).toEqual(['kept']);
@@ -170,7 +170,7 @@ describe('replicated storage', () => {
     expect(get(b, 'row')).toBe('copied');
     put(b, 'row', 'the new truth');
     rig.cut.delete(a.id);
-    await until(() => expect(b.row()?.version).toBeGreaterThan(0));
+    await until(() => expect(b.row()?.version ?? 0).toBeGreaterThan(0));
     await rig.hold(b, 2);
     await inSync(a);
     const quarantined = join(dirname(a.path), '.db.trellis', 'aside-1', 'row');
@@ -286,7 +286,7 @@ describe('replicated storage', () => {
     test('reports a failure and creates no replica if the workload cannot be paused', async () => {
       a.pauseWorks = false;
       await until(
-        () => expect(b.row()?.reason).toMatch(/cannot pause the storage's services/),
+        () => expect(b.row()?.reason ?? '').toMatch(/cannot pause the storage's services/),
         40_000,
       );
       expect(b.row()).toMatchObject({ state: 'failed', isInSync: false });
@@ -320,7 +320,7 @@ describe('replicated storage', () => {
     change('before', 1_700_000_000.25);
     await inSync(b);
     change('after!', 1_700_000_000.75);
-    await until(() => expect(a.row()?.version).toBeGreaterThan(b.row()?.version ?? 0));
+    await until(() => expect(a.row()?.version ?? 0).toBeGreaterThan(b.row()?.version ?? 0));
     await inSync(b);
     await b.running?.activate(storageId, 2);
     expect(get(b, 'row')).toBe('after!');
@@ -348,7 +348,7 @@ describe('replicated storage', () => {
     await rig.hold(a, 1);
     rig.hosts.set(outsider.id, outsider);
     await outsider.desire({ epoch: null, active: a.id, activeEpoch: 1 });
-    await until(() => expect(outsider.row()?.reason).toMatch(/FORBIDDEN/), 10_000);
+    await until(() => expect(outsider.row()?.reason ?? '').toMatch(/FORBIDDEN/), 10_000);
   });
 });
 
@@ -559,7 +559,7 @@ describe('a storage that is reconfigured while in use', () => {
     for (const text of ['one', 'two', 'three']) {
       const before = a.row()?.version ?? 0;
       put(a, 'row', text);
-      await until(() => expect(a.row()?.version).toBeGreaterThan(before));
+      await until(() => expect(a.row()?.version ?? 0).toBeGreaterThan(before));
     }
     await inSync(b);
     // The replica's host learns of the change first.
