@@ -47,9 +47,12 @@ function isRow(value: unknown): value is Row {
 /** Drops malformed optional fields from a storage entry and keeps the rest. */
 function withoutInvalidFields(row: Row): Row {
   const { past, inherited, use, hasFiles, since, ...others } = row;
-  const { method, snapshotProblem, diskProblem, progress, failover, ...rest } = others;
+  const { method, snapshotProblem, diskProblem, progress, failover, ...more } = others;
+  const { verification, snapshotsFillingDisk, ...rest } = more;
   return {
     ...rest,
+    ...(isVerification(verification) && { verification }),
+    ...(isTexts(snapshotsFillingDisk) && { snapshotsFillingDisk }),
     ...((method === 'snapshots' || method === 'rsync') && { method }),
     ...(typeof snapshotProblem === 'string' && { snapshotProblem }),
     ...(typeof diskProblem === 'string' && { diskProblem }),
@@ -64,10 +67,28 @@ function withoutInvalidFields(row: Row): Row {
   };
 }
 
+function isTime(ms: unknown): boolean {
+  return Number.isSafeInteger(ms) && Math.abs(ms as number) < 8e15;
+}
+
+function isTexts(value: unknown): boolean {
+  return Array.isArray(value) && value.every((text) => typeof text === 'string');
+}
+
+function isVerification(value: unknown): value is Verification {
+  if (typeof value !== 'object' || value === null) return false;
+  const { verifiedAtMs = 0, problem = '', difference } = fieldsOf(value);
+  const { aside, files, count } = fieldsOf(difference);
+  const isDifference = typeof aside === 'string' && isTexts(files) && Number.isSafeInteger(count);
+  return (
+    isTime(verifiedAtMs) &&
+    typeof problem === 'string' &&
+    (difference === undefined || isDifference)
+  );
+}
+
 function isFailover(value: unknown): value is Failover {
   const { host, epoch, atMs, dataAtMs, missingMs } = fieldsOf(value);
-  const isTime = (ms: unknown): boolean =>
-    Number.isSafeInteger(ms) && Math.abs(ms as number) < 8e15;
   return (
     (host === null || typeof host === 'string') &&
     [epoch, atMs].every(isTime) &&
@@ -191,6 +212,10 @@ export interface StorageFact {
     readonly progress?: string;
     /** Set on a primary that took over without a final transfer from the previous primary. */
     readonly failover?: Failover;
+    /** Omitted if the host's release cannot compare replicas. */
+    readonly verification?: Verification;
+    /** If the disk is nearly full, the IDs of the snapshots that only an operator may delete, oldest first. */
+    readonly snapshotsFillingDisk?: readonly string[];
   }[];
   /**
    * Why this host cannot use btrfs snapshots for any storage. Omitted if it can, or if its release does not support
@@ -224,6 +249,20 @@ export interface StorageFact {
 }
 
 export type ReplicationMethod = 'snapshots' | 'rsync';
+
+/** The results of comparing a host's replica with the primary. */
+export interface Verification {
+  /** When the replica was last found identical, by the host's wall clock. */
+  readonly verifiedAtMs?: number | undefined;
+  /** Why the scheduled comparison keeps failing. */
+  readonly problem?: string | undefined;
+  /** The last replica that differed: its name in quarantine, the first paths that differ, and the number of all of them. */
+  readonly difference?: {
+    readonly aside: string;
+    readonly files: readonly string[];
+    readonly count: number;
+  };
+}
 
 /** Describes the writes that a failover may have lost. Times are by the new primary's wall clock. */
 export interface Failover {

@@ -1,10 +1,17 @@
 /** Commands for managing storage. */
 import { command, section, typed } from '../../daemon/cli/command.ts';
-import { dryRunFlag, editFlags, hostFlag, reads } from '../../daemon/cli/flags.ts';
+import { dryRunFlag, editFlags, reads } from '../../daemon/cli/flags.ts';
 import type { Run } from '../../daemon/cli/spec.ts';
 import { edited } from '../../daemon/cli/views/edits.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
 import type { PathContents } from '../storage-api.ts';
+import {
+  hereParam,
+  quarantineArgs,
+  quarantineHostFlag,
+  storageArg,
+  storageHostFlag,
+} from './cli/arguments.ts';
 import {
   convertSummary,
   moveSummary,
@@ -12,6 +19,7 @@ import {
   snapshotSummary,
   snapshotTable,
   storageTable,
+  verifySummary,
 } from './cli/views.ts';
 import type {
   ConvertAnswer,
@@ -21,7 +29,9 @@ import type {
   SnapshotAnswer,
   SnapshotsAnswer,
   StorageRow,
+  VerifyAnswer,
 } from './operations/storage-answers.ts';
+import { quarantineCommands } from './quarantine/commands.ts';
 
 /** The timeout is long because services may have a long stop grace period, and storage may have millions of files. */
 const changesData = {
@@ -31,31 +41,12 @@ const changesData = {
   timeLimitMs: 3_600_000,
 } as const;
 
-/** The storage's name, or its path if the storage was removed. */
-const storageArg = { name: 'NAME', param: 'name', complete: 'storage', min: 1, max: 512 } as const;
-
-const hereParam = {
-  name: 'here',
-  kind: 'boolean',
-  summary: 'Handle the call on this host instead of forwarding it',
-  only: 'api',
-} as const;
-
-const storageHostFlag = (summary: string) =>
-  ({ ...hostFlag(summary), value: 'HOST', min: 1 }) as const;
-
-const quarantineArgs = [storageArg, { name: 'DATA', param: 'aside', min: 1, max: 200 }] as const;
-
-const quarantineFlags = [
-  storageHostFlag('Host to use if several hosts have quarantined data with this name'),
-  dryRunFlag,
-  hereParam,
-] as const;
+const quarantineFlags = [quarantineHostFlag, dryRunFlag, hereParam] as const;
 
 const confirmDryRun = async (run: Run) =>
   (await import('../../daemon/cli/confirm.ts')).previewDryRun(run);
 
-export default section('leases', {
+const storageCommands = section('leases', {
   'storage ls': command({
     summary: 'List storage with its primary, replicas, lag and quarantined data',
     ...reads,
@@ -146,6 +137,21 @@ export default section('leases', {
     answer: typed<RollbackAnswer>(),
     view: rollbackSummary,
     confirm: async (run) => (await import('./cli/confirm.ts')).previewStorageRollback(run),
+  }),
+  'storage verify': command({
+    summary: 'Compare replicas with their primary, and repair those that differ',
+    about:
+      'Reads all files on both hosts at low priority, while the services run. A replica that differs is quarantined and copied again, ' +
+      'and its host cannot take over until the copy is complete. Exits with code 1 unless every replica was identical. ' +
+      'Trellis also verifies each replica once a week.',
+    ...changesData,
+    timeLimitMs: 7 * 24 * 3_600_000,
+    positionals: [{ ...storageArg, isOptional: true }],
+    flags: [dryRunFlag, hereParam],
+    examples: ['trellis storage verify', 'trellis storage verify shop'],
+    answer: typed<VerifyAnswer>(),
+    view: verifySummary,
+    isFailure: ({ replicas }) => replicas.some(({ result }) => result !== 'identical'),
   }),
   'storage convert': command({
     summary: 'Change how a storage is replicated',
@@ -253,7 +259,7 @@ export default section('leases', {
     summary: 'Permanently delete quarantined storage data',
     about:
       'NAME is a storage, or the path of a storage that was removed. DATA is the name of the quarantined data, as shown by `trellis storage ls`. It may contain changes that no ' +
-      'other host has, so inspect it first. It is stored on its host in .NAME.trellis, next to the storage path.',
+      'other host has, so inspect it first with `trellis storage files` or `trellis storage clone`.',
     ...changesData,
     positionals: quarantineArgs,
     flags: quarantineFlags,
@@ -275,3 +281,5 @@ export default section('leases', {
     answer: typed<PathContents>(),
   }),
 });
+
+export default { ...storageCommands, ...quarantineCommands };

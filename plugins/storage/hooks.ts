@@ -8,8 +8,10 @@ import {
   storageProgress,
   storageReplicas,
 } from './operations/replica-problems.ts';
+import { snapshotSpaceProblems } from './operations/snapshot-problems.ts';
 import { storageRows } from './operations/storage-rows.ts';
 import { unreplicatedVolumeProblems } from './operations/unreplicated-volumes.ts';
+import { differenceProblems, unverifiedProblems } from './operations/verify-problems.ts';
 
 export default defineHooks({
   checks: [
@@ -29,6 +31,9 @@ export default defineHooks({
       isAdvisory: true,
       find: unreplicatedVolumeProblems,
     },
+    { code: 'replica-differed', severity: 'warn', find: differenceProblems },
+    { code: 'not-verified', severity: 'notice', find: unverifiedProblems },
+    { code: 'snapshots-fill-disk', severity: 'warn', find: snapshotSpaceProblems },
     { code: 'set-aside', severity: 'notice', find: quarantineProblems },
   ],
   backgroundWork: storageProgress,

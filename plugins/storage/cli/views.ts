@@ -8,7 +8,9 @@ import type {
   SnapshotsAnswer,
   StorageCopyRow,
   StorageRow,
+  VerifyAnswer,
 } from '../operations/storage-answers.ts';
+import { describeVerified } from '../verify-text.ts';
 import { state, table, when } from '../../../daemon/cli/layout.ts';
 import type { Style } from '../../../daemon/cli/terminal.ts';
 import { shellQuote } from '../../../daemon/cli/views/parts.ts';
@@ -92,6 +94,10 @@ export function rollbackSummary({ name, host, snapshot, undo }: RollbackAnswer):
   ].join('\n');
 }
 
+export function verifySummary({ replicas, plan }: VerifyAnswer): string {
+  return (plan ?? replicas.map(describeVerified)).join('\n') || 'no storage is replicated';
+}
+
 export function convertSummary({
   name,
   host,
@@ -129,8 +135,12 @@ function replicaRow(row: StorageRow, copy: StorageCopyRow, style: Style): string
     copy.epoch === 0 ? '' : String(copy.epoch),
     lagText(row, copy),
     copy.bytes === 0 ? '' : formatBytes(copy.bytes),
-    copy.progress ?? copy.reason ?? filesText(row, copy),
+    copy.progress ?? copy.reason ?? verifiedText(copy) ?? filesText(row, copy),
   ];
+}
+
+function verifiedText({ verifiedAt }: StorageCopyRow): string | null {
+  return verifiedAt === undefined ? null : `verified ${when(verifiedAt)}`;
 }
 
 function lagText({ driver }: StorageRow, { state: what, lagMs, isInSync }: StorageCopyRow): string {

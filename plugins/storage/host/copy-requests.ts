@@ -53,7 +53,9 @@ export class CopyRequests {
       stream.send(bytesPart(new Uint8Array())).catch(() => undefined);
     }, keepAliveMs);
     try {
-      await found.managed.serve({ from, request, stream: withTimeouts(stream), messages });
+      if ('args' in request)
+        await found.managed.serve({ from, request, stream: withTimeouts(stream), messages });
+      else await found.managed.verifier.serve(request, withTimeouts(stream));
     } catch (error) {
       const code = error instanceof CopyError ? error.code : 'STORAGE_COPY_FAILED';
       const isLocal = error instanceof NoRoomError || !(error instanceof CopyError);

@@ -7,6 +7,8 @@ import type { PathContents } from '../../storage-api.ts';
 /** The maximum number of directory entries to examine individually. */
 const entriesMax = 1_000;
 
+export const diskFullCodes = ['ENOSPC', 'EDQUOT'];
+
 /** Resolves to null if a file operation fails with one of these codes, by default because the file does not exist. */
 export async function orNull<T>(work: Promise<T>, codes = ['ENOENT']): Promise<T | null> {
   try {

@@ -3,13 +3,14 @@
  * path, so each move is a rename within one file system. For /srv/db, which is what services see and is empty on a
  * standby, /srv/.db.trellis contains:
  *
- * - `state.json`: what this host has (see `StorageState`).
+ * - `state.json`: what this host has (see `StorageState`). `state.json.spare` is for a full disk (see `state-file.ts`).
  * - `known.json`: the newest version that this host knows of, if it does not have it.
  * - `copy`: the last complete replica.
  * - `next`: a replica being transferred.
  * - `whole`: a finished transfer that is about to become the replica. `old` is the previous one.
  * - `snapshot`: on the primary, a consistent copy of constantly changing data (see `plugins/storage/host/rsync/staging.ts`).
  * - `backup`: hard links to the files that a running backup reads. `restore`: a backup that is being downloaded.
+ * - `verify`: the files of a running verification. `verify.json`: the result of the last one.
  * - `btrfs`: with snapshots, replaces the directories above (see `plugins/storage/host/btrfs/subvolumes.ts`).
  * - `aside-…`: quarantined data that a new primary does not include, or that was in the way.
  */
@@ -25,6 +26,7 @@ import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { hasReplacedRoot, rootsOf, withoutRoot, type Roots } from './roots.ts';
 import type { Basis } from './rsync/copy.ts';
 import { scanTree } from './rsync/scan.ts';
+import { writeStateFile } from './state-file.ts';
 import {
   copied,
   freshState,
@@ -53,6 +55,7 @@ export class Layout {
   readonly snapshot: string;
   readonly backup: string;
   readonly restored: string;
+  readonly verify: string;
   readonly #work: string;
   readonly #stateFile: string;
   readonly #whole: string;
@@ -82,6 +85,7 @@ export class Layout {
     this.snapshot = join(this.#work, 'snapshot');
     this.backup = join(this.#work, 'backup');
     this.restored = join(this.#work, 'restore');
+    this.verify = join(this.#work, 'verify');
     this.asides = new Quarantine(this.#work);
     this.#id = id;
   }
@@ -122,7 +126,7 @@ export class Layout {
     if (state.role !== 'active' && (await readdir(this.path)).length === 0)
       await makeMovable(this.path, join(this.#work, 'probe'));
     // Discard interrupted transfers, which may contain half-written files that cannot be identified.
-    for (const half of [this.next, this.snapshot, this.#whole, this.#old])
+    for (const half of [this.next, this.snapshot, this.#whole, this.#old, this.verify])
       await rm(half, { recursive: true, force: true });
     return await this.#finishDemotion(state);
   }
@@ -229,7 +233,7 @@ export class Layout {
   }
 
   async write(state: StorageState): Promise<void> {
-    await this.#serialized(() => writeDurably(this.#stateFile, `${JSON.stringify(state)}\n`));
+    await this.#serialized(() => writeStateFile(this.#stateFile, `${JSON.stringify(state)}\n`));
   }
 
   /**

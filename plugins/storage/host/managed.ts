@@ -29,6 +29,7 @@ import { epochElsewhere, StorageStatus, type StorageRow, type Active } from './s
 import { freshState, withKnownVersion, type StorageState } from './state.ts';
 import type { Eligibility } from '../../storage-api.ts';
 import { waitForReplicas } from './wait-for-replicas.ts';
+import { Verifier } from './verify/verifier.ts';
 import { lostCode } from './directory-identity.ts';
 
 export interface ManagedOptions extends HostParts {
@@ -40,6 +41,7 @@ export interface ManagedOptions extends HostParts {
 }
 
 export class ManagedStorage {
+  readonly verifier: Verifier;
   readonly #context: PluginContext;
   readonly #parts: StorageParts;
   readonly #layout: Layout;
@@ -72,6 +74,7 @@ export class ManagedStorage {
     this.#parts = { ...options, ...own, layout };
     this.#images = new ImageRecord(layout.path);
     this.#methods = new Methods(this.#parts);
+    this.verifier = new Verifier(this.#parts, () => this.#replicator);
   }
 
   static async open(options: ManagedOptions): Promise<ManagedStorage> {
@@ -132,6 +135,7 @@ export class ManagedStorage {
     this.#stop.abort(new Error('the storage is no longer managed on this host'));
     this.#abortTransfer('stopping');
     await this.#replicator.stop();
+    await this.verifier.stop();
     await this.#alone(() => Promise.resolve());
   }
 
@@ -209,7 +213,8 @@ export class ManagedStorage {
   row(): StorageRow {
     this.#learn();
     const row = this.#status.row(this.#nowMs());
-    return this.desired.driver === 'local' ? row : { ...row, ...this.#methods.row() };
+    if (this.desired.driver === 'local') return row;
+    return { ...row, ...this.#methods.row(), verification: this.verifier.row() };
   }
 
   /** Sends data to a standby. Rejects with a reason that is passed on to the standby. */

@@ -52,11 +52,19 @@ export class Methods {
     this.#problem = isOpen ? (hostProblem() ?? (await pathProblem(layout.path))) : null;
   }
 
-  row(): Pick<StorageFact['storage'][number], 'method' | 'snapshotProblem'> {
+  row(): Pick<
+    StorageFact['storage'][number],
+    'method' | 'snapshotProblem' | 'snapshotsFillingDisk'
+  > {
     const { method } = this.current;
     const fallback = this.#parts.status.state.role === 'active' ? this.#fallback : null;
     const snapshotProblem = method === 'rsync' ? (this.#problem ?? fallback) : null;
-    return { method, ...(snapshotProblem === null ? {} : { snapshotProblem }) };
+    const filling = this.current instanceof SnapshotReplicator ? this.current.fillingDisk : [];
+    return {
+      method,
+      ...(snapshotProblem !== null && { snapshotProblem }),
+      ...(filling.length > 0 && { snapshotsFillingDisk: filling }),
+    };
   }
 
   /**

@@ -37,6 +37,7 @@ import { CopyTool, toolFailure } from './rsync/copy-tool.ts';
 import { writeRelay } from './rsync/copy.ts';
 import type { MovedFiles, MoveOptions, RunningStorage } from './running-storage.ts';
 import { pollIntervalMs, StorageStatus, type StorageRow } from './storage-status.ts';
+import type { VerifyOptions, VerifyOutcome } from './verify/verifier.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import {
   storageDriver,
@@ -143,6 +144,7 @@ class Storage implements RunningStorage {
     this.#publishTimer = setInterval(() => {
       this.#publish();
       for (const [id, managed] of this.#managed) this.#follow(id, managed);
+      this.#scheduler.verifyNext([...this.#managed.values()]);
     }, publishEveryMs);
   }
 
@@ -462,6 +464,10 @@ class Storage implements RunningStorage {
       await this.#paths.scanQuarantine();
       this.#context.requestReconcile("a storage's files were moved");
     }
+  }
+
+  async verify(id: ObjectId, options: VerifyOptions): Promise<VerifyOutcome> {
+    return await (await this.#mustHave(id)).verifier.verify(options);
   }
 
   async withView<T>(id: ObjectId, work: (view: StorageView) => Promise<T>): Promise<T> {

@@ -58,6 +58,15 @@ export class ReplicationScheduler {
     });
   }
 
+  /** Starts a verification that is due. Only one runs at a time, because each reads all data of a storage. */
+  verifyNext(all: readonly ManagedStorage[]): void {
+    if (all.some(({ verifier }) => verifier.isBusy)) return;
+    for (const { verifier, desired } of all) {
+      if (this.#isOnline(desired.active?.host)) verifier.startIfDue();
+      if (verifier.isBusy) return;
+    }
+  }
+
   #isOnline(source: HostId | undefined): boolean {
     const facts = this.#parts.ports.facts();
     return facts.some(({ host, ageMs }) => host === source && ageMs < onlineMsMax);

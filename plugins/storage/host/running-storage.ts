@@ -7,6 +7,7 @@ import type { Replacement } from './replace-data.ts';
 import type { KeptData } from './replicator.ts';
 import type { ListedSnapshot } from './btrfs/replicator.ts';
 import type { Snapshot } from './btrfs/snapshots.ts';
+import type { VerifyOptions, VerifyOutcome } from './verify/verifier.ts';
 import { storageDriver, type StorageDriver } from '../../storage-api.ts';
 
 export const storageKey = storageDriver as PluginKey<RunningStorage>;
@@ -55,6 +56,8 @@ export interface RunningStorage extends RunningPlugin, StorageDriver {
   convert(id: ObjectId, to: ReplicationMethod): Promise<void>;
   /** Moves the files to a new directory on this host. Services under the storage's lease restart. */
   move(id: ObjectId, to: string, options: MoveOptions): Promise<MovedFiles>;
+  /** On a standby: compares the replica with the primary, and repairs it if it differs. Rejects if it cannot be compared. */
+  verify(id: ObjectId, options: VerifyOptions): Promise<VerifyOutcome>;
   /** Runs `work` with a view of the storage's files on this host, which is the primary or a standby. One at a time. */
   withView<T>(id: ObjectId, work: (view: StorageView) => Promise<T>): Promise<T>;
   /** Replaces the data on the primary, or on any host of an uninitialized storage. Services under its lease restart. */

@@ -6,8 +6,11 @@
  * 2. Both sides exchange data.
  * 3. The server sends a final message (JSON), and both sides close.
  *
- * The server may send an empty data message at any time as a keep-alive.
+ * The server may send an empty data message at any time as a keep-alive. It responds to a `VerifyRequest` with the data
+ * of a manifest (see `verify/manifest.ts`) and the final message.
  */
+import type { ReplicationMethod } from '../../../crdt/facts/storage-fact.ts';
+import { CopyError, copyFailed } from './copy-error.ts';
 
 export interface CopyRequest {
   readonly v: 1;
@@ -24,6 +27,18 @@ export interface CopyRequest {
   readonly args: readonly string[];
   /** The snapshots that the standby has. If present, requests a btrfs send stream; otherwise requests rsync. */
   readonly snapshots?: readonly string[];
+}
+
+/** Asks for the checksums of the version that a standby has. Only for a primary whose status has `verification`. */
+export interface VerifyRequest {
+  readonly v: 1;
+  readonly kind: 'verify';
+  readonly id: string;
+  readonly epoch: number;
+  readonly version: number;
+  readonly method: ReplicationMethod;
+  /** The name of the replica's snapshot. Ignored with rsync. */
+  readonly snapshot: string;
 }
 
 /** The snapshot whose send stream follows. */
@@ -71,7 +86,7 @@ export function bytesPart(...chunks: readonly Uint8Array[]): Uint8Array {
   return Buffer.concat([Uint8Array.of(0), ...chunks]);
 }
 
-export function jsonPart(value: CopyRequest | CopyAnswer | CopyEnd): Uint8Array {
+export function jsonPart(value: CopyRequest | VerifyRequest | CopyAnswer | CopyEnd): Uint8Array {
   const out = bytesPart(new TextEncoder().encode(JSON.stringify(value)));
   out[0] = 1;
   return out;
@@ -106,14 +121,24 @@ export function readRequest(value: unknown): CopyRequest | null {
   return isValid ? { ...(raw as CopyRequest), isLast: raw.isLast === true } : null;
 }
 
+function readVerifyRequest(value: unknown): VerifyRequest | null {
+  const raw = value as Partial<VerifyRequest> | null;
+  const isValid =
+    raw?.v === 1 &&
+    raw.kind === 'verify' &&
+    [raw.id, raw.method, raw.snapshot].every((text) => typeof text === 'string') &&
+    [raw.epoch, raw.version].every(Number.isSafeInteger);
+  return isValid ? (raw as VerifyRequest) : null;
+}
+
 /** Reads the first message of a stream. Returns null if it is not a valid request. */
 export async function firstRequest(
   messages: AsyncIterator<Uint8Array>,
-): Promise<CopyRequest | null> {
+): Promise<CopyRequest | VerifyRequest | null> {
   const first = await messages.next();
   if (first.done === true) return null;
   const part = readPart(first.value);
-  return part?.kind === 'json' ? readRequest(part.value) : null;
+  return part?.kind === 'json' ? (readVerifyRequest(part.value) ?? readRequest(part.value)) : null;
 }
 
 export function readAnswer(value: unknown): CopyAnswer | null {
@@ -156,4 +181,22 @@ export function senderArgs(args: readonly string[], path: string): readonly stri
     rest.slice(0, dot).every((option) => senderOptions.includes(option)) &&
     rest.length === dot + 2;
   return isOurs ? ['--server', '--sender', letters ?? '', ...senderOptions, '.', `${path}/`] : null;
+}
+
+/** Reads the next message, skipping empty keep-alive messages. */
+export async function nextPart(messages: AsyncIterator<Uint8Array>): Promise<Part> {
+  for (;;) {
+    const next = await messages.next();
+    const part = next.done === true ? null : readPart(next.value);
+    if (part === null) throw copyFailed('the primary closed the transfer early');
+    if (part.kind === 'json' || part.bytes.length > 0) return part;
+  }
+}
+
+/** Converts a message that a standby did not expect, usually a refusal, to an error. */
+export function toCopyError(value: unknown): CopyError {
+  const answer = readAnswer(value);
+  return answer?.isOk === false
+    ? new CopyError(answer.code, answer.why)
+    : copyFailed('the primary sent an invalid message');
 }

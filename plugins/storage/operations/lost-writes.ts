@@ -5,6 +5,7 @@ import type { NodeApi } from '../../../daemon/node-api.ts';
 import { isoOf } from '../../../daemon/operations/format-time.ts';
 import { newestReport, reportsOn } from '../../../daemon/operations/data/replicas.ts';
 import type { HostReport } from '../../../daemon/operations/data/replicas.ts';
+import { inspectAdvice } from '../quarantine/text.ts';
 import type { LostWrites } from './storage-answers.ts';
 import { formatSpan } from '../../../daemon/operations/data/storage-copies.ts';
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
@@ -59,7 +60,7 @@ export function lostWrites(node: NodeApi, storage: Storage): LostWrites | null {
     todo:
       quarantine === undefined
         ? `bring ${host} back online; it will quarantine those writes for you to inspect`
-        : `return to that data with \`trellis storage restore ${which}\`, or delete it with \`trellis storage discard ${which}\``,
+        : `${inspectAdvice(storage.name, quarantine, host)}; then return to that data with \`trellis storage restore ${which}\`, or delete it with \`trellis storage discard ${which}\``,
   };
 }
 

@@ -7,6 +7,7 @@ import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
+import { inspectAdvice, isDifferingReplica } from '../quarantine/text.ts';
 import { allLostWrites } from './lost-writes.ts';
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
@@ -19,7 +20,7 @@ interface Found {
 /** Maximum number of quarantined directories named per storage, largest first. */
 const namedMax = 3;
 
-/** Lists quarantined data, sorted by storage name. Data that `lost-writes.ts` reports is excluded. */
+/** Lists quarantined data, sorted by storage name. Data that `lost-writes.ts` or `verify-problems.ts` reports is excluded. */
 export function quarantineProblems(node: NodeApi): readonly Symptom[] {
   const view = node.envView();
   const names = new Map([...view.storage.values()].map(({ id, name }) => [id as string, name]));
@@ -34,6 +35,7 @@ export function quarantineProblems(node: NodeApi): readonly Symptom[] {
       // has a new replica that contains all of its data.
       if (isOfPreviousStorage(aside.name) && row?.isInSync === false) continue;
       const name = names.get(aside.storage) ?? aside.path;
+      if (isDifferingReplica(aside.name) && row !== undefined) continue;
       const lost = lostWrites.get(name);
       if (lost?.host === host.name && lost.aside === aside.name) continue;
       // Do not report a replica left from a change of replication method. The standby host deletes it once it has the
@@ -98,6 +100,6 @@ function describeQuarantined(name: string, all: readonly Found[], isWanted: bool
   return {
     ...common,
     text: `quarantined data that may exist nowhere else is using disk space: ${firstOf(named, namedMax)}`,
-    todo: `${restore}delete it permanently with \`trellis storage discard ${which}\``,
+    todo: `${inspectAdvice(name, first?.aside.name ?? '', first?.host ?? '')}; then ${restore}delete it permanently with \`trellis storage discard ${which}\``,
   };
 }

@@ -2,6 +2,7 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { ListedSnapshot } from '../host/btrfs/replicator.ts';
+import { snapshotId } from '../host/btrfs/snapshots.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
 import { selfHost } from '../../../daemon/operations/find-host.ts';
@@ -18,9 +19,8 @@ import { isHome } from '../../../daemon/operations/environments/access.ts';
 const answerWaitMs = 5_000;
 
 export function snapshotRow(snapshot: ListedSnapshot, host: string): SnapshotRow {
-  const { name, label, atMs, reason } = snapshot;
-  const [id = name] = name.split('_');
-  return { id, label, at: isoOf(atMs), reason, hosts: [host] };
+  const { label, atMs, reason } = snapshot;
+  return { id: snapshotId(snapshot), label, at: isoOf(atMs), reason, hosts: [host] };
 }
 
 /** Lists a storage's snapshots on all of its hosts or, with `isLocal`, on this host only. */

@@ -14,6 +14,16 @@ export interface AsideRow {
   readonly at: string;
   /** The size in bytes, or null if it has not been measured yet. */
   readonly bytes: number | null;
+  /** The directory of the data on its host. */
+  readonly path: string;
+  /** What the data is and why it was quarantined, for display. */
+  readonly reason: string;
+}
+
+export interface QuarantinedRow extends AsideRow {
+  /** The storage's name, or its path if the storage was removed. */
+  readonly storage: string;
+  readonly host: string;
 }
 
 export interface StorageCopyRow {
@@ -47,6 +57,8 @@ export interface StorageCopyRow {
   readonly isLeft?: true;
   /** The progress of a long-running copy. Omitted if none is running. */
   readonly progress?: string;
+  /** When the replica was last found identical to the primary, in ISO 8601. Omitted if it has not been verified. */
+  readonly verifiedAt?: string;
   /** The quarantined data on this host, newest first. */
   readonly asides: readonly AsideRow[];
 }
@@ -181,6 +193,79 @@ export interface DiscardAnswer {
   readonly host: string;
   readonly name: string;
   readonly aside: string;
+  /** With `dryRun`, one line for each action that would be taken. */
+  readonly plan?: readonly string[];
+}
+
+export interface FileEntry {
+  readonly name: string;
+  readonly type: 'file' | 'directory' | 'link' | 'other';
+  readonly bytes: number;
+  /** The permissions in octal, such as '644'. */
+  readonly mode: string;
+  /** The numeric owner, as 'UID:GID'. */
+  readonly owner: string;
+  /** The modification time in ISO 8601. */
+  readonly modifiedAt: string;
+  /** The target of a symbolic link. */
+  readonly target?: string;
+}
+
+export interface FilesAnswer {
+  readonly host: string;
+  /** The entries, sorted by name. */
+  readonly entries: readonly FileEntry[];
+  /** Whether the directory has more entries than the 10,000 that are listed. */
+  readonly isCut: boolean;
+}
+
+export interface FileChunk {
+  /**
+   * The next part of the file or archive, in base64.
+   * @contentEncoding base64
+   */
+  readonly bytes: string;
+}
+
+export interface ReadAnswer {
+  readonly host: string;
+  /** The number of bytes that were sent. */
+  readonly bytes: number;
+}
+
+export interface CloneAnswer {
+  /** The name of the scratch project and of its storage. */
+  readonly project: string;
+  readonly host: string;
+  readonly path: string;
+  readonly services: readonly string[];
+  /** With `dryRun`, one line for each action that would be taken. */
+  readonly plan?: readonly string[];
+}
+
+export interface ReplicaDifference {
+  /** The name under which the replica was quarantined. */
+  readonly aside: string;
+  /** The first few paths that differ, and the number of all of them. */
+  readonly files: readonly string[];
+  readonly count: number;
+}
+
+export interface VerifiedReplica {
+  readonly storage: string;
+  /** The standby, or null if the storage has no primary or no standby. */
+  readonly host: string | null;
+  /** `repaired`: the replica differed, and its replacement is identical. `differs`: it is not repaired yet. */
+  readonly result: 'identical' | 'repaired' | 'differs' | 'unverified';
+  /** With rsync, the number of entries that were not compared because the primary has changed them since the replica's version. */
+  readonly skipped: number;
+  readonly difference?: ReplicaDifference | undefined;
+  /** Why the replica was not verified or not repaired. */
+  readonly reason?: string;
+}
+
+export interface VerifyAnswer {
+  readonly replicas: readonly VerifiedReplica[];
   /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
 }

@@ -80,7 +80,9 @@ function planOf(
     ...(services.length === 0
       ? []
       : [`stop ${listed(services)} during the final copy and the checksum verification`]),
-    ...(to === 'rsync' ? ['delete the automatic snapshots and quarantine the manual ones'] : []),
+    ...(to === 'rsync'
+      ? ['delete the automatic snapshots and quarantine the manual and before-rollback ones']
+      : []),
     'copy all data to the other hosts again; they cannot take over until that is done',
   ];
 }

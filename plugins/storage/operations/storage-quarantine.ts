@@ -1,16 +1,15 @@
 /** `trellis storage restore` and `trellis storage discard`: restore or delete quarantined data. */
-import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
-import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
-import { findHost, runOn, selfHost } from '../../../daemon/operations/find-host.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
 import { isoOf } from '../../../daemon/operations/format-time.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
 import { hostName, holderOfStorage } from '../../../daemon/operations/leases/lease-view.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
+import { findQuarantined, type QuarantinedData } from './find-quarantined.ts';
 import type { DiscardAnswer } from './storage-answers.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
@@ -20,7 +19,6 @@ import type { StorageParams } from './storage-plugin.ts';
 import { stopStartCommands, usersOf } from '../service.ts';
 
 type Given = StorageParams<'storage restore'>;
-type QuarantinedData = NonNullable<StorageFact['asides']>[number];
 
 export function quarantineOperations(tools: HostTools): readonly Operation[] {
   return [
@@ -74,47 +72,6 @@ async function runAction(
   if (isRestore) await restore(tools, quarantined);
   else await tools.plugin(storageKey).removeAside(quarantined.path, quarantined.name);
   return answer;
-}
-
-interface Found {
-  readonly host: HostView;
-  readonly quarantined: QuarantinedData;
-}
-
-function findQuarantined(node: NodeApi, given: Given): Found {
-  const found = quarantinedNamed(node, given);
-  const [first] = found;
-  if (first === undefined)
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'quarantined data',
-      name: `${given.aside} of ${given.name}`,
-      list: 'trellis storage ls',
-    });
-  if (found.length > 1)
-    throw new ClusterError('AMBIGUOUS', {
-      name: given.aside,
-      kind: 'host',
-      choices: found.map(({ host }) => `--host ${host.name}`),
-    });
-  return first;
-}
-
-function quarantinedNamed(node: NodeApi, given: Given): Found[] {
-  const only = given.here
-    ? selfHost(node)
-    : given.host === undefined
-      ? null
-      : findHost(node, given.host);
-  const id = node.envView().storage.get(given.name)?.id;
-  return node
-    .hosts()
-    .filter(({ id: host, liveness }) => liveness !== 'left' && (only === null || only.id === host))
-    .flatMap((host) =>
-      (storageFactOf(node, host)?.asides ?? [])
-        .filter(({ storage, path }) => storage === id || path === given.name)
-        .filter(({ name }) => name === given.aside)
-        .map((quarantined) => ({ host, quarantined })),
-    );
 }
 
 /**

@@ -3,7 +3,6 @@
  * quarantined.
  */
 import { compareText } from '../../../crdt/codec.ts';
-import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
@@ -12,6 +11,8 @@ import { isoOf } from '../../../daemon/operations/format-time.ts';
 import type { LeaseWorld } from '../../../daemon/operations/leases/lease-view.ts';
 import { holderOf, hostName } from '../../../daemon/operations/leases/lease-view.ts';
 import { volumeNamed } from '../../block/service.ts';
+import { quarantineReason } from '../quarantine/text.ts';
+import { directoryOf, type QuarantinedData } from './find-quarantined.ts';
 import { lostWrites } from './lost-writes.ts';
 import { methodIn, reportsOn, servicesOn } from '../../../daemon/operations/data/replicas.ts';
 import type { AsideRow, StorageCopyRow, StorageRow } from './storage-answers.ts';
@@ -118,6 +119,7 @@ function copyRow(world: LeaseWorld, host: HostView, storage: Storage): StorageCo
 
 function copyOf(node: NodeApi, host: HostView, storage: string): StorageCopyRow {
   const copy = storageFactOf(node, host)?.storage.find(({ id }) => id === storage);
+  const { verifiedAtMs } = copy?.verification ?? {};
   const entry = node.fact(storageTopic, host.node);
   return {
     host: host.name,
@@ -133,20 +135,21 @@ function copyOf(node: NodeApi, host: HostView, storage: string): StorageCopyRow 
     hasFiles: copy?.hasFiles ?? null,
     use: copy?.use ?? 0,
     ...(copy?.progress !== undefined && { progress: copy.progress }),
+    ...(verifiedAtMs !== undefined && { verifiedAt: isoOf(verifiedAtMs) }),
     asides: [],
   };
 }
-
-type QuarantinedData = NonNullable<StorageFact['asides']>[number];
 
 function asidesOf(
   node: NodeApi,
   host: HostView,
   isWanted: (quarantined: QuarantinedData) => boolean,
 ): readonly AsideRow[] {
-  return (storageFactOf(node, host)?.asides ?? [])
-    .filter(isWanted)
-    .map(({ name, bytes, atMs }) => ({ name, bytes, at: isoOf(atMs) }));
+  return (storageFactOf(node, host)?.asides ?? []).filter(isWanted).map((quarantined) => {
+    const { name, bytes, atMs } = quarantined;
+    const [path, reason] = [directoryOf(quarantined), quarantineReason(name)];
+    return { name, bytes, at: isoOf(atMs), path, reason };
+  });
 }
 
 function hostsOf(world: LeaseWorld): HostView[] {

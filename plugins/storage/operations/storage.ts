@@ -19,6 +19,9 @@ import type { Operation, OperationContext } from '../../../daemon/operations/ope
 import { editAndPlan, refuseUnseen } from '../../../daemon/operations/planning/planning.ts';
 import { findStorage } from '../../../daemon/operations/data/replicas.ts';
 import { quarantineOperations } from './storage-quarantine.ts';
+import { quarantineReadOperations } from './quarantine-read.ts';
+import { cloneOperation } from './storage-clone.ts';
+import { verifyOperation } from './storage-verify.ts';
 import { convertOperation } from './storage-convert.ts';
 import { moveOperation } from './storage-move.ts';
 import { storageRows } from './storage-rows.ts';
@@ -53,6 +56,9 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
     ),
     ...quarantineOperations(tools),
     ...snapshotOperations(tools),
+    ...quarantineReadOperations,
+    cloneOperation(tools),
+    verifyOperation(tools),
     convertOperation(tools),
     moveOperation(tools),
   ];

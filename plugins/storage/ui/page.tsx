@@ -2,6 +2,7 @@
  * The Storage page. For each storage, it shows the primary host, the replication lag and any quarantined data (files
  * that Trellis kept instead of deleting).
  */
+import { useState } from 'preact/hooks';
 import type { AsideRow, StorageCopyRow, StorageRow } from '../operations/storage-answers.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { size } from '../../../daemon/ui/data/size.ts';
@@ -18,6 +19,9 @@ import { ServiceLinks } from '../../../daemon/ui/parts/service-links.tsx';
 import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
 import { at, route } from '../../../daemon/ui/route.ts';
 import { replicaStatus, whyCannotInitialize } from './replica-status.ts';
+import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
+import { QuarantinedFiles } from './quarantined-files.tsx';
+import { VerifyButton } from './verify.tsx';
 import { Snapshots } from './snapshots.tsx';
 import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
 import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
@@ -77,6 +81,7 @@ function None() {
 
 function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: string }) {
   const { name, id, path, role, services, hosts, method, dataDisk, lostWrites } = row;
+  const [verified, setVerified] = useState<readonly string[]>([]);
   const isWanted = id !== '';
   const heading = `storage-${id === '' ? path : id}`;
   return (
@@ -94,7 +99,7 @@ function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: st
             'No longer in the configuration'
           )}
         </span>
-        {isWanted && <StorageActions row={row} />}
+        {isWanted && <StorageActions row={row} onVerified={setVerified} />}
       </div>
       {isWanted && services.length === 0 && <p class="muted">Not used by any service.</p>}
       {isWanted && services.length > 0 && (
@@ -107,6 +112,11 @@ function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: st
           <MessageText text={`${name} ${lostWrites.text}; ${lostWrites.todo}.`} />
         </Warning>
       )}
+      {verified.map((line) => (
+        <p key={line} role="status">
+          <MessageText text={`${line}.`} />
+        </p>
+      ))}
       <DataTable label={`Hosts of ${name}`} columns={columns} class="replicas">
         {hosts.map((copy) => (
           <HostRows key={copy.host} row={row} copy={copy} />
@@ -117,7 +127,12 @@ function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: st
   );
 }
 
-function StorageActions({ row }: { readonly row: StorageRow }) {
+interface StorageActionsProps {
+  readonly row: StorageRow;
+  readonly onVerified: (lines: readonly string[]) => void;
+}
+
+function StorageActions({ row, onVerified }: StorageActionsProps) {
   const { name, role, lease } = row;
   const held = store.leases.all().find(({ title }) => title === lease);
   const not = missingPermission('operator') ?? whyCannotInitialize(row);
@@ -134,6 +149,7 @@ function StorageActions({ row }: { readonly row: StorageRow }) {
           View pools
         </a>
       )}
+      {row.method !== undefined && <VerifyButton name={name} onResult={onVerified} />}
       {row.method !== undefined && <Convert name={name} method={row.method} />}
       {not === undefined && hosts.length > 0 ? (
         <Menu
@@ -173,7 +189,7 @@ function Convert({ name, method }: { readonly name: string; readonly method: str
 }
 
 function HostRows({ row, copy }: { readonly row: StorageRow; readonly copy: StorageCopyRow }) {
-  const { host, asides, bytes } = copy;
+  const { host, asides, bytes, verifiedAt } = copy;
   const { tone, label, details } = replicaStatus(row, copy);
   const link = (
     <a class="name" href={at(['hosts', host])}>
@@ -187,7 +203,14 @@ function HostRows({ row, copy }: { readonly row: StorageRow; readonly copy: Stor
           cells={[
             link,
             <Badge tone={tone} label={label} />,
-            <Reason text={details} />,
+            <>
+              <Reason text={details} />
+              {verifiedAt !== undefined && (
+                <small>
+                  Verified <Age of={verifiedAt} /> ago
+                </small>
+              )}
+            </>,
             bytes > 0 && size(bytes),
           ]}
         />
@@ -217,11 +240,21 @@ interface QuarantinedDataProps {
   readonly aside: AsideRow;
 }
 
-function QuarantinedData({ of, host, aside: { name, at: since, bytes } }: QuarantinedDataProps) {
+function QuarantinedData({ of, host, aside }: QuarantinedDataProps) {
+  const { name, at: since, bytes, path, reason } = aside;
+  const [isBrowsing, setBrowsing] = useState(false);
+  const params = { name: of, aside: name, host };
+  const clone: Action = {
+    title: `Start a scratch project on a copy of ${name}`,
+    call: 'storage/clone',
+    params,
+    word: 'Start scratch project',
+    done: `Starting a scratch project on a copy of ${name}`,
+  };
   const ask: Action = {
     title: `Permanently delete the quarantined data ${name} of ${of} from ${host}`,
     call: 'storage/discard',
-    params: { name: of, aside: name, host },
+    params,
     word: `Delete ${name}`,
     typed: name,
     done: `Deleted ${name} of ${of} from ${host}`,
@@ -229,7 +262,7 @@ function QuarantinedData({ of, host, aside: { name, at: since, bytes } }: Quaran
   const restore: Action = {
     title: `Restore ${of} from the quarantined data ${name} on ${host}`,
     call: 'storage/restore',
-    params: { name: of, aside: name, host },
+    params,
     word: `Restore ${name}`,
     done: `Restored ${of} from ${name} on ${host}`,
   };
@@ -243,11 +276,15 @@ function QuarantinedData({ of, host, aside: { name, at: since, bytes } }: Quaran
         <>
           <code>{name}</code>
           <small>
-            Quarantined <Age of={since} /> ago
+            Quarantined <Age of={since} /> ago: {reason}
           </small>
+          <small>{path}</small>
         </>,
         bytes !== null && size(bytes),
         <div class="buttons">
+          <OperatorButton onClick={() => setBrowsing(true)}>Files…</OperatorButton>
+          {isBrowsing && <QuarantinedFiles of={params} onClose={() => setBrowsing(false)} />}
+          <ActionButton of={clone}>Clone…</ActionButton>
           <ActionButton of={restore}>Restore…</ActionButton>
           <ActionButton of={ask}>Delete…</ActionButton>
         </div>,

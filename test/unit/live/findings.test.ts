@@ -50,11 +50,11 @@ test('reports quarantined data as one finding per storage, with sizes and hosts,
       text: expect.stringMatching(
         /: aside-copy-3-41 \(h3, 1\.3 GB\), aside-copy-3-41 \(h2, 1\.2 GB\)$/,
       ) as string,
-      todo: 'restore it with `trellis storage restore shopdata aside-copy-3-41 --host h3`, or delete it permanently with `trellis storage discard shopdata aside-copy-3-41 --host h3`',
+      todo: 'list the quarantined files with `trellis storage files shopdata aside-copy-3-41 --host h3`, or start a scratch project on them with `trellis storage clone shopdata aside-copy-3-41 --host h3`; then restore it with `trellis storage restore shopdata aside-copy-3-41 --host h3`, or delete it permanently with `trellis storage discard shopdata aside-copy-3-41 --host h3`',
     },
     {
       id: 'set-aside:/srv/old',
-      todo: 'delete it permanently with `trellis storage discard /srv/old aside-copy-3-41 --host h5`',
+      todo: 'list the quarantined files with `trellis storage files /srv/old aside-copy-3-41 --host h5`; then delete it permanently with `trellis storage discard /srv/old aside-copy-3-41 --host h5`',
     },
   ]);
   const status = statusIn(world.look());

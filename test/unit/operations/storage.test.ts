@@ -405,7 +405,13 @@ services: { pg: { role: db, image: x } }
       ['/srv/old', [1]],
     ]);
     expect(rows[0]?.hosts[0]?.asides).toEqual([
-      { name: 'aside-3', at: '2023-11-14T22:13:20.000Z', bytes: 5_000_000 },
+      {
+        name: 'aside-3',
+        at: '2023-11-14T22:13:20.000Z',
+        bytes: 5_000_000,
+        path: '/srv/.pg.trellis/aside-3',
+        reason: 'data of a previous primary, with writes that were not replicated',
+      },
     ]);
     const given = { name: 'data', aside: 'aside-3' };
     await expect(run('storage/discard', given)).rejects.toMatchObject({ code: 'AMBIGUOUS' });

@@ -113,7 +113,7 @@ describe('crash recovery', () => {
       const layout = new Layout(path, 'x');
       expect(await layout.open()).toMatchObject({ role: 'copy', version: 5 });
       expect(readFileSync(join(layout.copy, 'row'), 'utf8')).toBe('new');
-      expect(readdirSync(work).toSorted()).toEqual(['copy', 'state.json']);
+      expect(readdirSync(work).toSorted()).toEqual(['copy', 'state.json', 'state.json.spare']);
       expect(await new Layout(path, 'x').open()).toMatchObject({ role: 'copy', version: 5 });
     },
   );

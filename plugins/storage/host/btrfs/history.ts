@@ -4,7 +4,14 @@ import type { StorageVersion } from '../../../../crdt/facts/storage-fact.ts';
 import type { StorageParts } from '../replicator.ts';
 import { diskSpaceAt } from '../../../shared/disk-usage.ts';
 import { reasonOf } from '../../../shared/reason.ts';
-import { retain, sortSnapshots, type KeepReason, type Snapshot } from './snapshots.ts';
+import {
+  isPermanent,
+  recentCount,
+  retain,
+  sortSnapshots,
+  type KeepReason,
+  type Snapshot,
+} from './snapshots.ts';
 import type { Subvolumes } from './subvolumes.ts';
 
 /**
@@ -30,12 +37,17 @@ export class History {
   readonly #reading: string[] = [];
   /** Snapshots that were removed while they were being read. btrfs cannot delete them until the last reader ends. */
   readonly #deferred = new Set<string>();
+  /** Snapshots that may contain damaged blocks, which an incremental transfer would pass on to the next replica. */
+  #distrusted: ReadonlySet<Snapshot>;
   #evictedMs = Number.NEGATIVE_INFINITY;
+  /** True if the disk is nearly full, and no snapshot is left that may be deleted automatically. */
+  #isOutOfSpace = false;
 
   constructor(parts: StorageParts, subvolumes: Subvolumes, found: readonly Snapshot[]) {
     this.#parts = parts;
     this.#subvolumes = subvolumes;
     this.#all = this.#inherited = sortSnapshots(found, parts.status.desired.id);
+    this.#distrusted = new Set(found.filter(({ name }) => subvolumes.isDistrusted(name)));
   }
 
   /** All snapshots, oldest first. */
@@ -46,6 +58,21 @@ export class History {
   /** The snapshot that the saved state refers to: the replica on a standby, or the latest snapshot on the primary. */
   get current(): Snapshot | undefined {
     return this.#all.find(({ name }) => name === this.#parts.status.state.snapshot);
+  }
+
+  /** The snapshots that this host may use as the parent of a transfer that it receives, oldest first. */
+  get trusted(): readonly Snapshot[] {
+    return this.#all.filter((one) => !this.#distrusted.has(one));
+  }
+
+  async distrustAll(): Promise<void> {
+    this.#distrusted = new Set(this.#all);
+    await this.#subvolumes.distrust(this.#all.map(({ name }) => name));
+  }
+
+  /** The snapshots that an operator could delete to free space, if the disk is nearly full. Otherwise empty. */
+  get fillingDisk(): readonly Snapshot[] {
+    return this.#isOutOfSpace ? this.#all.filter(isPermanent) : [];
   }
 
   add(snapshot: Snapshot): void {
@@ -108,10 +135,13 @@ export class History {
     const { context, status } = this.#parts;
     if (context.clock.monotonicMs() < this.#evictedMs + evictionIntervalMs) return;
     const { freeBytes, floorBytes } = await diskSpaceAt(this.#subvolumes.directory);
-    if (freeBytes >= 2 * floorBytes) return;
+    const isNearlyFull = freeBytes < 2 * floorBytes;
     const inUse = this.#inUse();
-    const oldest = this.#all.find(({ name, kind }) => kind !== 'manual' && !inUse.includes(name));
-    if (oldest === undefined) return;
+    const oldest = this.#all.find((one) => !isPermanent(one) && !inUse.includes(one.name));
+    // A busy storage always has new automatic snapshots, so those that replication needs do not count.
+    this.#isOutOfSpace =
+      isNearlyFull && (oldest === undefined || this.#all.slice(-recentCount).includes(oldest));
+    if (!isNearlyFull || oldest === undefined) return;
     this.#evictedMs = context.clock.monotonicMs();
     await this.remove([oldest]);
     context.log.warn('storage.snapshot-evicted', {

@@ -1,7 +1,7 @@
 /** Implements replication with btrfs snapshots: promotion and demotion, and the operator's snapshot commands. */
 import { lstat, realpath } from 'node:fs/promises';
 import type { DirectoryIdentity } from '../directory-identity.ts';
-import { hasEntries } from '../files.ts';
+import { diskFullCodes, hasEntries, orNull } from '../files.ts';
 import type {
   PullKind,
   IncomingRequest,
@@ -15,7 +15,7 @@ import { promoted, type StorageState } from '../state.ts';
 import { deleteSubvolumes } from './commands.ts';
 import { History } from './history.ts';
 import { SnapshotPrimary } from './primary.ts';
-import { manualSnapshotsMax, type KeepReason, type Snapshot } from './snapshots.ts';
+import { permanentSnapshotsMax, snapshotId, type KeepReason, type Snapshot } from './snapshots.ts';
 import { SnapshotStandby } from './standby.ts';
 import type { Subvolumes } from './subvolumes.ts';
 import { copyVerified, prepareImport } from './import.ts';
@@ -32,6 +32,8 @@ export class SnapshotReplicator implements Replicator {
   readonly #primary: SnapshotPrimary;
   readonly #standby: SnapshotStandby;
   #isInFstab = false;
+  /** True if this host is no longer the primary, and its live data is saved elsewhere but has not been removed yet. */
+  #hasObsoleteLive = false;
 
   private constructor(parts: StorageParts, subvolumes: Subvolumes, found: readonly Snapshot[]) {
     this.#parts = parts;
@@ -65,7 +67,8 @@ export class SnapshotReplicator implements Replicator {
   async promote(epoch: number): Promise<void> {
     const { status, layout } = this.#parts;
     const { snapshot, role } = status.state;
-    this.#isInFstab = false;
+    await this.#removeObsoleteLive();
+    this.#isInFstab = this.#hasObsoleteLive = false;
     if (role !== 'copy' || snapshot === undefined) {
       await this.subvolumes.mount('in-the-way');
       status.state = await layout.promote(status.state, epoch);
@@ -104,11 +107,20 @@ export class SnapshotReplicator implements Replicator {
     if (!isTakenOver && (await subvolumes.hasLive()))
       await subvolumes.setAside(subvolumes.live, `${status.state.epoch}`);
     await this.#save({ role: isTakenOver ? 'copy' : 'none' });
-    await subvolumes.removeLive(null);
+    this.#hasObsoleteLive = true;
+    await this.#removeObsoleteLive();
     return isTakenOver;
   }
 
+  /** Removing the live data rewrites fstab. If the root disk is full, that is tried again before each transfer. */
+  async #removeObsoleteLive(): Promise<void> {
+    if (!this.#hasObsoleteLive) return;
+    const removed = await orNull(this.subvolumes.removeLive(null), diskFullCodes);
+    this.#hasObsoleteLive = removed === null;
+  }
+
   async pull(active: Active, kind: PullKind, signal: AbortSignal): Promise<void> {
+    await this.#removeObsoleteLive();
     await this.#history.evictIfFull();
     await this.#standby.pull(active, kind, signal);
   }
@@ -118,6 +130,20 @@ export class SnapshotReplicator implements Replicator {
     if (current !== undefined)
       await this.subvolumes.setAside(this.subvolumes.filesOf(current.name), name);
     await this.#save({ role: 'none' });
+  }
+
+  /** After a replica that differs was quarantined: makes the next transfer a full one, even of the same snapshot. */
+  async distrustSnapshots(): Promise<void> {
+    await this.#history.distrustAll();
+    const { current } = this.#history;
+    if (current !== undefined) await this.#history.remove([current]);
+  }
+
+  /** See `Subvolumes.openView`. Rejects if this host does not have the snapshot. */
+  async openView(name: string): Promise<string> {
+    if (!this.#history.all.some((one) => one.name === name))
+      throw new Error("the replica's snapshot no longer exists");
+    return await this.subvolumes.openView(name);
   }
 
   async restore(name: string): Promise<void> {
@@ -152,10 +178,21 @@ export class SnapshotReplicator implements Replicator {
     const manual = this.#history.all.filter((one) => one.kind === 'manual');
     if (label !== '' && manual.some((one) => one.label === label))
       throw new Error(`a snapshot named ${label} already exists`);
-    if (kind === 'manual' && manual.length >= manualSnapshotsMax)
-      throw new Error(`a storage can have at most ${manualSnapshotsMax} manual snapshots`);
+    if (kind === 'manual') this.#assertBelowLimit(kind);
     await this.recognition.look();
     return await this.#primary.take(kind, label);
+  }
+
+  #assertBelowLimit(kind: 'manual' | 'before-rollback'): void {
+    if (this.#history.all.filter((one) => one.kind === kind).length < permanentSnapshotsMax) return;
+    throw new Error(
+      `a storage can have at most ${permanentSnapshotsMax} ${kind} snapshots; delete one with \`trellis storage snapshot ${this.#parts.status.desired.name} --rm ID\``,
+    );
+  }
+
+  /** The IDs of the snapshots that only an operator may delete, oldest first, if the disk is nearly full. */
+  get fillingDisk(): readonly string[] {
+    return this.#history.fillingDisk.map(snapshotId);
   }
 
   /** Deletes a snapshot. Returns false if this host does not have it. */
@@ -177,6 +214,7 @@ export class SnapshotReplicator implements Replicator {
   async rollBack(name: string): Promise<Snapshot> {
     const target = this.#history.all.find((one) => one.name === name);
     if (target === undefined) throw new Error(`this host has no snapshot ${name}`);
+    this.#assertBelowLimit('before-rollback');
     // Protect the snapshot that is being restored, because taking a new snapshot deletes expired ones.
     return await this.#history.lend(this.#parts.context.self.hostId, [name], async () => {
       const before = await this.#primary.take('before-rollback');
@@ -197,7 +235,7 @@ export class SnapshotReplicator implements Replicator {
       return kept === null ? {} : { quarantined: kept };
     }
     const time = new Date(context.clock.wallMs()).toISOString().replaceAll(/[-:]|\..*/g, '');
-    // Take a manual snapshot, because the other kinds are deleted when the disk fills up.
+    // Take a manual snapshot, which has a label and is never deleted automatically.
     const kept = hasData ? await this.take('manual', `before-restore-${time}`) : null;
     await this.#replaceLive(source);
     return kept === null ? {} : { snapshot: kept.label };

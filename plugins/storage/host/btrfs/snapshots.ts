@@ -29,15 +29,26 @@ export type KeepReason =
   | 'latest'
   | 'replication';
 
-export const manualSnapshotsMax = 50;
+/** The limit for manual snapshots, and separately for `before-rollback` snapshots. */
+export const permanentSnapshotsMax = 50;
+
+/** Whether only an operator may delete a snapshot. One taken before a rollback has writes that exist nowhere else. */
+export function isPermanent({ kind }: Snapshot): boolean {
+  return kind === 'manual' || kind === 'before-rollback';
+}
+
+/** Returns the ID by which operators refer to a snapshot. */
+export function snapshotId({ name }: Snapshot): string {
+  return name.split('_')[0] ?? name;
+}
 
 /**
  * How many recent snapshots are kept, because after a failover the new primary may be a few snapshots behind the
  * others.
  */
-const recentCount = 3;
-/** How many `before-update` and how many `before-rollback` snapshots are kept. */
-const beforeCount = 5;
+export const recentCount = 3;
+/** How many `before-update` snapshots are kept. */
+const beforeUpdateCount = 5;
 const hourMs = 3_600_000;
 const namePattern =
   /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{3})Z_([0-9a-f]{8})_(\d{1,15})_(\d{1,15})_(auto|manual|before-update|before-rollback)(?:_([A-Za-z0-9.-]{1,40}))?$/;
@@ -99,8 +110,8 @@ export function retain(
   };
   const ofKind = (kind: SnapshotKind): Snapshot[] => all.filter((one) => one.kind === kind);
   keep('manual', ofKind('manual'), Infinity);
-  keep('before-update', ofKind('before-update'), beforeCount);
-  keep('before-rollback', ofKind('before-rollback'), beforeCount);
+  keep('before-update', ofKind('before-update'), beforeUpdateCount);
+  keep('before-rollback', ofKind('before-rollback'), Infinity);
   keep('latest', all, 1);
   keep('daily', lastOfEach(all, 24 * hourMs), daily);
   keep('hourly', lastOfEach(all, hourMs), hourly);

@@ -3,13 +3,20 @@
  * disk.
  */
 import { formatBytes } from '../../../shared/sizes.ts';
-import { CopyError, copyFailed } from '../copy-error.ts';
+import { copyFailed } from '../copy-error.ts';
 import { withTimeouts } from '../stream-timeouts.ts';
 import type { PullKind, StorageParts } from '../replicator.ts';
 import { whileSpaceLasts } from '../disk-space.ts';
 import type { Active } from '../storage-status.ts';
 import { copied } from '../state.ts';
-import { jsonPart, readAnswer, readEnd, readPart, type SnapshotOffer } from '../wire.ts';
+import {
+  jsonPart,
+  nextPart,
+  readAnswer,
+  readEnd,
+  toCopyError,
+  type SnapshotOffer,
+} from '../wire.ts';
 import { isSubvolume, syncFileSystem } from './commands.ts';
 import type { History } from './history.ts';
 import { parseSnapshot, type Snapshot } from './snapshots.ts';
@@ -85,7 +92,7 @@ export class SnapshotStandby {
 
   #parents(): readonly string[] {
     if (this.#failedParents.size >= failedParentsMax) return [];
-    const names = this.#history.all.map(({ name }) => name);
+    const names = this.#history.trusted.map(({ name }) => name);
     return names.filter((name) => !this.#failedParents.has(name)).slice(-offeredMax);
   }
 
@@ -175,23 +182,4 @@ async function readOffer(messages: AsyncIterator<Uint8Array>): Promise<SnapshotO
   const answer = readAnswer(value);
   if (answer?.isOk !== true) throw toCopyError(value);
   return answer.snapshot;
-}
-
-/** Reads the next message, skipping empty keep-alive messages. */
-async function nextPart(
-  messages: AsyncIterator<Uint8Array>,
-): Promise<NonNullable<ReturnType<typeof readPart>>> {
-  for (;;) {
-    const next = await messages.next();
-    const part = next.done === true ? null : readPart(next.value);
-    if (part === null) throw copyFailed('the primary closed the transfer early');
-    if (part.kind === 'json' || part.bytes.length > 0) return part;
-  }
-}
-
-function toCopyError(value: unknown): CopyError {
-  const answer = readAnswer(value);
-  return answer?.isOk === false
-    ? new CopyError(answer.code, answer.why)
-    : copyFailed('the primary sent an invalid message');
 }

@@ -8,10 +8,13 @@
  * - `import`: files being copied from a plain directory, which the next attempt resumes.
  * - `backup`: the snapshot that a running backup reads. `restore`: a backup that is being downloaded.
  * - `snapshots/NAME/files`: a read-only snapshot, named `NAME+partial` until it is complete.
+ * - `snapshots/NAME/distrusted`: marks a snapshot that may share blocks with a replica that differed from its primary.
+ * - `verify-…`: the snapshot that a running verification reads.
  * - `aside-…`: quarantined data, linked from `.NAME.trellis`.
  */
-import { createHash } from 'node:crypto';
-import { mkdir, readdir, readlink, rename, rm, stat, symlink } from 'node:fs/promises';
+import { createHash, randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, readlink, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { runTool } from '../../../shared/tools.ts';
 import { Quarantine } from '../quarantine.ts';
@@ -21,11 +24,12 @@ import { assertFreeSpace } from '../disk-space.ts';
 import { deleteSubvolumes, isSubvolume, run, snapshot, snapshotsDiffer } from './commands.ts';
 import { setFstabEntry } from '../../../shared/fstab.ts';
 import { Pool } from './pool.ts';
-import { parseSnapshot, type Snapshot } from './snapshots.ts';
+import { isPermanent, parseSnapshot, type Snapshot } from './snapshots.ts';
 import { locate } from './support.ts';
 
 /** Marks an incomplete snapshot. Labels cannot contain this suffix. */
 const partialSuffix = '+partial';
+const viewPrefix = 'verify-';
 
 export class Subvolumes {
   readonly path: string;
@@ -103,6 +107,7 @@ export class Subvolumes {
       if (await isSubvolume(this.next)) await rename(this.next, this.live);
     }
     await deleteSubvolumes([this.next, this.#old, this.#probe, this.backup, this.restored]);
+    await this.#deleteViews();
     for (const name of await readdir(this.#snapshots)) {
       if (name === `${durable}${partialSuffix}`) await this.commit(durable ?? '');
       else if (name.endsWith(partialSuffix) || !(await isSubvolume(this.filesOf(name))))
@@ -197,6 +202,32 @@ export class Subvolumes {
     return join(this.#snapshots, name, 'files');
   }
 
+  /**
+   * Makes a temporary snapshot of a snapshot, which the caller deletes. It has its own page cache, so its files are read
+   * from the disk, and reading them cannot disturb a `btrfs send`.
+   */
+  async openView(name: string): Promise<string> {
+    const view = join(this.directory, `${viewPrefix}${randomBytes(4).toString('hex')}`);
+    // A read-only snapshot of a replica keeps its received UUID, so `btrfs receive` could pick it as a parent.
+    await snapshot(this.filesOf(name), view, 'writable');
+    return view;
+  }
+
+  async #deleteViews(): Promise<void> {
+    const names = (await orNull(readdir(this.directory))) ?? [];
+    const views = names.filter((name) => name.startsWith(viewPrefix));
+    await deleteSubvolumes(views.map((name) => join(this.directory, name)));
+  }
+
+  async distrust(names: readonly string[]): Promise<void> {
+    for (const name of names) await writeFile(join(this.#snapshots, name, 'distrusted'), '');
+    await run(['sync', '-f', this.directory]);
+  }
+
+  isDistrusted(name: string): boolean {
+    return existsSync(join(this.#snapshots, name, 'distrusted'));
+  }
+
   /** Creates an empty directory for a new snapshot, which is not listed until `commit` is called. */
   async begin(name: string): Promise<string> {
     await this.discard(name);
@@ -219,18 +250,20 @@ export class Subvolumes {
   }
 
   /**
-   * Deletes the automatic snapshots and quarantines the manual ones. Writable data stays mounted. If there is none, the
+   * Deletes the automatic snapshots and quarantines the permanent ones. Writable data stays mounted. If there is none, the
    * path becomes a plain directory again, and the btrfs image file is deleted if it is empty.
    */
   async release(): Promise<void> {
     if ((await this.pool?.isMissing()) === false) await this.pool?.open();
     if (await exists(this.#snapshots)) {
-      for (const { name, kind, label, epoch, version } of await this.list())
-        if (kind === 'manual')
-          await this.setAside(this.filesOf(name), `snapshot-${label || `${epoch}-${version}`}`);
+      for (const { name, kind, label, epoch, version } of (await this.list()).filter(isPermanent)) {
+        const prefix = kind === 'manual' ? 'snapshot' : kind;
+        await this.setAside(this.filesOf(name), `${prefix}-${label || `${epoch}-${version}`}`);
+      }
       await this.remove(await readdir(this.#snapshots));
     }
     await deleteSubvolumes([this.backup, this.restored]);
+    await this.#deleteViews();
     if (await this.hasLive()) return;
     await deleteSubvolumes([this.next, this.#old, this.#probe, this.imported]);
     await setFstabEntry(this.path, null);

@@ -177,6 +177,8 @@ async function receive(
     }
     if (isAnswered) {
       const end = readEnd(part.value);
+      const refusal = readAnswer(part.value);
+      if (refusal?.isOk === false) throw new CopyError(refusal.code, refusal.why);
       if (end === null) throw copyFailed('the primary sent an invalid final message');
       if (isRetryable(end.exit, end.version === null)) return { ...end, version: null };
       if (end.exit !== 0) throw copyFailed(end.why);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { reasonOf } from '../../../shared/reason.ts';
 import { formatBytes } from '../../../shared/sizes.ts';
 import { CopyError, copyFailed } from '../copy-error.ts';
+import { NoRoomError } from '../disk-space.ts';
 import type { Layout } from '../layout.ts';
 import type { StorageStream } from '../ports.ts';
 import { DirectoryIdentity } from '../directory-identity.ts';
@@ -86,13 +87,23 @@ export class RsyncPrimary {
   async serve({ request, stream, messages }: IncomingRequest): Promise<void> {
     if (!request.isLast) this.#assertSmallEnough();
     if (!request.isSnapshot) return await this.#serveOpen(request, stream, messages);
-    await this.staging.lend(request.have, async (version) => {
+    const send = async (directory: string, version: number): ReturnType<typeof serve> => {
       await this.recognition.look();
       this.#status.assertServable(request, version);
       await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
-      const { exit, why } = await serve(request, this.#layout.snapshot, stream, messages);
-      await stream.send(jsonPart({ exit, version, why }));
-    });
+      return await serve(request, directory, stream, messages);
+    };
+    try {
+      await this.staging.lend(request.have, async (version) => {
+        await stream.send(jsonPart({ ...(await send(this.#layout.snapshot, version)), version }));
+      });
+    } catch (error) {
+      if (!(error instanceof NoRoomError)) throw error;
+      const version = await this.staging.sendPaused(
+        async (paused) => (await send(this.#layout.path, paused)).exit,
+      );
+      await stream.send(jsonPart({ exit: 0, version, why: '' }));
+    }
   }
 
   #assertSmallEnough(): void {

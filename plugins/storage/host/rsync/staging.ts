@@ -85,6 +85,18 @@ export class StagingCopy {
     }
   }
 
+  /**
+   * Runs `send` on the live data while the services are paused, for a disk that has no space for the staging copy.
+   * `send` resolves to rsync's exit code. Resolves to the version that was sent, or rejects if the pause ended too early.
+   */
+  async sendPaused(send: (version: number) => Promise<number>): Promise<number> {
+    // The request that started the other copy reports its failure.
+    while (this.#making !== null) await Promise.allSettled([this.#making]);
+    const sent = this.#whilePaused(send);
+    this.#making = Promise.allSettled([sent]).then(() => void (this.#making = null));
+    return await sent;
+  }
+
   /** Deletes the staging copy. Call this when the host is no longer the primary. */
   async drop(): Promise<void> {
     this.#stop.abort(new Error('the host is no longer the primary'));
@@ -106,6 +118,7 @@ export class StagingCopy {
     await mkdir(to, { recursive: true, mode: 0o700 });
     this.#isTrusted = true;
     try {
+      await assertFreeSpace(to, 0);
       await whileSpaceLasts(to, this.#stop.signal, (signal) => this.#copy(signal));
     } catch (error) {
       // Free the space, which the services need more than a partial copy does.
@@ -120,19 +133,31 @@ export class StagingCopy {
   }
 
   async #copy(signal: AbortSignal): Promise<void> {
-    const { to, monotonicMs } = this.#options;
+    const { to } = this.#options;
     const openedWallMs = await this.#options.flush();
     const exit = await this.#pass(openPassMsMax, signal);
     await invalidateRecentFiles(to, openedWallMs - stampMsMax);
     if (exit !== 0 && !isRetryable(exit, true)) throw copyFailed(`rsync exited with code ${exit}`);
-    await sleep(Math.max(0, this.#pauseAgainMs - monotonicMs()));
-    // Flush now, so that little is left to flush during the pause.
-    await this.#options.flush();
-    this.#version = await this.#copyPaused(signal);
+    let pausedWallMs: number | null = null;
+    try {
+      this.#version = await this.#whilePaused((_version, pause) => {
+        pausedWallMs = pause.wallMs;
+        return this.#pass(pause.leftMs, signal);
+      });
+    } catch (error) {
+      if (pausedWallMs !== null) await invalidateRecentFiles(to, pausedWallMs - stampMsMax);
+      throw error;
+    }
   }
 
-  async #copyPaused(signal: AbortSignal): Promise<number> {
-    const { to, monotonicMs, pause, count, flush } = this.#options;
+  /** Assigns a version and runs `pass`, which resolves to rsync's exit code, while the services are paused. */
+  async #whilePaused(
+    pass: (version: number, pause: { wallMs: number; leftMs: number }) => Promise<number>,
+  ): Promise<number> {
+    const { monotonicMs, pause, count, flush } = this.#options;
+    await sleep(Math.max(0, this.#pauseAgainMs - monotonicMs()));
+    // Flush now, so that little is left to flush during the pause.
+    await flush();
     const pauseMs = this.#pauseMs;
     const resume = await pause(pauseMs);
     if (resume === null) {
@@ -151,7 +176,7 @@ export class StagingCopy {
       version = await count();
       await flush();
       const leftMs = Math.max(1, Math.round(pausedMs + pauseMs - monotonicMs()));
-      exit = await this.#pass(leftMs, signal);
+      exit = await pass(version, { wallMs: pausedWallMs, leftMs });
       isComplete = exit === 0;
     } finally {
       isComplete = (await resume()) && isComplete;
@@ -161,7 +186,6 @@ export class StagingCopy {
     this.#pauseMs = Math.min(pauseMsMax, Math.max(pauseMsMin, Math.ceil(nextMs)));
     this.#takenMs = monotonicMs();
     if (isComplete) return version;
-    await invalidateRecentFiles(to, pausedWallMs - stampMsMax);
     const isLate = exit === 0 || exit === tooLateExit;
     if (isLate && pauseMs === pauseMsMax) this.#options.onTooSlow();
     const why = isLate

@@ -1,0 +1,36 @@
+/**
+ * Writes a storage's state even if its disk is full, because every new version must be recorded before it is replicated,
+ * and a full disk is a common reason to move a storage. A spare file keeps the blocks for that. On a full disk it is
+ * overwritten in place and swapped with the state file, which allocates nothing and frees nothing for others to take.
+ */
+import { link, open, rename, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { writeDurably } from '../../shared/atomic-file.ts';
+import { diskFullCodes, exists, orNull } from './files.ts';
+
+export async function writeStateFile(path: string, text: string): Promise<void> {
+  const spare = `${path}.spare`;
+  try {
+    await writeDurably(path, text);
+  } catch (error) {
+    const isDiskFull = diskFullCodes.includes((error as NodeJS.ErrnoException).code ?? '');
+    if (!isDiskFull || !(await exists(spare))) throw error;
+    return await writeThroughSpare(path, spare, text);
+  }
+  // If there is no space for the spare file now, the next write creates it.
+  if (!(await exists(spare))) await orNull(writeDurably(spare, text), diskFullCodes);
+}
+
+async function writeThroughSpare(path: string, spare: string, text: string): Promise<void> {
+  await using file = await open(spare, 'r+');
+  await file.writeFile(text);
+  await file.truncate(Buffer.byteLength(text));
+  await file.sync();
+  const previous = `${path}.previous`;
+  await rm(previous, { force: true });
+  await link(path, previous);
+  await rename(spare, path);
+  await rename(previous, spare);
+  await using directory = await open(dirname(path), 'r');
+  await directory.sync();
+}

@@ -1,0 +1,84 @@
+/** Finds the quarantined data that a command names, among the data that all hosts report. */
+import { join } from 'node:path';
+import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
+import { ClusterError } from '../../../daemon/errors.ts';
+import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { findHost, selfHost } from '../../../daemon/operations/find-host.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { workDirectory } from '../host/files.ts';
+
+export type QuarantinedData = NonNullable<StorageFact['asides']>[number];
+
+export interface QuarantineParams {
+  readonly env?: string | undefined;
+  /** The storage's name, or its path if the storage was removed. */
+  readonly name: string;
+  readonly aside: string;
+  readonly host: string | undefined;
+  readonly here: boolean;
+}
+
+interface Found {
+  readonly host: HostView;
+  readonly quarantined: QuarantinedData;
+}
+
+export function findQuarantined(node: NodeApi, given: QuarantineParams): Found {
+  const found = quarantinedNamed(node, given);
+  const [first] = found;
+  if (first === undefined)
+    throw new ClusterError('NOT_FOUND', {
+      kind: 'quarantined data',
+      name: `${given.aside} of ${given.name}`,
+      list: 'trellis storage ls',
+    });
+  if (found.length > 1)
+    throw new ClusterError('AMBIGUOUS', {
+      name: given.aside,
+      kind: 'host',
+      choices: found.map(({ host }) => `--host ${host.name}`),
+    });
+  return first;
+}
+
+function quarantinedNamed(node: NodeApi, given: QuarantineParams): Found[] {
+  const only = given.here
+    ? selfHost(node)
+    : given.host === undefined
+      ? null
+      : findHost(node, given.host);
+  const id = node.envView().storage.get(given.name)?.id;
+  return node
+    .hosts()
+    .filter(({ id: host, liveness }) => liveness !== 'left' && (only === null || only.id === host))
+    .flatMap((host) =>
+      (storageFactOf(node, host)?.asides ?? [])
+        .filter(({ storage, path }) => storage === id || path === given.name)
+        .filter(({ name }) => name === given.aside)
+        .map((quarantined) => ({ host, quarantined })),
+    );
+}
+
+/** Returns the directory of quarantined data on its host. */
+export function directoryOf({ path, name }: QuarantinedData): string {
+  return join(workDirectory(path), name);
+}
+
+/** Like `findQuarantined`, but throws unless the caller may read the files. */
+export function findReadable(
+  context: OperationContext,
+  given: QuarantineParams,
+): Found & { readonly directory: string } {
+  const found = findQuarantined(nodeOf(context, given), given);
+  const { path } = found.quarantined;
+  if (needsAdmin(path) && context.isAdmin !== true)
+    throw new ClusterError('FORBIDDEN', {
+      operator: context.caller.session?.operator ?? '(none)',
+      action: `read data of the system directory ${path}`,
+    });
+  return { ...found, directory: directoryOf(found.quarantined) };
+}

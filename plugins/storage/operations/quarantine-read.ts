@@ -1,0 +1,90 @@
+/** `trellis storage quarantined`, `files`, `cat` and `cp`: list quarantined data, and read it on the host that has it. */
+import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
+import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
+import { archiveIn, listFiles, readFileIn } from '../host/quarantined-files.ts';
+import { quarantineCommands as commands } from '../quarantine/commands.ts';
+import { findReadable, type QuarantineParams } from './find-quarantined.ts';
+import type { FileChunk, FilesAnswer, ReadAnswer } from './storage-answers.ts';
+import { storageRows } from './storage-rows.ts';
+
+type Given = QuarantineParams & { readonly path: string };
+
+const privilege = ({ name }: Given): string | null =>
+  name.startsWith('/') && needsAdmin(name) ? `read data of the system directory ${name}` : null;
+
+export const quarantineReadOperations: readonly Operation[] = [
+  handle(commands['storage quarantined'], (context, given) => {
+    const rows = storageRows(leaseWorld(context, given));
+    const chosen = rows.filter(({ name }) => given.name === undefined || name === given.name);
+    if (given.name !== undefined && chosen.length === 0)
+      throw new ClusterError('NOT_FOUND', {
+        kind: 'storage',
+        name: given.name,
+        list: 'trellis storage ls',
+      });
+    return chosen.flatMap(({ name: storage, hosts }) =>
+      hosts.flatMap(({ host, asides }) => asides.map((aside) => ({ storage, host, ...aside }))),
+    );
+  }),
+  handle(commands['storage files'], {
+    privilege,
+    run: (context, given) =>
+      onItsHost<FilesAnswer>(context, 'files', given, async (directory, host) => ({
+        host,
+        ...(await listFiles(directory, given.path)),
+      })),
+  }),
+  handle(commands['storage cat'], {
+    privilege,
+    run: (context, given) =>
+      onItsHost<ReadAnswer>(context, 'cat', given, async (directory, host) => {
+        let bytes = 0;
+        for await (const chunk of (given.tar ? archiveIn : readFileIn)(directory, given.path)) {
+          context.signal.throwIfAborted();
+          await context.io?.send({ bytes: chunk.toString('base64') } satisfies FileChunk);
+          bytes += chunk.length;
+        }
+        return { host, bytes };
+      }),
+  }),
+];
+
+/** Runs `read` if this host has the quarantined data, and otherwise forwards the call to the host that has it. */
+async function onItsHost<Answer>(
+  context: OperationContext,
+  command: string,
+  given: Given,
+  read: (directory: string, host: string) => Promise<Answer>,
+): Promise<Answer> {
+  const { host, directory } = findReadable(context, given);
+  if (host.id !== nodeOf(context, given).self.host) {
+    const call = { group: 'storage', command, params: { ...given, here: true } };
+    return (await runOn(context, host, call, context.io ?? undefined).catch((error: unknown) => {
+      throw explainOldRelease(error, host.name, directory);
+    })) as Answer;
+  }
+  try {
+    return await read(directory, host.name);
+  } catch (error) {
+    if (error instanceof ClusterError) throw error;
+    const reason = `cannot read ${given.path} in ${given.aside}: ${reasonOf(error)}`;
+    const todo = `list the files with \`trellis storage files ${given.name} ${given.aside} --host ${host.name}\``;
+    throw new ClusterError('CONFLICT', { reason, todo }, error);
+  }
+}
+
+function explainOldRelease(error: unknown, host: string, directory: string): unknown {
+  const isUnknownCall =
+    error instanceof ClusterError &&
+    ['NOT_FOUND', 'USAGE'].includes(error.code) &&
+    error.details['kind'] !== 'quarantined data';
+  if (!isUnknownCall) return error;
+  const reason = `${host} runs a release that cannot read quarantined data`;
+  const todo = `run \`trellis upgrade\`, or read the files in ${directory} on that host`;
+  return new ClusterError('CONFLICT', { reason, todo }, error);
+}

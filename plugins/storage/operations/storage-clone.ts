@@ -1,0 +1,178 @@
+/**
+ * `trellis storage clone`: copies quarantined data to a new local storage on the same host, and starts copies of the
+ * storage's services on it. With `here`, it only fills the new storage.
+ */
+import { lstat, rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { projectsDir } from '../../../crdt/compose/project-name.ts';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf } from '../../../crdt/document/pointer.ts';
+import type { ObjectId } from '../../../crdt/ids.ts';
+import type { SpecOf } from '../../../crdt/kinds/kinds.ts';
+import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
+import type { StorageSpec } from '../../../crdt/kinds/storage.ts';
+import { listed } from '../../../crdt/listed.ts';
+import type { Service, Storage } from '../../../crdt/objects.ts';
+import { awaitingRestore, isAwaitingRestore } from '../../../crdt/restored-storage.ts';
+import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
+import { rememberedNumbers } from '../../../daemon/exclusive/storage-facts.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { findStorage } from '../../../daemon/operations/data/replicas.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
+import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { bytesIn } from '../../shared/disk-usage.ts';
+import { formatBytes } from '../../shared/sizes.ts';
+import { noTimeoutMs, run } from '../host/btrfs/commands.ts';
+import { orNull } from '../host/files.ts';
+import { storageKey } from '../host/running-storage.ts';
+import { quarantineCommands as commands } from '../quarantine/commands.ts';
+import { assertMayInitialize } from '../service.ts';
+import { findReadable } from './find-quarantined.ts';
+import { omittedMounts, scratchNames, scratchServices } from './scratch-services.ts';
+import type { CloneAnswer } from './storage-answers.ts';
+
+type Given = ParamsOf<(typeof commands)['storage clone']>;
+
+const spread = { wait: true, timeoutMs: 120_000 } as const;
+
+export function cloneOperation(tools: HostTools): Operation {
+  return handle(commands['storage clone'], async (context, given): Promise<CloneAnswer> => {
+    const node = nodeOf(context, given);
+    const source = findStorage(node, given.name);
+    const { host, directory } = findReadable(context, given);
+    const project = given.as ?? `${source.name.slice(0, 32)}-scratch`;
+    const users = [...node.envView().services.values()].filter(
+      (one) => one.follows === source.name,
+    );
+    const names = scratchNames(users, project);
+    const path = `${projectsDir}/${project}`;
+    const answer = { project, host: host.name, path, services: [...names.values()] };
+    if (given.here) {
+      await fill(context, tools, findStorage(node, project), directory, names);
+      return answer;
+    }
+    assertUnused(node, answer);
+    const spec = newStorage(node, source, answer);
+    const idOf = objectIds(context, node);
+    const id = idOf('storage', project);
+    assertMayInitialize(node, { ...source, ...spec, id } as Storage, host);
+    const create = {
+      message: `create storage ${project}`,
+      puts: creationPuts('storage', id, spec),
+    };
+    const servicePuts = scratchServices(users, source, project).flatMap((service) =>
+      creationPuts('service', idOf('service', service.name), service),
+    );
+    // Check the whole change first, so that a missing permission or an invalid service leaves nothing behind.
+    const whole = { ...create, puts: [...create.puts, ...servicePuts] };
+    await editAndPlan(context, { ...spread, dryRun: true }, whole);
+    if (given.dryRun) return { ...answer, plan: planOf(given, answer, users) };
+
+    await editAndPlan(context, spread, create);
+    try {
+      const params = { name: given.name, aside: given.aside, as: project, here: true };
+      await runOn(context, host, { group: 'storage', command: 'clone', params });
+      const begin = { name: project, on: host.id, env: node.env };
+      await context.remote(node.self.host, { group: 'storage', command: 'begin', params: begin });
+    } catch (error) {
+      const reason = `cannot copy ${given.aside} on ${host.name}: ${reasonOf(error)}`;
+      const todo = `run \`trellis storage rm ${project}\`, fix the problem, and try again`;
+      throw new ClusterError('CONFLICT', { reason, todo }, error);
+    }
+    const puts = [{ object: id, pointer: '/source', value: project }, ...servicePuts];
+    await editAndPlan(context, spread, { message: `create scratch project ${project}`, puts });
+    return answer;
+  });
+}
+
+function assertUnused(node: NodeApi, { project, path, services }: CloneAnswer): void {
+  const view = node.envView();
+  const isTaken =
+    [...view.storage.values()].some((one) => one.name === project || one.path === path) ||
+    [...view.services.values()].some(
+      (one) => one.source === project || services.includes(one.name),
+    );
+  if (isTaken) refuse(`the name ${project} is already in use`, 'choose another one with --as');
+}
+
+/** Defines a storage that waits for its data. It has no replicas and no backups. */
+function newStorage(node: NodeApi, { role }: Storage, { project, path }: CloneAnswer): StorageSpec {
+  // Hosts keep the usage counter of a removed storage at this path. A lower number would activate its old files.
+  const use = Math.max(0, ...rememberedNumbers(node, 'uses').values()) + 1;
+  const begin = { ...awaitingRestore, use };
+  return {
+    name: project,
+    source: commandSource,
+    role,
+    path,
+    driver: 'local',
+    isExclusive: true,
+    begin,
+  };
+}
+
+function creationPuts<Kind extends 'storage' | 'service'>(
+  kind: Kind,
+  object: ObjectId,
+  spec: SpecOf<Kind>,
+): readonly LeafPut[] {
+  return [
+    ...[...objectToLeaves(kind, spec)].map(([pointer, value]) => ({ object, pointer, value })),
+    { object: 'names', pointer: pointerOf(kind, spec.name), value: object },
+  ];
+}
+
+function planOf(
+  { aside }: Given,
+  { project, host, path, services }: CloneAnswer,
+  users: readonly Service[],
+): readonly string[] {
+  const omitted = users
+    .filter((service) => service.run === undefined && omittedMounts(service).length > 0)
+    .map((service) => `leave out the mounts ${listed(omittedMounts(service))} of ${service.name}`);
+  return [
+    `copy ${aside} to the new storage ${project} in ${path} on ${host}`,
+    ...(services.length === 0
+      ? []
+      : [`start ${listed(services)} in an internal network, without published ports`]),
+    ...omitted,
+  ];
+}
+
+async function fill(
+  context: OperationContext,
+  tools: HostTools,
+  target: Storage,
+  directory: string,
+  names: ReadonlyMap<string, string>,
+): Promise<void> {
+  if (!isAwaitingRestore(target) || target.path !== `${projectsDir}/${target.name}`)
+    refuse(`storage ${target.name} is already in use`, 'choose another name with --as');
+  const bytes = await bytesIn(directory);
+  context.progress(`copying ${formatBytes(bytes)} to ${target.path}`);
+  await tools.plugin(storageKey).replaceData(target.id, {
+    bytes,
+    signal: context.signal,
+    fill: async (into, signal) => {
+      const copy = ['cp', '-aT', '--reflink=auto', '--', `${directory}/`, into];
+      await run(copy, { signal, timeoutMs: noTimeoutMs });
+      await renameImageVolumes(join(into, 'image'), names);
+    },
+    beforeSwap: () => undefined,
+  });
+}
+
+/** The volumes that an image declares are stored under the name of their service. */
+async function renameImageVolumes(
+  directory: string,
+  names: ReadonlyMap<string, string>,
+): Promise<void> {
+  // A symbolic link could lead to the live data.
+  if ((await orNull(lstat(directory)))?.isDirectory() !== true) return;
+  for (const [from, to] of names) await orNull(rename(join(directory, from), join(directory, to)));
+}

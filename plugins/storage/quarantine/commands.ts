@@ -1,0 +1,103 @@
+/** Commands that inspect quarantined data without changing it. */
+import { command, section, typed } from '../../../daemon/cli/command.ts';
+import { confirmDryRun, dryRunFlag, reads } from '../../../daemon/cli/flags.ts';
+import { hereParam, quarantineArgs, quarantineHostFlag, storageArg } from '../cli/arguments.ts';
+import { cloneSummary, fileTable, quarantineTable } from '../cli/quarantine-views.ts';
+import type {
+  CloneAnswer,
+  FileChunk,
+  FilesAnswer,
+  QuarantinedRow,
+  ReadAnswer,
+} from '../operations/storage-answers.ts';
+
+const readsData = { access: 'operator', privilege: 'depends', isMutation: false } as const;
+const pathArg = { name: 'PATH', param: 'path', min: 1, max: 4_096 } as const;
+
+export const quarantineCommands = section('leases', {
+  'storage quarantined': command({
+    summary: 'List quarantined data with its host, path, age, size and reason',
+    ...reads,
+    positionals: [{ ...storageArg, isOptional: true }],
+    examples: ['trellis storage quarantined', 'trellis storage quarantined shop'],
+    answer: typed<readonly QuarantinedRow[]>(),
+    view: quarantineTable,
+  }),
+  'storage files': command({
+    summary: 'List the files in quarantined data',
+    about:
+      'DATA is a name from `trellis storage quarantined`. PATH is relative to the quarantined directory. Symbolic links are not followed.',
+    ...readsData,
+    positionals: [...quarantineArgs, { ...pathArg, isOptional: true, default: '.' }],
+    flags: [quarantineHostFlag, hereParam],
+    examples: ['trellis storage files shop aside-3', 'trellis storage files shop aside-3 volumes'],
+    answer: typed<FilesAnswer>(),
+    view: fileTable,
+  }),
+  'storage cat': command({
+    summary: 'Print a file from quarantined data',
+    ...readsData,
+    positionals: [...quarantineArgs, pathArg],
+    flags: [
+      {
+        name: 'tar',
+        kind: 'boolean',
+        summary: 'Print a tar archive of the file or directory, with owners and permissions',
+      },
+      quarantineHostFlag,
+      hereParam,
+    ],
+    examples: [
+      'trellis storage cat shop aside-3 volumes/data/orders.csv',
+      'trellis storage cat shop aside-3 volumes/data --tar',
+    ],
+    answer: typed<ReadAnswer>(),
+    messages: typed<FileChunk>(),
+    handler: () => import('../cli/read.ts'),
+  }),
+  'storage cp': {
+    call: 'storage/cat',
+    summary: 'Copy a file or directory from quarantined data to this machine',
+    about:
+      'Creates DIRECTORY, which must not exist yet, and puts the file or the contents of the directory there. The copies belong to you.',
+    positionals: [
+      ...quarantineArgs,
+      pathArg,
+      { name: 'DIRECTORY', param: 'directory', complete: 'file', only: 'cli' },
+    ],
+    flags: [quarantineHostFlag],
+    examples: ['trellis storage cp shop aside-3 volumes/uploads ./recovered'],
+    handler: () => import('../cli/read.ts'),
+  },
+  'storage clone': command({
+    summary: 'Start a scratch project on a copy of quarantined data',
+    about:
+      "Copies the data to a new storage on its host, and starts copies of the storage's services on it. They have no published ports, " +
+      'sites, jobs, backups or host mounts, and can reach only each other. Use them with `trellis exec`, and remove them with `trellis down`.',
+    access: 'operator',
+    privilege: 'none',
+    isMutation: true,
+    timeLimitMs: 24 * 3_600_000,
+    positionals: quarantineArgs,
+    flags: [
+      {
+        name: 'as',
+        kind: 'string',
+        value: 'PROJECT',
+        summary: 'Name of the scratch project (default: NAME-scratch)',
+        isName: true,
+        max: 40,
+      },
+      quarantineHostFlag,
+      dryRunFlag,
+      hereParam,
+    ],
+    examples: [
+      'trellis storage clone shop aside-3',
+      'trellis storage clone shop aside-3 --as lost',
+    ],
+    answer: typed<CloneAnswer>(),
+    view: cloneSummary,
+    confirm: confirmDryRun,
+  }),
+});

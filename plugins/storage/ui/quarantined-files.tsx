@@ -1,0 +1,97 @@
+/** A dialog that browses quarantined data and downloads files from it. */
+import { useState } from 'preact/hooks';
+import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { call } from '../../../daemon/ui/data/api.ts';
+import { save } from '../../../daemon/ui/data/save.ts';
+import { size } from '../../../daemon/ui/data/size.ts';
+import { Clock } from '../../../daemon/ui/parts/age.tsx';
+import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
+import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import type { FileChunk, FileEntry, FilesAnswer } from '../operations/storage-answers.ts';
+
+const columns = ['Name', 'Size', 'Modified', 'Actions'];
+/** The browser keeps a download in memory until it is complete. */
+const downloadBytesMax = 256 << 20;
+
+interface Props {
+  readonly of: { readonly name: string; readonly aside: string; readonly host: string };
+  readonly onClose: () => void;
+}
+
+export function QuarantinedFiles({ of, onClose }: Props) {
+  const [directories, setDirectories] = useState<readonly string[]>([]);
+  const [failure, setFailure] = useState<string | null>(null);
+  const path = ['.', ...directories].join('/');
+  const { answer, problem } = useAnswer<FilesAnswer>('storage/files', { ...of, path });
+  const download = (file: string): void => {
+    setFailure(null);
+    readFile({ ...of, path: `${path}/${file}` }).then(
+      (content) => save(file, content),
+      (error: Error) => setFailure(error.message),
+    );
+  };
+  const open = (directory: string): void => setDirectories([...directories, directory]);
+  return (
+    <Dialog title={`Files in ${of.aside} on ${of.host}`} isWide onClose={onClose}>
+      <div class="over-list">
+        <code>{path}</code>
+        <button
+          type="button"
+          disabled={directories.length === 0}
+          onClick={() => setDirectories(directories.slice(0, -1))}
+        >
+          Parent directory
+        </button>
+      </div>
+      <Problem text={failure ?? problem.value} />
+      <DataTable label="Quarantined files" columns={columns}>
+        {answer.value?.entries.map((entry) => (
+          <Row
+            key={entry.name}
+            cells={[
+              entry.target === undefined ? entry.name : `${entry.name} → ${entry.target}`,
+              entry.type === 'file' && size(entry.bytes),
+              <Clock of={entry.modifiedAt} />,
+              <EntryButton entry={entry} onOpen={open} onDownload={download} />,
+            ]}
+          />
+        ))}
+      </DataTable>
+      <p class="muted">
+        {answer.value?.isCut === true && 'The directory has more entries than are listed. '}
+        To copy a directory or a large file, run <code>trellis storage cp</code>.
+      </p>
+    </Dialog>
+  );
+}
+
+interface EntryButtonProps {
+  readonly entry: FileEntry;
+  readonly onOpen: (name: string) => void;
+  readonly onDownload: (name: string) => void;
+}
+
+function EntryButton({ entry: { name, type, bytes }, onOpen, onDownload }: EntryButtonProps) {
+  if (type === 'directory')
+    return (
+      <button type="button" aria-label={`Open ${name}`} onClick={() => onOpen(name)}>
+        Open
+      </button>
+    );
+  if (type !== 'file' || bytes > downloadBytesMax) return null;
+  return (
+    <button type="button" aria-label={`Download ${name}`} onClick={() => onDownload(name)}>
+      Download
+    </button>
+  );
+}
+
+async function readFile(params: object): Promise<Blob> {
+  const parts: Uint8Array<ArrayBuffer>[] = [];
+  const onData = (chunk: unknown): void => {
+    parts.push(Uint8Array.from(atob((chunk as FileChunk).bytes), (one) => one.charCodeAt(0)));
+  };
+  await call<unknown>('storage/cat', params, { onData });
+  return new Blob(parts);
+}
