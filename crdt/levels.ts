@@ -17,7 +17,7 @@ import { approvalLevel } from './approval.ts';
 export const firstLevel: number = 1;
 
 /** The feature level of this release. Raise it once per release, when the first new field is added. */
-export const knownLevel: number = 7;
+export const knownLevel: number = 8;
 
 /** The first feature level at which every host can require a joining host to prove that it has the invite code. */
 export const provenInvitesLevel = 3;
@@ -66,6 +66,9 @@ export const networkLevel = 7;
 
 /** The first feature level with disk reservations and rented hosts. */
 export const capacityLevel = 7;
+
+/** The first feature level at which the voters store which copies of a replicated storage are current. */
+export const copySetsLevel = 8;
 
 interface FieldLevel {
   /** The kind of object that has the field, such as 'service', or 'settings' for an environment setting. */

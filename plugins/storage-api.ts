@@ -9,6 +9,11 @@ export const volumeDriver: PluginKey<VolumeDriver> = 'volumes';
 
 export const defaultPoolDirectory = '/var/lib/trellis-pool';
 
+/** Returns how far a replica may be behind and still take over: the time between two versions, plus 9 s. */
+export function replicaLagMsMax(storage: { readonly intervalMs?: number | undefined }): number {
+  return (storage.intervalMs ?? 1_000) + 9_000;
+}
+
 /** What a lease needs from the storage that it protects. */
 export type LeasedStorage = Pick<
   StorageDriver,
@@ -28,8 +33,13 @@ export interface StorageDriver {
   activate(id: ObjectId, epoch: number): Promise<void>;
   /** Runs the final transfer before this host takes over from `holder`, which has stopped its services. */
   settle(id: ObjectId, holder: HostId): Promise<Eligibility>;
-  /** Waits for the replicas to get the last writes, after the services have stopped. Rejects on a timeout. */
-  flush(id: ObjectId): Promise<void>;
+  /** Whether this host is the primary of a storage that has standbys, none of which is online and in sync. */
+  lacksCurrentStandby(id: ObjectId): boolean;
+  /**
+   * Waits for the replicas to get the last writes after the services have stopped, and returns the standbys that have
+   * them. Rejects if the storage has standbys and none does.
+   */
+  flush(id: ObjectId): Promise<readonly HostId[]>;
   /** Tells the plugin that all services that use this storage's lease have stopped on this host. */
   ended(id: ObjectId): void;
   /**

@@ -1,3 +1,5 @@
+import type { HostId } from '../ids.ts';
+
 /**
  * The lease status that a host publishes, for use by DNS, load balancers and users. It is informational and never
  * decides who holds a lease. To stay small, it lists only the leases that the host holds and those that it is currently
@@ -40,4 +42,15 @@ export interface LeaseFact {
     readonly epoch: number;
     readonly host: string;
   }[];
+  /** The newest sets of current copies that this host knows as a voter or holder. Omitted if there are none. */
+  readonly copies?: readonly {
+    readonly name: string;
+    readonly epoch: number;
+    readonly counter: number;
+    readonly generation: number;
+    readonly hosts: readonly HostId[];
+    readonly isFinal: boolean;
+  }[];
+  /** Set while the guard process still runs a release that cannot store those sets. */
+  readonly hasOldGuard?: true;
 }

@@ -48,7 +48,7 @@ function isRow(value: unknown): value is Row {
 function withoutInvalidFields(row: Row): Row {
   const { past, inherited, use, hasFiles, since, ...others } = row;
   const { method, snapshotProblem, diskProblem, progress, failover, ...more } = others;
-  const { verification, snapshotsFillingDisk, ...rest } = more;
+  const { verification, snapshotsFillingDisk, receivedAtMs, ...rest } = more;
   return {
     ...rest,
     ...(isVerification(verification) && { verification }),
@@ -57,6 +57,7 @@ function withoutInvalidFields(row: Row): Row {
     ...(typeof snapshotProblem === 'string' && { snapshotProblem }),
     ...(typeof diskProblem === 'string' && { diskProblem }),
     ...(typeof progress === 'string' && { progress }),
+    ...(isTime(receivedAtMs) && { receivedAtMs }),
     ...(isFailover(failover) && { failover }),
     ...(Number.isSafeInteger(since) && { since }),
     ...(Array.isArray(past) && past.every(isVersion) && { past: past.slice(0, storagePastMax) }),
@@ -67,7 +68,7 @@ function withoutInvalidFields(row: Row): Row {
   };
 }
 
-function isTime(ms: unknown): boolean {
+function isTime(ms: unknown): ms is number {
   return Number.isSafeInteger(ms) && Math.abs(ms as number) < 8e15;
 }
 
@@ -168,7 +169,12 @@ export interface StorageFact {
      * unknown.
      */
     readonly lagMs: number | null;
+    /** The host's own opinion. Read it through `storageFactOf`, which corrects it with the voters' set of current copies. */
     readonly isInSync: boolean;
+    /** Set if the host has a complete replica, however old. Omitted by releases before feature level 8. */
+    readonly hasReplica?: true;
+    /** If the lag is unknown, when the replica last received data, by the host's wall clock. */
+    readonly receivedAtMs?: number;
     readonly bytes: number;
     /**
      * On the primary, if the storage directory was recreated since it took over, the first data version after that; see

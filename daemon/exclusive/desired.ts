@@ -9,7 +9,7 @@ import { hash32 } from '../../crdt/hash32.ts';
 import type { ClusterId, HostId, ObjectId } from '../../crdt/ids.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { firstLevel, knownLevel } from '../../crdt/levels.ts';
+import { copySetsLevel, firstLevel, knownLevel } from '../../crdt/levels.ts';
 import { leaseDefaults } from '../../crdt/kinds/lease.ts';
 import type { GuardDesired, GuardPeer, LeaseDesired } from '../lease/guard-api.ts';
 import { leasePortDefault } from '../lease/guard-start.ts';
@@ -20,6 +20,7 @@ import { candidatesFor, type Candidates } from '../plan/leases/candidates.ts';
 import type { CandidateDynamics } from '../plan/leases/candidate-dynamics.ts';
 import { gateOf, leaseSubjects, plannerLeaseOf } from '../plan/leases/leases.ts';
 import type { Holder, LeaseSubject } from '../plan/leases/leases.ts';
+import { replicaLagMsMax } from '../../plugins/storage-api.ts';
 import { addressPort } from '../net/format-address.ts';
 
 export interface LeaseDesiredInput extends FilesInput {
@@ -61,6 +62,8 @@ export interface LeaseDesiredInput extends FilesInput {
   readonly startFailures: ReadonlyMap<LeaseName, string>;
   /** The leases whose containers could not start immediately, with the reason, such as an image pull or an engine error. */
   readonly unready: ReadonlyMap<LeaseName, string>;
+  /** Returns the members that have a copy of a replicated storage, however old. */
+  hostsWithCopy?(storage: ObjectId): readonly HostId[];
   /** Returns why the lease's storage is unusable on this host, or null if it is usable. */
   storageProblem?(lease: LeaseName): string | null;
   /**
@@ -154,8 +157,19 @@ function leaseDesired(outlook: LeaseEvaluation, input: LeaseDesiredInput): Lease
     fenceCommand: settings.fenceCommand,
     lockDelayMs: settings.lockDelayMs,
     onDaemonDown: settings.onDaemonDown,
-    ...(subject.storage?.driver === 'sync' && { isReplicated: true }),
+    ...(subject.storage?.driver === 'sync' && {
+      isReplicated: true,
+      ...copySetSettings(subject.storage, input),
+    }),
   };
+}
+
+function copySetSettings(
+  storage: { readonly intervalMs?: number | undefined },
+  { view }: LeaseDesiredInput,
+): Pick<LeaseDesired, 'copyLagMsMax'> {
+  const hasSets = (view.needs ?? firstLevel) >= copySetsLevel;
+  return hasSets ? { copyLagMsMax: replicaLagMsMax(storage) } : {};
 }
 
 /**
@@ -173,8 +187,8 @@ function failoverOrder(
 }
 
 /**
- * Returns the hosts that could hold the lease if their replica were not stale. An operator may force the lease onto one
- * of them, preferring stale data to an outage.
+ * Returns the hosts onto which an operator may force the lease, preferring stale data or a host that is being taken out
+ * of service to an outage.
  */
 function forceableOf(
   { subject, candidates }: LeaseEvaluation,
@@ -182,8 +196,11 @@ function forceableOf(
 ): readonly HostId[] {
   const dynamics = dynamicsOf(subject, input);
   if (dynamics.files === null || input.inputs === null) return [];
-  return candidatesFor(subject, input.inputs, { ...dynamics, files: null })
-    .hosts.filter((host) => !candidates.hosts.includes(host))
+  const able = candidatesFor(subject, input.inputs, { ...dynamics, files: null }).hosts;
+  const { storage } = subject;
+  const withCopy = storage?.driver === 'sync' ? input.hostsWithCopy?.(storage.id) : [];
+  return [...new Set([...(withCopy ?? []), ...able])]
+    .filter((host) => !candidates.hosts.includes(host))
     .slice(0, leaseLimits.candidatesMax);
 }
 
@@ -210,6 +227,8 @@ function removedLeases(
         candidates: [host],
         why: 'its service or storage was removed',
         gate: host === input.self ? gate : null,
+        // The removal can be undone, and only this host has the last writes.
+        ...(lease.startsWith('storage/') && copySetSettings({}, input)),
       },
     ];
   });

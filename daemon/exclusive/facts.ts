@@ -5,7 +5,8 @@
 import type { HostId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { LeaseFact } from '../../crdt/facts/lease-fact.ts';
-import { chosenConfig, Malformed } from '../lease/wire/fields.ts';
+import { newestSets, type NamedCopySet } from '../lease/copy-set.ts';
+import { chosenConfig, copySetList, Malformed } from '../lease/wire/fields.ts';
 import type { GuardStatus, LeaseStatus } from '../lease/guard-api.ts';
 import { isServiceOrStorageLease, leaseLimits } from '../lease/model.ts';
 import type { ChosenConfig, Epoch, LeaseName } from '../lease/model.ts';
@@ -50,6 +51,8 @@ export function leaseFactOf(
       .slice(0, unfitMax)
       .map(({ name, why }) => ({ name, why: shortened(why) })),
     ...grantedBy(status, self),
+    ...copySetsIn(status, self),
+    ...(status?.chosen != null && status.storesCopySets !== true && { hasOldGuard: true }),
   };
 }
 
@@ -64,6 +67,15 @@ function grantedBy(status: GuardStatus | null, self: HostId): Pick<LeaseFact, 'g
     last !== undefined && isServiceOrStorageLease(name) ? [{ name, ...last }] : [],
   );
   return { granted: granted.slice(0, grantedMax) };
+}
+
+function copySetsIn(status: GuardStatus | null, self: HostId): Pick<LeaseFact, 'copies'> {
+  const isVoter = status?.chosen?.config.voters.includes(self) === true;
+  const known = (status?.leases ?? []).filter((lease) => isVoter || isHeld(lease));
+  const copies = newestSets(
+    known.flatMap(({ name, copies: set }) => (set ? [{ name, ...set }] : [])),
+  );
+  return copies.length === 0 ? {} : { copies };
 }
 
 /**
@@ -137,6 +149,8 @@ function read(value: object): LeaseFact | null {
     unfit: listOf(fact.unfit).flatMap(({ name, why }) =>
       isName(name) && typeof why === 'string' ? [{ name, why }] : [],
     ),
+    ...(fact.hasOldGuard === true && { hasOldGuard: true }),
+    ...(fact.copies !== undefined && { copies: readCopySets(fact.copies) }),
     ...(fact.granted !== undefined && {
       granted: listOf(fact.granted).flatMap(({ name, epoch, host }) =>
         isName(name) && isCount(epoch) && typeof host === 'string' ? [{ name, epoch, host }] : [],
@@ -207,6 +221,15 @@ export function readChosen(value: unknown): ChosenConfig | null {
     return chosenConfig(value).config.voters.length === 0 ? null : (value as ChosenConfig);
   } catch (error) {
     if (error instanceof Malformed) return null;
+    throw error;
+  }
+}
+
+function readCopySets(value: unknown): readonly NamedCopySet[] {
+  try {
+    return copySetList(value);
+  } catch (error) {
+    if (error instanceof Malformed) return [];
     throw error;
   }
 }

@@ -6,6 +6,8 @@ import type { HostId } from '../../crdt/ids.ts';
 import { readInventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import { compareText } from '../../crdt/codec.ts';
+import { copySetOf } from './copy-sets.ts';
+import { replicasOf } from './files.ts';
 import { storageFactsOf } from './storage-facts.ts';
 import type { GuardStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
@@ -61,6 +63,7 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
     );
   const leaseFacts = leaseFactsOf(node);
   const held = (status?.leases ?? []).filter(isHeld).map(({ name }) => name);
+  const storageFacts = storageFactsOf(node);
   return {
     ...passed,
     clusterId: node.clusterId,
@@ -77,7 +80,14 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
       dialAddresses(fact as HostFact, natAddresses(node, host)),
     ),
     leaseFacts,
-    storageFacts: storageFactsOf(node),
+    storageFacts,
+    hostsWithCopy: (storage) => {
+      const reported = replicasOf(storage, storageFacts);
+      const current = copySetOf(node, storage)?.hosts ?? [];
+      return hosts.flatMap(({ id }) =>
+        (reported.get(id)?.epoch ?? 0) > 0 || current.includes(id) ? [id] : [],
+      );
+    },
     kept: node.kept,
     load: byHost('inventory', readLoad),
     holders: holdersOf(leaseFacts),

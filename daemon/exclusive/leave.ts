@@ -4,7 +4,13 @@
  * parked leases (those reserved for it without renewal), because it will not be back soon, if ever.
  */
 import type { LeaseApi } from './api.ts';
-import { handoverInProgress, type LeaseStatus } from '../lease/guard-api.ts';
+import {
+  abortedByPark,
+  handoverInProgress,
+  type GuardCommand,
+  type GuardReply,
+  type LeaseStatus,
+} from '../lease/guard-api.ts';
 import { isServiceOrStorageLease, type LeaseName } from '../lease/model.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { isHeld } from '../plan/leases/holders.ts';
@@ -74,7 +80,7 @@ export async function giveUpLeases(leave: LeaveOptions): Promise<readonly string
       );
   }
   // Release the planner lease last, because its holder is the one that changes the voters.
-  if (heldBy(options).includes(planner)) await release(planner, options);
+  if (heldBy(options).includes(planner)) await giveAway(planner, options);
   return left;
 }
 
@@ -92,65 +98,79 @@ function heldBy({ link, keepsParked }: Pick<YieldOptions, 'link' | 'keepsParked'
     .map(({ name }) => name);
 }
 
-/**
- * Gives up one lease, and returns null on success or else the reason. A handover is preferred because it transfers the
- * latest data. After a plain release, the next holder would start from its existing replica, which may be behind.
- */
+/** Gives up one lease, and returns null on success or else the reason. */
 async function giveAway(name: LeaseName, options: YieldOptions): Promise<string | null> {
   const { link, signal, isShutdown = false } = options;
-  // Only service and storage leases can be handed over, so a lease held for a daemon task is simply released.
-  if (!isServiceOrStorageLease(name)) return await release(name, options);
   const lease = link.status()?.leases.find((one) => one.name === name);
+  const title = lease?.title ?? name;
+  const send = (command: GuardCommand): Promise<GuardReply> => link.command(command, signal);
   try {
-    if (lease?.state === 'parked') {
-      // A parked lease is reserved for this host indefinitely. End the reservation first, or no other host could
-      // acquire the lease if this one never returns.
-      const reply = await link.command({ kind: 'unpark', name }, signal);
-      if (!reply.isOk)
-        return isShutdown
-          ? null
-          : `cannot end this host's reservation of lease ${name}: ${reply.code}`;
+    // A parked lease is reserved for this host indefinitely. End the reservation first, or no other host could acquire
+    // the lease if this one never returns.
+    const unparked = lease?.state === 'parked' ? await send({ kind: 'unpark', name }) : null;
+    if (unparked?.isOk === false)
+      return isShutdown ? null : `cannot end this host's reservation of ${title}: ${unparked.code}`;
+    const steps = { ...options, name, title, send };
+    if (isShutdown && isServiceOrStorageLease(name)) {
+      if (options.isSoleVoter !== true) await handOver(steps);
+      return null;
     }
-    if (isShutdown && options.isSoleVoter === true) return null;
-    if (await handOver(name, options)) return null;
-  } catch {
-    // Ignore the error and try a plain release, which reports the problem if the guard process is unreachable.
-  }
-  if (isShutdown) return null;
-  if (!signal.aborted)
-    options.progress(`no host could take over ${lease?.title ?? name}; stopping its services`);
-  return await release(name, options);
-}
-
-/**
- * Returns whether the lease has left this host. Waits for a handover that is already in progress, as after a drain,
- * because a release would abort it before the latest data is transferred. The guard limits how long it can take.
- */
-async function handOver(
-  name: LeaseName,
-  { link, clock, signal, reason }: YieldOptions,
-): Promise<boolean> {
-  while (!signal.aborted) {
-    const reply = await link.command({ kind: 'switch', name, to: null, reason }, signal);
-    if (reply.isOk || reply.code === 'LEASE_NOT_HELD') return true;
-    if (reply.details['reason'] !== handoverInProgress) break;
-    await new Promise<void>((resolve) => clock.setTimer(pollMs, resolve));
-  }
-  return false;
-}
-
-async function release(
-  name: LeaseName,
-  { link, signal, reason }: YieldOptions,
-): Promise<string | null> {
-  try {
-    const reply = await link.command({ kind: 'release', name, reason }, signal);
+    // A lease that is held for a daemon task has no other candidates.
+    const reply = await (isServiceOrStorageLease(name) ? handOverOrRelease(steps) : release(steps));
     if (reply.isOk || reply.code === 'LEASE_NOT_HELD') return null;
-    return `cannot release lease ${name}: ${reply.code}`;
+    const { reason: why } = reply.details;
+    return `cannot release ${title}: ${typeof why === 'string' ? why : reply.code}`;
   } catch (error) {
-    return `cannot release lease ${name}: ${reasonOf(error)}`;
+    return isShutdown ? null : `cannot release ${title}: ${reasonOf(error)}`;
   }
 }
+
+export interface GiveUpSteps extends Pick<
+  YieldOptions,
+  'clock' | 'signal' | 'reason' | 'progress'
+> {
+  readonly name: LeaseName;
+  readonly title: string;
+  /** Sends a command to this host's guard. */
+  readonly send: (command: GuardCommand) => Promise<GuardReply>;
+}
+
+/** Hands a lease over if another host is ready, which interrupts its workload least, and otherwise releases it. */
+export async function handOverOrRelease(steps: GiveUpSteps): Promise<GuardReply> {
+  const reply = await handOver(steps);
+  if (reply.isOk || !notHandedOver.has(reply.code)) return reply;
+  steps.progress(`no host could take over ${steps.title}; releasing its lease`);
+  return await release(steps);
+}
+
+/** The error codes of a failed handover after which this host still holds the lease. */
+const notHandedOver: ReadonlySet<string> = new Set([
+  'HANDOVER_ABORTED',
+  'LEASE_BUSY',
+  'LEASE_FROZEN',
+  'GUARD_UNREACHABLE',
+]);
+
+/** Waits for a handover that is already in progress, as after a drain. The guard limits how long that can take. */
+async function handOver({ name, reason, send, clock, signal }: GiveUpSteps): Promise<GuardReply> {
+  for (;;) {
+    const reply = await send({ kind: 'switch', name, to: null, reason });
+    if (reply.isOk || reply.details['reason'] !== handoverInProgress) return reply;
+    await new Promise<void>((resolve) => clock.setTimer(pollMs, resolve));
+    signal.throwIfAborted();
+  }
+}
+
+/** Releases a lease. The daemon cancels the release of a storage whose last writes no standby receives. */
+export async function release({ name, reason, send }: GiveUpSteps): Promise<GuardReply> {
+  const reply = await send({ kind: 'release', name, reason });
+  if (reply.isOk || reply.details['reason'] !== abortedByPark || !name.startsWith('storage/'))
+    return reply;
+  return { ...reply, details: { ...reply.details, reason: noStandbyReason } };
+}
+
+export const noStandbyReason =
+  'no standby can receive the last writes, so the services keep running on their host; bring a standby back, and wait until `trellis storage ls` shows it in sync';
 
 function isVoter({ link, self }: Pick<LeaveOptions, 'link' | 'self'>): boolean {
   return link.status()?.chosen?.config.voters.includes(self) === true;

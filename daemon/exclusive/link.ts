@@ -489,7 +489,19 @@ function keyOf(status: GuardStatus): string {
     status.gateFault,
     status.voters.map(({ host, isReachable, isSilent }) => [host, isReachable, isSilent]),
     status.leases.map(
-      ({ name, state, epoch, holder, gate, mayAcquire, why, candidates, moving, granted }) => [
+      ({
+        name,
+        state,
+        epoch,
+        holder,
+        gate,
+        mayAcquire,
+        why,
+        candidates,
+        moving,
+        granted,
+        copies,
+      }) => [
         name,
         state,
         epoch,
@@ -501,6 +513,7 @@ function keyOf(status: GuardStatus): string {
         candidates,
         moving ?? null,
         granted ?? null,
+        copies ?? null,
       ],
     ),
   ]);

@@ -13,14 +13,15 @@ import {
   type StorageFact,
 } from '../../crdt/facts/storage-fact.ts';
 import { trustedStorageFact } from './grants.ts';
-import type { NodeApi } from '../node-api.ts';
+import { withCopySets, type CopySetSource } from './copy-sets.ts';
+import type { FactEntry, NodeApi } from '../node-api.ts';
 import { leaseNameOf } from '../plan/leases/leases.ts';
 import { filesOf } from '../plan/data/storage-files.ts';
 
 export const storageTopic = 'storage';
 export const storageEpochsTopic = 'storage-epochs';
 
-type Facts = Pick<NodeApi, 'env' | 'self' | 'hosts' | 'facts' | 'leaseGrants'>;
+type Facts = CopySetSource & Pick<NodeApi, 'fact' | 'leaseGrants'>;
 
 /**
  * Returns the storage status that each host published, without claims that the voters contradict. Dead hosts are
@@ -30,18 +31,11 @@ export function storageFactsOf(
   node: Facts,
   members: readonly HostView[] = node.hosts(),
 ): ReadonlyMap<HostId, StorageFact> {
-  const hosts = new Map(
-    members
-      .filter(({ liveness }) => liveness !== 'left')
-      .map((host) => [host.node as string, host.id]),
-  );
   const filter = storageFactFilter(node);
   return new Map(
-    node.facts(storageTopic).flatMap(({ owner, value }) => {
-      const host = hosts.get(owner);
-      const fact = readStorageFact(value);
-      if (host === undefined || fact === null) return [];
-      return [[host, filter(host, fact)] as const];
+    members.flatMap((host) => {
+      const fact = host.liveness === 'left' ? null : storageFactOf(node, host);
+      return fact === null ? [] : [[host.id, filter(host.id, fact)] as const];
     }),
   );
 }
@@ -57,12 +51,28 @@ export function storageFactFilter(
   return (host, fact) => (host === node.self.host ? fact : trustedStorageFact(host, fact, known));
 }
 
-/** Returns the storage status that a host has published, or null if there is none. */
+/**
+ * Returns the storage status that a host has published, or null if there is none. A replica is in sync only if the
+ * voters agree, and if the host's daemon has reported it since it last started.
+ */
 export function storageFactOf(
-  node: Pick<NodeApi, 'fact'>,
-  { node: owner }: Pick<HostView, 'node'>,
+  node: CopySetSource & Pick<NodeApi, 'fact'>,
+  host: Pick<HostView, 'id' | 'node'>,
 ): StorageFact | null {
-  return readStorageFact(node.fact(storageTopic, owner)?.value);
+  const entry = node.fact(storageTopic, host.node);
+  const published = readStorageFact(entry?.value);
+  if (entry === null || published === null) return null;
+  const fact = withCopySets(node, host.id, published);
+  if (!isOfEarlierRun(node, entry)) return fact;
+  const storage = fact.storage.map((row) =>
+    row.state === 'replica' ? { ...row, isInSync: false, lagMs: null } : row,
+  );
+  return { ...fact, storage };
+}
+
+/** Whether a host's daemon has restarted since it published this fact. */
+export function isOfEarlierRun(node: Pick<NodeApi, 'fact'>, { owner, run }: FactEntry): boolean {
+  return run !== undefined && run < (node.fact('host', owner)?.run ?? run);
 }
 
 /** Returns, by storage id, the highest lease epoch or use counter (depending on `field`) that any member has stored. */

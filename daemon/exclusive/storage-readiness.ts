@@ -69,7 +69,8 @@ export function storageControl(
   return {
     lacksDriver: (lease) => directories === null && !volumes.has(storageIdOf(lease)),
     activate: (lease, epoch) => driverOf(lease).activate(storageIdOf(lease), epoch),
-    flush: async (lease) => await directories?.flush(storageIdOf(lease)),
+    lacksCurrentStandby: (lease) => directories?.lacksCurrentStandby(storageIdOf(lease)) === true,
+    flush: async (lease) => (await directories?.flush(storageIdOf(lease))) ?? [],
     ended: (lease) => driverOf(lease).ended(storageIdOf(lease)),
     problemOf: (lease) => driverOf(lease).problemOf(storageIdOf(lease)),
     behindOf: (lease) => {

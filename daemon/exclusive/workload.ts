@@ -3,6 +3,7 @@
  * them once the lease is acquired, and stops them gracefully before the lease is handed over. Only the guard can thaw
  * their cgroup or keep it thawed.
  */
+import type { HostId } from '../../crdt/ids.ts';
 import type { ExclusiveControl } from '../../plugins/docker/exclusive/exclusive.ts';
 import type { LeaseApi } from './api.ts';
 import type { HeldGate } from './link.ts';
@@ -18,8 +19,10 @@ export interface StorageControl {
   activate(lease: LeaseName, epoch: Epoch, signal: AbortSignal): Promise<void>;
   /** Fetches the final changes after the holder's workload has stopped. Rejects with the reason if it cannot. */
   settle(lease: LeaseName, from: string, signal: AbortSignal): Promise<void>;
-  /** Waits a limited time for the replicas to get the last writes of a workload that has stopped. */
-  flush?(lease: LeaseName): Promise<void>;
+  /** Whether the storage has standbys, but none that could get the last writes now. */
+  lacksCurrentStandby?(lease: LeaseName): boolean;
+  /** Returns the standbys that got the last writes of a workload that has stopped. Rejects if none of them did. */
+  flush?(lease: LeaseName): Promise<readonly HostId[]>;
   /** Called when the lease is no longer held and nothing runs under it. */
   ended(lease: LeaseName): void;
   /** Returns the reason why no workload can start on the storage on this host, or null if one can. */
@@ -140,6 +143,8 @@ export class LeaseWorkload {
    * failed start and its backoff, so that the lease is acquired as soon as, for example, a missing directory appears.
    */
   storageProblem(lease: LeaseName): string | null {
+    if (lease.startsWith('storage/') && this.#storage?.lacksDriver?.(lease) === true)
+      return 'the storage plugin is not running';
     return this.#storageOf(lease)?.problemOf(lease) ?? null;
   }
 
@@ -288,25 +293,55 @@ export class LeaseWorkload {
   }
 
   async #stop(name: LeaseName, id: string, to: string): Promise<void> {
-    const limit = AbortSignal.timeout(stopLimitMs);
-    const signal = AbortSignal.any([limit, this.#ending.signal]);
-    let why = '';
+    // Locks and job leases have no containers, so a hung container engine must not delay their release.
+    const hasContainers = isServiceOrStorageLease(name);
+    if (hasContainers && this.#control === null) await this.#attached.promise;
+    // A release has no successor that would fetch the last writes.
+    const storage = to === this.#options.self ? this.#storageOf(name) : null;
+    if (storage?.lacksCurrentStandby?.(name) === true)
+      return await this.#cancelRelease(name, 'no standby is online and in sync');
+    const why = hasContainers ? await this.#stopContainers(name) : '';
+    let copies: readonly HostId[] = [];
     try {
-      // Locks and job leases have no containers, so a hung container engine must not delay their release.
-      if (isServiceOrStorageLease(name)) {
-        if (this.#control === null) await this.#attached.promise;
-        if (this.#control === null) throw new Error('the container engine is not connected yet');
-        await this.#control.stopAll(name, signal);
-        // A release has no successor that would fetch the last writes.
-        if (to === this.#options.self) await this.#storageOf(name)?.flush?.(name);
-      }
+      copies = (await storage?.flush?.(name)) ?? [];
     } catch (error) {
-      why = reasonOf(error);
-      this.#options.log.warn('lease.not-stopped', { name, why });
+      return await this.#cancelRelease(name, reasonOf(error));
     }
+    // Containers that still run may have written since.
+    if (why !== '' && copies.length > 0) return await this.#cancelRelease(name, why);
     // If the daemon is stopping, do not respond. The guard process repeats its request once the daemon has restarted.
     if (!this.#ending.signal.aborted)
-      this.#sendCommand({ kind: 'stopped', name, id, isStopped: why === '', why });
+      this.#sendCommand({ kind: 'stopped', name, id, isStopped: why === '', why, copies });
+  }
+
+  /** Returns why the containers could not be stopped, or '' if they were. */
+  async #stopContainers(name: LeaseName): Promise<string> {
+    const signal = AbortSignal.any([AbortSignal.timeout(stopLimitMs), this.#ending.signal]);
+    try {
+      if (this.#control === null) throw new Error('the container engine is not connected yet');
+      await this.#control.stopAll(name, signal);
+      return '';
+    } catch (error) {
+      const why = reasonOf(error);
+      this.#options.log.warn('lease.not-stopped', { name, why });
+      return why;
+    }
+  }
+
+  /**
+   * Keeps a lease whose last writes no other host has, so that its workload runs again. Parking aborts a release in the
+   * guard of every release of Trellis.
+   */
+  async #cancelRelease(name: LeaseName, why: string): Promise<void> {
+    const { guard, log } = this.#options;
+    const { signal } = this.#ending;
+    log.warn('lease.not-released', { name, why });
+    try {
+      const reply = await guard.command({ kind: 'park', name }, signal);
+      if (reply.isOk) await guard.command({ kind: 'unpark', name }, signal);
+    } catch (error) {
+      log.debug('guard.not-told', { command: 'park', error: reasonOf(error) });
+    }
   }
 
   async #settle(name: LeaseName, id: string, from: string): Promise<void> {

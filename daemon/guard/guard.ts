@@ -221,7 +221,7 @@ export class Guard {
   #afterTurn(events: readonly CoreEvent[], effects: readonly CoreEffect[]): void {
     this.#fencing.pet();
     const hasChanged =
-      events.some(({ kind }) => kind !== 'message' && kind !== 'tick') ||
+      !events.every(isRoutine) ||
       effects.some(({ kind }) => kind === 'notice' || kind === 'gate' || kind === 'persist');
     if (hasChanged) this.#clients.statusChanged();
   }
@@ -376,4 +376,10 @@ export class Guard {
     const previous = this.#continuity.removeUnused(this.#run.desired, this.#effects.open);
     for (const gate of previous) this.#fencing.dirs.remove(gate);
   }
+}
+
+/** Whether an event recurs constantly. It changes the status only if its effects do. */
+function isRoutine(event: CoreEvent): boolean {
+  if (event.kind === 'command') return event.command.kind === 'confirm-copies';
+  return event.kind === 'message' || event.kind === 'tick';
 }

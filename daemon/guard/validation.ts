@@ -113,7 +113,15 @@ const commandFields: Readonly<Record<GuardCommand['kind'], (all: Fields) => void
     at('assertDead', () => hostList(all['assertDead']));
   },
   prepared: checkAnswer('isReady'),
-  stopped: checkAnswer('isStopped'),
+  stopped: (all) => {
+    checkAnswer('isStopped')(all);
+    at('copies', () => hostList(all['copies'] ?? []));
+  },
+  'confirm-copies': (all) => {
+    checkName(all);
+    at('epoch', () => counter(all['epoch']));
+    at('copies', () => list(all['copies'], peersMax, checkConfirmedCopy));
+  },
   settled: checkAnswer('isSettled'),
   'start-failed': (all) => {
     checkName(all);
@@ -123,6 +131,12 @@ const commandFields: Readonly<Record<GuardCommand['kind'], (all: Fields) => void
   'daemon-stopping': () => undefined,
   exit: (all) => at('isForced', () => readBoolean(all['isForced'])),
 };
+
+function checkConfirmedCopy(value: unknown): void {
+  const copy = fields(value);
+  hostId(copy['host']);
+  duration(copy['ageMs']);
+}
 
 function checkPeer(value: unknown): void {
   const peer = fields(value);
@@ -150,6 +164,7 @@ function checkLease(value: unknown): void {
     at('traffic', () => texts(lease['traffic']));
     at('fenceCommand', () => texts(lease['fenceCommand']));
     at('lockDelayMs', () => duration(lease['lockDelayMs']));
+    at('copyLagMsMax', () => duration(lease['copyLagMsMax'] ?? 0));
     for (const flag of ['mayAcquire', 'isFrozen']) at(flag, () => readBoolean(lease[flag]));
   });
 }

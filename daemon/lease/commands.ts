@@ -82,6 +82,12 @@ export class Commands {
             );
         });
         return;
+      case 'confirm-copies':
+        this.#one(id, command.name, turn, ({ lease }) => {
+          if (command.epoch === lease.epoch) lease.copies.confirm(command.copies, turn);
+          turn.reply(id, { isOk: true });
+        });
+        return;
       case 'daemon-stopping':
         this.#parts.daemonStopping();
         turn.reply(id, { isOk: true });
@@ -165,12 +171,7 @@ export class Commands {
         );
         return;
       case 'stopped':
-        this.#acknowledge(
-          id,
-          agent,
-          turn,
-          lease.handovers.source.onStopped(command.id, command.isStopped, command.why, turn),
-        );
+        this.#acknowledge(id, agent, turn, lease.handovers.source.onStopped(command, turn));
         return;
       case 'settled':
         this.#acknowledge(

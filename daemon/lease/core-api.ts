@@ -17,6 +17,7 @@
  *   newer token invalidates older responses.
  */
 import type { HostId } from '../../crdt/ids.ts';
+import type { CopySet } from './copy-set.ts';
 import type { GuardCommand, GuardDesired, GuardReply, GuardNotice } from './guard-api.ts';
 import type { ChosenConfig, Epoch, LeaseName, Owner, ProfileName } from './model.ts';
 import type { Message } from './wire/messages.ts';
@@ -134,6 +135,7 @@ export type DurableRecord =
       readonly owner: Owner | null;
       readonly epoch: Epoch;
     }
+  | { readonly kind: 'copies'; readonly name: LeaseName; readonly copies: CopySet | null }
   | { readonly kind: 'chosen'; readonly chosen: ChosenConfig }
   | { readonly kind: 'chain'; readonly state: unknown }
   | { readonly kind: 'intent'; readonly n: number; readonly isOn: boolean }

@@ -98,6 +98,7 @@ export function coreStatus(view: CoreView): GuardStatus {
     hasForgotten: view.hasForgotten,
     isParked: leases.some((lease) => lease.state === 'parked'),
     gateFault: null,
+    storesCopySets: true,
     leases,
     counters: view.counters,
   };

@@ -24,7 +24,7 @@ import { Commands } from './commands.ts';
 import type { CoreEffect, CoreEvent, CoreStart } from './core-api.ts';
 import { coreStatus, ContactTracker } from './core-status.ts';
 import type { GuardDesired, GuardStatus } from './guard-api.ts';
-import type { Accept, ConfigRef, Message, Prepare } from './wire/messages.ts';
+import type { Accept, ConfigRef, Message, Prepare, StoreCopies } from './wire/messages.ts';
 import type { ChosenConfig, Instant } from './model.ts';
 import { silenceMs } from './profiles.ts';
 import { Reminders } from './reminders.ts';
@@ -112,6 +112,7 @@ export class GuardCore {
       ports: {
         floors: () => this.#acceptor.floors(),
         raiseFloors: (floors, rest) => this.#acceptor.raiseFloors(floors, rest),
+        copySets: (at) => this.#acceptor.copySets(at.monoMs),
         token: () => this.#turn.nextToken(),
         isSilent: (at) => at.monoMs < this.#acceptor.silentUntilMs,
         keepsPark: () => this.#acceptor.hintParks(this.#turn),
@@ -267,7 +268,8 @@ export class GuardCore {
       .map((lease) => {
         const granted = this.#acceptor.lastGrant(lease.name);
         const status = lease.status(now, wallMs, this.#acceptor.peek(lease.name, now.monoMs));
-        return granted === null ? status : { ...status, granted };
+        const copies = lease.newestCopies(this.#acceptor.copiesOf(lease.name));
+        return { ...status, ...(granted && { granted }), ...(copies && { copies }) };
       });
     return coreStatus({
       env: this.#ref.env,
@@ -347,6 +349,9 @@ export class GuardCore {
           else this.#acceptor.onPrepare(from, message, turn);
         }
         return;
+      case 'store-copies':
+        if (this.#isForVoter(from, message, now)) this.#acceptor.onStoreCopies(from, message, turn);
+        return;
       case 'release':
         // Accept a lease release whichever voter configuration the sender has. This is safe because a sender can give
         // up only its own lease.
@@ -366,6 +371,7 @@ export class GuardCore {
       case 'promise':
       case 'accepted':
       case 'reject':
+      case 'copies-stored':
       case 'expired':
       case 'handover':
         if (message.env === this.#ref.env) this.#agents.onMessage(from, message, turn);
@@ -387,7 +393,7 @@ export class GuardCore {
    * Whether this host should vote on the lease request, which requires the same voter configuration on both sides. A
    * sender with an older configuration is sent the newer one. A voter that is temporarily not voting sends nothing.
    */
-  #isForVoter(from: HostId, message: Prepare | Accept, now: Instant): boolean {
+  #isForVoter(from: HostId, message: Prepare | Accept | StoreCopies, now: Instant): boolean {
     const ref = this.#ref;
     if (message.ballot.host !== from || this.#acceptor.isSilent(this.#turn)) return false;
     if (message.n === ref.n && message.generation === ref.generation && message.env === ref.env)
@@ -518,6 +524,7 @@ export class GuardCore {
   }
 
   #onAdopted(adoption: Adoption): readonly CoreEffect[] {
+    this.#acceptor.raiseCopies(adoption.chosen.config.copies ?? []);
     if (adoption.endsLoss) {
       this.#acceptor.dropParks(this.#turn);
       this.#turn.event(

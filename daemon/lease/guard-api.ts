@@ -7,12 +7,16 @@
  * never asks the daemon for permission to renew a lease or to stop a workload.
  */
 import type { HostId, NodeId } from '../../crdt/ids.ts';
+import type { CopySet } from './copy-set.ts';
 import type { ChosenConfig, Epoch, Fence, LeaseName, OnLoss, Owner, ProfileName } from './model.ts';
 
 export const guardApiVersion = 1;
 
 /** The reason in a LEASE_BUSY reply while the lease is being handed over or released. The daemon retries on it. */
 export const handoverInProgress = 'a handover is in progress';
+
+/** The reason in a HANDOVER_ABORTED reply if the lease was parked in the meantime. */
+export const abortedByPark = 'parked';
 
 /** The complete desired state that the daemon sends to its guard process. */
 export interface GuardDesired {
@@ -115,6 +119,14 @@ export interface LeaseDesired {
   readonly onDaemonDown: 'stay' | 'move';
   /** Set for leases of replicated storage, whose holder may have writes that no other host has. */
   readonly isReplicated?: true;
+  /** If set, the voters store the set of current copies, which a standby leaves when it is this far behind. */
+  readonly copyLagMsMax?: number;
+}
+
+/** A standby that has every write that is older than `ageMs`. */
+export interface ConfirmedCopy {
+  readonly host: HostId;
+  readonly ageMs: number;
 }
 
 // ---- Commands -------------------------------------------------------------------------------------------------------
@@ -199,6 +211,15 @@ export type GuardCommand =
       readonly id: string;
       readonly isStopped: boolean;
       readonly why: string;
+      /** For a release, the standbys that have the last write. Defaults to none. */
+      readonly copies?: readonly HostId[];
+    }
+  /** Reports that the storage is active in this epoch, and how far each standby has got. Repeated every second. */
+  | {
+      readonly kind: 'confirm-copies';
+      readonly name: LeaseName;
+      readonly epoch: Epoch;
+      readonly copies: readonly ConfirmedCopy[];
     }
   /** Reports whether the handover target has received the final storage changes. */
   | {
@@ -355,6 +376,8 @@ export interface LeaseStatus {
    * lease, and by older guard processes.
    */
   readonly granted?: LastGrant;
+  /** The newest set of current copies that this guard knows. Omitted if the lease has none. */
+  readonly copies?: CopySet;
   /** The lease's recent history, newest last, with at most `historyMax` entries. */
   readonly history: readonly LeaseHistory[];
 }
@@ -431,6 +454,8 @@ export interface GuardStatus {
    * process at startup and by `trellis doctor`.
    */
   readonly gateFault: string | null;
+  /** Omitted by guards that do not support feature level 8. */
+  readonly storesCopySets?: true;
   /** The state of the hardware watchdog. Omitted unless a lease uses `fence: watchdog`, and by older guards. */
   readonly timer?: GuardTimer;
   readonly leases: readonly LeaseStatus[];

@@ -7,6 +7,7 @@
  * lease again too early.
  */
 import type { HostId } from '../../crdt/ids.ts';
+import type { NamedCopySet } from './copy-set.ts';
 
 /**
  * The name of a lease: 'service/<env>/<id>', 'storage/<env>/<id>', 'planner/<env>', 'invite/<id>', 'job/<env>/<id>',
@@ -96,6 +97,8 @@ export interface VoterConfig {
   readonly floors: readonly LeaseFloor[];
   /** The epoch that a new holder must exceed for any lease that is not listed in `floors`. */
   readonly floorRest: Epoch;
+  /** The newest sets of current copies that earlier voters stored, sorted by lease name. Omitted if there are none. */
+  readonly copies?: readonly NamedCopySet[];
 }
 
 export interface LeaseFloor {

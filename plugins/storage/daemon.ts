@@ -6,7 +6,7 @@ import type { ObjectId } from '../../crdt/ids.ts';
 import { dockerKey } from '../docker/plugin.ts';
 import { storagePlugin } from './host/plugin.ts';
 import { storageKey } from './host/running-storage.ts';
-import { heldAgoBy, pauseBy, storagePorts } from './operations/connect.ts';
+import { copySetPorts, heldAgoBy, pauseBy, storagePorts } from './operations/connect.ts';
 import { storageOperations } from './operations/storage.ts';
 
 export default definePlugin({
@@ -19,6 +19,7 @@ export default definePlugin({
       reserved: [host.store.stateDir, host.runDir],
       pause: pauseBy(leases.link, node.env, host),
       heldAgoMs: heldAgoBy(leases.link, node.env, node.self.host),
+      ...copySetPorts(leases.link, node, host.log),
       restart: (id) => leases.workload.restart(leaseOf(id)),
       whileStopped: (id, work) => leases.workload.whileStopped(leaseOf(id), work),
     });

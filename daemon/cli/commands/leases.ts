@@ -186,7 +186,7 @@ export const leaseCommands = section('leases', {
   'lease yield': command({
     summary: "Hand over this host's exclusive services before shutting it down",
     about:
-      'If no other host is ready for a lease, its workload is stopped gracefully and the lease is released. This host then acquires no leases for ten minutes. When systemd or ' +
+      'If no other host is ready for a lease, its workload is stopped gracefully and the lease is released. The command fails if no standby of a replicated storage can receive the last writes. This host then acquires no leases for ten minutes. When systemd or ' +
       'OpenRC shuts the host down, this happens automatically for all leases that are not parked.',
     ...mutation('local'),
     timeLimitMs: moveTimeLimitMs,

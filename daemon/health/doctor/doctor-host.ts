@@ -94,7 +94,7 @@ export function snapshotsCheck(
   node: NodeApi,
   tools: Pick<HostTools, 'installCommand'>,
 ): CheckResult {
-  const fact = storageFactOf(node, node.self);
+  const fact = storageFactOf(node, { id: node.self.host, node: node.self.node });
   const rows = (fact?.storage ?? []).filter((row) => row.snapshotProblem !== undefined);
   const problems =
     fact?.snapshotProblem === undefined

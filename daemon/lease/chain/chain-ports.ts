@@ -1,6 +1,7 @@
 /** The interface between the code that changes the set of voters and the lease state machine that runs it. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Random } from '../../ports.ts';
+import type { NamedCopySet } from '../copy-set.ts';
 import type { CoreEffect, DurableRecord } from '../core-api.ts';
 import type { ChosenConfig, Epoch, Instant, LeaseFloor } from '../model.ts';
 import type {
@@ -49,6 +50,8 @@ export interface ChainPorts {
    * startup and before `adopted`.
    */
   raiseFloors(floors: readonly LeaseFloor[], rest: Epoch): void;
+  /** Returns the sets of current copies that the next voters must know. Defaults to none. */
+  copySets?(now: Instant): readonly NamedCopySet[];
   /**
    * Returns a new id for a disk write (a `persist` effect). When the write completes, the same id is passed to
    * `Chain.persisted`.

@@ -4,7 +4,8 @@
  *
  * The phases are prepare, promises from a majority, accept, and acceptance by a majority. A previously accepted value
  * reported in a promise takes precedence, regardless of who proposed it. The new configuration carries the highest
- * epoch of each lease known to the majority or to the previous configuration, so that epochs keep increasing.
+ * epoch of each lease known to the majority or to the previous configuration, so that epochs keep increasing,
+ * and likewise the newest sets of current copies.
  *
  * With two voters, the proposer first checks that both are reachable (`reach`). Normally one of the two is enough to
  * renew a lease, but after a prepare request both are needed, so a holder whose peer is dead would lose its lease.
@@ -23,6 +24,7 @@ import type {
   ConfigRequest,
   ConfigRef,
 } from '../wire/messages.ts';
+import { newestSets } from '../copy-set.ts';
 import { compareBallots, majorityOf } from '../model.ts';
 import type { Ballot, ChosenConfig, Instant, VoterConfig } from '../model.ts';
 import { compareRefs, configHash, mergeFloors, noLink, raiseAll, refOf } from './voter-config.ts';
@@ -226,6 +228,9 @@ export class ChainProposer {
     ]);
     const isForce = goal.kind === 'force';
     const { floors, rest } = isForce ? raiseAll(merged, ref.generation) : merged;
+    const copies = newestSets(
+      [...attempt.promises.values(), base.config].flatMap((one) => one.copies ?? []),
+    );
     return {
       env: base.config.env,
       n: base.config.n + 1,
@@ -235,6 +240,7 @@ export class ChainProposer {
       ttlMsMax: goal.ttlMsMax,
       floors,
       floorRest: rest,
+      ...(copies.length > 0 && { copies }),
     };
   }
 

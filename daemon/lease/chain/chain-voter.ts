@@ -15,6 +15,7 @@
  * the same kind.
  */
 import type { HostId } from '../../../crdt/ids.ts';
+import type { NamedCopySet } from '../copy-set.ts';
 import type { DurableRecord } from '../core-api.ts';
 import type {
   ChainAccept,
@@ -86,6 +87,11 @@ export interface ChainState {
 export interface Vote<Answer> {
   readonly records: readonly DurableRecord[];
   readonly answer: Answer | null;
+}
+
+/** What a voter passes on to the next voters. */
+export interface Inheritance extends Floors {
+  readonly copies: readonly NamedCopySet[];
 }
 
 export interface VoterOptions {
@@ -178,7 +184,7 @@ export class ChainVoter {
   prepare(
     message: ChainPrepare,
     current: ChosenConfig,
-    floors: Floors,
+    { copies, ...floors }: Inheritance,
     now: Instant,
   ): Vote<ChainPromise> {
     const isForce = message.n === noLink;
@@ -203,6 +209,7 @@ export class ChainVoter {
       accepted: isOpen ? slot.accepted : null,
       floors: reportedFloors.floors,
       floorRest: reportedFloors.rest,
+      ...(isOpen && copies.length > 0 && { copies }),
     };
     return { records, answer };
   }

@@ -17,7 +17,7 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import type { ChainMessage, ChainOptions, ChainPorts, ForceAnswer } from './chain-ports.ts';
 import { ChainProposer, type Goal, type ProposerActions } from './chain-proposer.ts';
-import { ChainVoter, type Vote } from './chain-voter.ts';
+import { ChainVoter, type Inheritance, type Vote } from './chain-voter.ts';
 import { ChainWrites } from './chain-writes.ts';
 import type { CoreEffect, DurableRecord } from '../core-api.ts';
 import { ConfigAnnouncer, requestConfig } from './config-announcer.ts';
@@ -312,9 +312,13 @@ export class Chain {
     if (this.#ports.isSilent(now)) return [];
     const vote: Vote<ChainPromise | ChainAccepted> =
       message.kind === 'chain-prepare'
-        ? this.#voter.prepare(message, chosen, this.#ports.floors(), now)
+        ? this.#voter.prepare(message, chosen, this.#inheritance(now), now)
         : this.#voter.accept(message, chosen, now);
     return this.#answer(from, vote, now);
+  }
+
+  #inheritance(now: Instant): Inheritance {
+    return { ...this.#ports.floors(), copies: this.#ports.copySets?.(now) ?? [] };
   }
 
   /** Responds only once the vote is durable, even when the proposer is on this host. */

@@ -58,6 +58,14 @@ export function configHash(config: VoterConfig): string {
     floor.owner.session,
   ]);
   const { env, n, prevHash, generation, voters, ttlMsMax, floorRest } = config;
+  const copies = (config.copies ?? []).map((set) => [
+    set.name,
+    set.epoch,
+    set.counter,
+    set.generation,
+    set.hosts,
+    set.isFinal,
+  ]);
   const text = JSON.stringify([
     'trellis voters 1',
     env,
@@ -68,6 +76,7 @@ export function configHash(config: VoterConfig): string {
     ttlMsMax,
     floors,
     floorRest,
+    ...copies,
   ]);
   return hex(sha256(new TextEncoder().encode(text)));
 }

@@ -8,7 +8,7 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import type { AcquireRequest } from './acquiring.ts';
 import type { GateResult } from '../core-api.ts';
-import type { LeaseDesired } from '../guard-api.ts';
+import { abortedByPark, type LeaseDesired } from '../guard-api.ts';
 import type { Expired, Handover, Learn, PromiseReply, Accepted, Reject } from '../wire/messages.ts';
 import type { Epoch, LeaseName } from '../model.ts';
 import type { Outcome } from './outcome.ts';
@@ -53,11 +53,13 @@ export class LeaseAgent {
     if (lease.isHolding && this.#isHeldUselessly) lease.lose(turn);
     const outcome = lease.proposer.tick(turn);
     if (outcome) this.#on(outcome, turn);
+    lease.copies.settle(turn);
     this.#driveGate(turn);
     lease.handovers.settle(turn);
     lease.parking.settle(turn);
     if (lease.isHolding) this.#keepUp(turn);
     else if (!lease.isParked) lease.candidate.settle(turn);
+    lease.copies.settle(turn);
     this.#driveGate(turn);
   }
 
@@ -113,7 +115,7 @@ export class LeaseAgent {
       next = Math.min(next, lease.proposer.tenure.untilMs, lease.hints.tellAtLatestMs);
       if (lease.proposer.purpose !== 'park' && lease.gate.state !== 'failed')
         next = Math.min(next, lease.renewal.dueMs);
-      next = Math.min(next, lease.moves.nextMs());
+      next = Math.min(next, lease.moves.nextMs(), lease.copies.nextMs());
     } else next = Math.min(next, lease.candidate.commandMs());
     next = Math.min(next, lease.eligibility.nextMs(), lease.parking.nextMs());
     return Math.min(next, this.#nextTryMs());
@@ -160,7 +162,7 @@ export class LeaseAgent {
     const { lease } = this;
     lease.isHolding = false;
     lease.isParked = true;
-    lease.handovers.source.abort('parked', turn);
+    lease.handovers.source.abort(abortedByPark, turn);
     lease.news.parked(turn);
     lease.parking.onParked(turn);
   }
@@ -324,7 +326,7 @@ export class LeaseAgent {
 
   park(command: number, turn: EventContext): void {
     this.lease.parking.park(command, turn);
-    this.lease.handovers.source.abort('parked', turn);
+    this.lease.handovers.source.abort(abortedByPark, turn);
   }
 
   unpark(command: number, turn: EventContext): void {

@@ -19,7 +19,7 @@ export const sweepMsMin = 1;
 /** The messages about a single lease that this host receives from voters and from other hosts that could hold it. */
 export type AgentMessage = Extract<
   Message,
-  { kind: 'promise' | 'accepted' | 'reject' | 'learn' | 'expired' | 'handover' }
+  { kind: 'promise' | 'accepted' | 'reject' | 'copies-stored' | 'learn' | 'expired' | 'handover' }
 >;
 
 export class Agents {
@@ -111,6 +111,7 @@ export class Agents {
     if (message.kind === 'learn') agent.onLearn(from, message, turn);
     else if (message.kind === 'expired') agent.onExpired(message, turn);
     else if (message.kind === 'handover') agent.onHandover(from, message, turn);
+    else if (message.kind === 'copies-stored') agent.lease.copies.onStored(from, message, turn);
     else agent.onAnswer(from, message, turn);
     this.touch(agent);
   }

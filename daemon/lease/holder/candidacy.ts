@@ -138,7 +138,7 @@ export class Candidacy {
     const { why, waitMs } = outcome;
     if (why === 'ballot' && this.#tries === 1) this.dueMs = nowMs;
     else if (why === 'busy') this.#waitForEnd(waitMs, nowMs);
-    else if (why === 'parked') this.dueMs = nowMs + candidacyLimits.parkRetryMs;
+    else if (why === 'parked' || why === 'stale') this.dueMs = nowMs + candidacyLimits.parkRetryMs;
     else this.backOff(waitMs, nowMs);
   }
 

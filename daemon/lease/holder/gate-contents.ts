@@ -3,6 +3,7 @@
  * must be frozen or must be killed.
  */
 import type { HostId } from '../../../crdt/ids.ts';
+import type { CurrentCopies } from './current-copies.ts';
 import type { Gate, DesiredGateState } from './gate.ts';
 import type { LeaseDesired } from '../guard-api.ts';
 import type { Handovers } from './handover.ts';
@@ -20,6 +21,7 @@ export interface ContentsHost {
   readonly epoch: Epoch;
   readonly proposer: Proposer;
   readonly handovers: Handovers;
+  readonly copies: Pick<CurrentCopies, 'isOverdue'>;
   readonly isHolding: boolean;
   readonly isParked: boolean;
 }
@@ -122,7 +124,8 @@ export class GateContents {
     const isUnfenced = host.proposer.tenure.unfenced.length > 0;
     if (host.isParked) return isUnfenced ? 'closed' : 'parked';
     if (host.handovers.source.wantsEmpty) return 'empty';
-    if (host.isHolding) return this.#isWallHold || isUnfenced ? 'closed' : 'open';
+    if (host.isHolding)
+      return this.#isWallHold || isUnfenced || host.copies.isOverdue ? 'closed' : 'open';
     if (host.desired === null || this.#mustEmpty) return 'empty';
     if (gate.state === 'unknown' && gate.onLoss !== 'keep') return 'empty';
     return 'closed';

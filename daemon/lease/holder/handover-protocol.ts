@@ -1,6 +1,7 @@
 /** Timeouts and message helpers shared by the source and the target of a lease handover. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseDesired } from '../guard-api.ts';
+import type { CurrentCopies } from './current-copies.ts';
 import type { ReleaseKind } from './handover-state.ts';
 import type { Epoch, LeaseName } from '../model.ts';
 import type { EventContext } from '../event-context.ts';
@@ -45,6 +46,7 @@ export interface HandoverHost {
   readonly isDaemonHere: boolean;
   readonly isGateEmpty: boolean;
   readonly isGateFailed: boolean;
+  readonly copies: Pick<CurrentCopies, 'confirm' | 'isStored' | 'written'>;
   /** Returns the other candidate hosts in order of preference. */
   others(): readonly HostId[];
   /** Returns the reason why this host may not acquire the lease, or '' if it may. */

@@ -3,7 +3,8 @@
  * and the local processes are verified to be gone. It then releases the lease, which is the only irreversible step.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { LeaseMoving } from '../guard-api.ts';
+import type { GuardCommand, LeaseMoving } from '../guard-api.ts';
+import { copyTimes, type CopyRestriction } from './current-copies.ts';
 import type { PendingConfirmation, OutgoingHandover, ReleaseKind } from './handover-state.ts';
 import { handoverLimits, sendHandover, type HandoverHost } from './handover-protocol.ts';
 import type { Epoch } from '../model.ts';
@@ -47,6 +48,18 @@ export class HandoverSource {
     return this.#giving?.step === 'clearing' || this.#giving?.step === 'settling';
   }
 
+  /**
+   * Once the workload is being stopped, a standby stays current only as the target of the handover, or by getting the
+   * last write. A failed start of a storage that was never active leaves the previous holder's set in place.
+   */
+  get copyRestriction(): CopyRestriction | null {
+    const giving = this.#giving;
+    if (giving === null || giving.step === 'preparing') return null;
+    if (giving.kind === 'start-failed' && this.#host.copies.written === null) return null;
+    if (giving.to !== null) return { standbys: [giving.to], isFinal: false };
+    return { standbys: giving.isFinishing ? giving.copies : [], isFinal: giving.isFinishing };
+  }
+
   /** Whether the handover is waiting for the daemon to stop the workload. */
   get isDaemonAsked(): boolean {
     return this.#giving?.step === 'stopping';
@@ -81,6 +94,8 @@ export class HandoverSource {
       ready: [],
       heardMs: new Map(targets.map((target) => [target, turn.authorityMs])),
       to: null,
+      copies: [],
+      isFinishing: false,
       chooseMs: Infinity,
       untilMs: turn.authorityMs + handoverLimits.prepareMsMax,
       resendMs: turn.authorityMs + handoverLimits.resendMs,
@@ -110,6 +125,8 @@ export class HandoverSource {
       ready: [],
       heardMs: new Map(),
       to: null,
+      copies: [],
+      isFinishing: false,
       chooseMs: Infinity,
       untilMs: turn.authorityMs + handoverLimits.stopMsMax,
       resendMs: Infinity,
@@ -133,8 +150,10 @@ export class HandoverSource {
       });
   }
 
-  onStopped(id: string, isStopped: boolean, why: string, turn: EventContext): boolean {
+  onStopped(answer: Extract<GuardCommand, { kind: 'stopped' }>, turn: EventContext): boolean {
+    const { id, isStopped, why, copies = [] } = answer;
     if (this.#giving?.id !== id || this.#giving.step !== 'stopping') return false;
+    if (isStopped) this.#giving.copies = copies;
     if (isStopped) this.#toClearing(turn);
     else if (this.#giving.kind === 'handover')
       this.#abort(`the workload could not be stopped: ${why}`, turn);
@@ -151,9 +170,13 @@ export class HandoverSource {
   #settleGiving(turn: EventContext): void {
     const giving = this.#giving;
     if (!giving) return;
+    if (giving.isFinishing) {
+      this.#finishOnceStored(giving, turn);
+      return;
+    }
     if (giving.step === 'clearing' && this.#host.isGateEmpty) {
       if (giving.kind !== 'handover' || !this.#host.hasGate) {
-        this.#finish(turn);
+        this.#beginFinishing(giving, turn);
         return;
       }
       giving.step = 'settling';
@@ -227,6 +250,21 @@ export class HandoverSource {
     giving.untilMs =
       giving.kind === 'handover' ? turn.authorityMs + handoverLimits.clearMsMax : Infinity;
     giving.resendMs = Infinity;
+  }
+
+  #beginFinishing(giving: OutgoingHandover, turn: EventContext): void {
+    giving.isFinishing = true;
+    giving.untilMs = turn.authorityMs + copyTimes.storeMsMax;
+    giving.resendMs = Infinity;
+    const confirmed = giving.copies.map((host) => ({ host, ageMs: 0 }));
+    if (confirmed.length > 0) this.#host.copies.confirm(confirmed, turn);
+    this.#finishOnceStored(giving, turn);
+  }
+
+  #finishOnceStored(giving: OutgoingHandover, turn: EventContext): void {
+    if (this.#host.isGateEmpty && this.#host.copies.isStored(turn)) this.#finish(turn);
+    else if (turn.authorityMs >= giving.untilMs)
+      this.#abort('the voters did not record which replicas are current; check their disks', turn);
   }
 
   /** Releases the lease. The handover cannot be aborted after this point. */
@@ -352,8 +390,12 @@ export class HandoverSource {
   }
 
   onSettled(from: HostId, message: Handover, turn: EventContext): void {
-    if (!this.#isOfGiving(from, message) || this.#giving?.step !== 'settling') return;
-    if (this.#host.isHolding && this.#host.isGateEmpty) this.#finish(turn);
+    const giving = this.#giving;
+    if (!this.#isOfGiving(from, message) || giving?.step !== 'settling' || giving.isFinishing)
+      return;
+    if (!this.#host.isHolding || !this.#host.isGateEmpty) return;
+    giving.copies = [from];
+    this.#beginFinishing(giving, turn);
   }
 
   onAbort(from: HostId, message: Handover, turn: EventContext): void {

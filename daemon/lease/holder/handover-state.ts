@@ -16,6 +16,10 @@ export interface OutgoingHandover {
   /** The time of each target's last message, or of the first request to it if it has not responded. */
   readonly heardMs: Map<HostId, number>;
   to: HostId | null;
+  /** The standbys that have the last write. */
+  copies: readonly HostId[];
+  /** True once only the set of current copies remains to be stored before the release. */
+  isFinishing: boolean;
   chooseMs: number;
   untilMs: number;
   resendMs: number;

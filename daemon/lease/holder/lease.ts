@@ -3,11 +3,19 @@
  *
  * Each component declares the properties of the lease that it needs, and has one responsibility. `Candidate` acquires
  * the lease, `Proposer` talks to the voters, `GateContents` decides whether the workload may run, `Parking` keeps the
- * lease across a shutdown, and `Handovers` and `Moves` pass it to another host. `agent.ts` drives them.
+ * lease across a shutdown, `Handovers` and `Moves` pass it to another host, and `CurrentCopies` records which hosts
+ * may take it. `agent.ts` drives them.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Candidacy } from './candidacy.ts';
 import { Candidate, type CandidateHost } from './candidate.ts';
+import { newerSet, type CopySet } from '../copy-set.ts';
+import {
+  CurrentCopies,
+  type CopiesHost,
+  type CopiesMemory,
+  type CopyRestriction,
+} from './current-copies.ts';
 import { GateContents, type ContentsHost } from './gate-contents.ts';
 import { Gate, type GateMemory } from './gate.ts';
 import type { LeaseDesired, LeaseStatus } from '../guard-api.ts';
@@ -44,12 +52,15 @@ export interface LeaseMemory {
    * reconnects.
    */
   readonly desired: LeaseDesired | null;
+  /** Missing in state saved by older guards. */
+  readonly copies?: CopiesMemory | null;
 }
 
 export class Lease
   implements
     CandidateHost,
     ContentsHost,
+    CopiesHost,
     HandoverHost,
     HintedHost,
     MovingHost,
@@ -71,6 +82,7 @@ export class Lease
   readonly parking: Parking;
   readonly moves: Moves;
   readonly renewal: Renewal;
+  readonly copies: CurrentCopies;
   /** The lease's desired state, or null if the lease is no longer needed. */
   desired: LeaseDesired | null = null;
   /**
@@ -91,6 +103,7 @@ export class Lease
     this.hints = new Hints(this, shared);
     this.moves = new Moves(this, shared);
     this.renewal = new Renewal(shared, this.proposer);
+    this.copies = new CurrentCopies(this, shared);
     this.contents = new GateContents(this, this.gate);
     this.candidate = new Candidate(this, shared);
     this.candidacy = this.candidate.candidacy;
@@ -106,6 +119,7 @@ export class Lease
     if (state.isHolding) this.hints.tellSoon();
     this.contents.resume(state.heldBySession, state.mustEmpty);
     this.isByCommand = state.isByCommand;
+    this.copies.resume(state.copies ?? null);
     if (state.desired) this.take(state.desired);
   }
 
@@ -120,6 +134,7 @@ export class Lease
       mustEmpty: this.contents.mustEmpty,
       isByCommand: this.isByCommand,
       desired: this.isIdle ? null : this.desired,
+      copies: this.isIdle ? null : this.copies.volatile(),
     };
   }
 
@@ -132,6 +147,8 @@ export class Lease
     this.gate.onLoss = desired.onLoss;
     this.gate.fence = desired.fence;
     this.proposer.hasFence = desired.fence === 'command';
+    this.proposer.needsCurrentCopy = desired.copyLagMsMax !== undefined;
+    this.copies.lagMsMax = desired.copyLagMsMax ?? null;
     this.gate.hasGate = desired.gate !== null;
     this.gate.hasTraffic = desired.gate !== null && desired.traffic.length > 0;
   }
@@ -204,6 +221,18 @@ export class Lease
 
   get isParking(): boolean {
     return this.parking.isParking || this.parking.isUnparking;
+  }
+
+  /** A parked workload keeps writing without a deadline, so no standby stays current. */
+  get copyRestriction(): CopyRestriction | null {
+    if (this.parking.isParking) return { standbys: [], isFinal: false };
+    return this.handovers.source.copyRestriction;
+  }
+
+  /** Returns the newest set of current copies that this host knows. `stored` is the one that it has as a voter. */
+  newestCopies(stored: CopySet | null): CopySet | null {
+    if (!this.proposer.needsCurrentCopy) return null;
+    return newerSet(newerSet(stored, this.proposer.copiesSeen), this.copies.written);
   }
 
   get isFrozen(): boolean {

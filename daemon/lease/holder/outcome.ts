@@ -4,6 +4,9 @@ import type { Accept, Reject } from '../wire/messages.ts';
 
 export type Purpose = Accept['purpose'];
 
+/** `stale` means that this host is not in the set of current copies. */
+export type Failure = Reject['why'] | 'timeout' | 'config' | 'late' | 'stale';
+
 export type Outcome =
   | {
       readonly kind: 'granted';
@@ -19,7 +22,7 @@ export type Outcome =
   | {
       readonly kind: 'failed';
       readonly purpose: Purpose;
-      readonly why: Reject['why'] | 'timeout' | 'config' | 'late';
+      readonly why: Failure;
       /** How long until another attempt can succeed, according to the voters. */
       readonly waitMs: number;
       /** Another host that, according to a voter, holds the lease or held it after this host. */

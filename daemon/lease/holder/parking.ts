@@ -4,6 +4,7 @@
  * durably. The lease is held as usual until then. The resulting state change is made in `agent.ts`, not here.
  */
 import type { Candidacy } from './candidacy.ts';
+import type { CurrentCopies } from './current-copies.ts';
 import type { Ballot, Epoch, LeaseName } from '../model.ts';
 import type { Outcome } from './outcome.ts';
 import type { Proposer } from './proposer.ts';
@@ -18,6 +19,7 @@ export interface ParkingHost {
   readonly isHolding: boolean;
   /** The id of the guard session (one run of the guard process) that last acquired the lease. */
   readonly heldBySession: string;
+  readonly copies: Pick<CurrentCopies, 'isStored'>;
   renewNow(turn: EventContext): void;
 }
 
@@ -32,6 +34,8 @@ export class Parking {
   #before: Ballot | null = null;
   /** True if the voters refused to simply resume renewals of the parked lease, so it must be acquired from scratch. */
   #isUnparkFull = false;
+  /** True once the voters have stored that no standby is current, which must precede the park. */
+  #isOnlyCurrentCopy = false;
 
   constructor(host: ParkingHost, shared: Shared, proposer: Proposer, candidacy: Candidacy) {
     this.#host = host;
@@ -76,7 +80,8 @@ export class Parking {
   }
 
   get #mayPark(): boolean {
-    return this.#proposer.purpose === null && this.#proposer.tenure.ballot !== this.#before;
+    const { purpose, tenure } = this.#proposer;
+    return purpose === null && tenure.ballot !== this.#before && this.#isOnlyCurrentCopy;
   }
 
   unpark(command: number, turn: EventContext): void {
@@ -92,6 +97,7 @@ export class Parking {
 
   #settlePark(parking: PendingCommand, turn: EventContext): void {
     const { electorate, session } = this.#shared;
+    this.#isOnlyCurrentCopy = this.#host.copies.isStored(turn);
     if (!this.#host.isHolding) this.#refusePark('this host does not hold the lease', turn);
     else if (turn.authorityMs >= parking.untilMs)
       this.#refusePark('the request to park the lease (reserve it indefinitely) timed out', turn);

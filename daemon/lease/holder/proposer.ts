@@ -29,7 +29,8 @@ import {
   waitMsOf,
 } from './attempt.ts';
 import type { Attempt, Force } from './attempt.ts';
-import type { Outcome, Purpose } from './outcome.ts';
+import { newerSet, type CopySet } from '../copy-set.ts';
+import type { Failure, Outcome, Purpose } from './outcome.ts';
 import { sendAttempt, sendDisowned, sendRelease } from './requests.ts';
 import { Tenure } from './tenure.ts';
 import { isSame } from '../voter/voter-lease.ts';
@@ -52,6 +53,10 @@ export class Proposer {
   readonly tenure = new Tenure();
   /** Whether the lease is configured with a fence command, which makes sure that a previous holder is off. */
   hasFence = false;
+  /** Whether only a host in the set of current copies may acquire the lease. */
+  needsCurrentCopy = false;
+  /** The newest set of current copies that any voter has reported. */
+  copiesSeen: CopySet | null = null;
   readonly #ballots: Ballots;
   #attempt: Attempt | null = null;
   #force: Force | null = null;
@@ -231,6 +236,7 @@ export class Proposer {
     if (!attempt || attempt.isAccepting) return null;
     const bit = voterBit(attempt.electorate, from);
     if (bit === 0 || ((attempt.open | attempt.closed) & bit) !== 0) return null;
+    this.copiesSeen = newerSet(this.copiesSeen, message.copies ?? null);
     const owner = message.maxEpochOwner;
     recordLastOwner(attempt, message);
     if (!message.isOpen) {
@@ -264,6 +270,8 @@ export class Proposer {
       attempt.other = victim;
       return this.#fail('busy', turn);
     }
+    const isStale = this.needsCurrentCopy && this.copiesSeen?.hosts.includes(turn.self) === false;
+    if (isStale && !attempt.isForced) return this.#fail('stale', turn);
     attempt.isAccepting = true;
     // A majority has agreed, so extend the timeout. Only the voters' disk writes remain, and a new attempt would just
     // cause more writes.
@@ -291,14 +299,10 @@ export class Proposer {
     attempt.accepted |= bit;
     if (message.isFull) attempt.isFull = true;
     const count = attempt.electorate.voters.length;
-    // With two voters, one vote is enough to renew the lease, because a competing host would need both votes to acquire
-    // it.
-    const isPair =
-      count === 2 &&
-      attempt.purpose === 'renew' &&
-      !attempt.isFull &&
-      this.tenure.isFullUnder(attempt.electorate.ref);
-    const needed = isPair ? count - majorityOf(count) + 1 : majorityOf(count);
+    const needed =
+      attempt.purpose === 'renew'
+        ? this.tenure.renewalQuorum(attempt.electorate, attempt.isFull)
+        : majorityOf(count);
     if (bitCount(attempt.accepted) < needed) return null;
     if (turn.authorityMs >= attempt.untilMs) return this.#fail('late', turn);
     const isExtending = attempt.purpose === 'renew' || attempt.purpose === 'park';
@@ -389,7 +393,7 @@ export class Proposer {
     return isQuorumImpossible(attempt) ? this.#fail(attempt.why, turn) : null;
   }
 
-  #fail(why: Reject['why'] | 'timeout' | 'late', turn: EventContext): Outcome {
+  #fail(why: Failure, turn: EventContext): Outcome {
     const attempt = this.#attempt!;
     this.#attempt = null;
     const waitMs = waitMsOf(attempt, turn.authorityMs);

@@ -1,6 +1,7 @@
 /** What the voters have granted this host for one lease: in which epoch, and until when. */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { Ballot, Epoch } from '../model.ts';
+import type { Electorate } from '../chain/electorate.ts';
+import { majorityOf, type Ballot, type Epoch } from '../model.ts';
 import { profiles, type Profile } from '../profiles.ts';
 import type { EventContext } from '../event-context.ts';
 import type { ConfigRef } from '../wire/messages.ts';
@@ -106,6 +107,14 @@ export class Tenure {
    */
   isFullUnder(ref: ConfigRef): boolean {
     return this.#fullN === ref.n && this.#fullGeneration === ref.generation;
+  }
+
+  /**
+   * Returns how many voters must grant a renewal. One of two is enough, because a competing host would need both, unless
+   * a voter has reported that they are about to change (`isFull`).
+   */
+  renewalQuorum({ voters, ref }: Electorate, isFull: boolean): number {
+    return voters.length === 2 && !isFull && this.isFullUnder(ref) ? 1 : majorityOf(voters.length);
   }
 
   /**

@@ -100,6 +100,7 @@ export class AcceptorResponses {
         promisedCounter: lease.promised?.counter ?? 0,
         parkedBy: lease.parked?.owner ?? null,
         unfenced: lease.unfenced,
+        ...(lease.copies !== null && { copies: lease.copies }),
       },
       turn,
     );

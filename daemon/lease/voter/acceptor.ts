@@ -21,8 +21,18 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import { AcceptorResponses } from './acceptor-responses.ts';
 import { Watchers } from './acceptor-watchers.ts';
+import { VoterCopySets } from './copy-sets.ts';
+import type { CopySet, NamedCopySet } from '../copy-set.ts';
 import type { DurableRecord } from '../core-api.ts';
-import type { Accept, Learn, Prepare, Reject, Release, Watch } from '../wire/messages.ts';
+import type {
+  Accept,
+  Learn,
+  Prepare,
+  Reject,
+  Release,
+  StoreCopies,
+  Watch,
+} from '../wire/messages.ts';
 import { compareBallots } from '../model.ts';
 import type { Ballot, Epoch, LeaseFloor, LeaseName } from '../model.ts';
 import { isSameOwner, longAgoMs, type VoterLease } from './voter-lease.ts';
@@ -78,12 +88,17 @@ export class Acceptor {
   readonly #leases: VoterLeases;
   readonly #responses = new AcceptorResponses();
   readonly #watchers: Watchers;
+  readonly #copySets: VoterCopySets;
   #silentUntilMs = longAgoMs;
 
   constructor(options: AcceptorOptions) {
     this.#options = options;
     this.#leases = new VoterLeases(options);
     this.#watchers = new Watchers(options, this.#responses);
+    this.#copySets = new VoterCopySets({
+      isFull: options.isFull,
+      isSilent: (turn) => this.isSilent(turn),
+    });
   }
 
   // ---- State ----------------------------------------------------------------------------------------------------------
@@ -208,6 +223,19 @@ export class Acceptor {
     this.#leases.raiseFloors(floors, rest);
   }
 
+  copiesOf(name: LeaseName): CopySet | null {
+    return this.#leases.get(name)?.copies ?? null;
+  }
+
+  copySets(monoMs: number): readonly NamedCopySet[] {
+    return this.#leases.copySets(monoMs);
+  }
+
+  /** Takes in the sets of current copies from a voter configuration, which is already stored. */
+  raiseCopies(sets: readonly NamedCopySet[]): void {
+    this.#leases.raiseCopies(sets);
+  }
+
   // ---- Messages ---------------------------------------------------------------------------------------------------------
 
   /**
@@ -295,6 +323,11 @@ export class Acceptor {
     this.#responses.accepted(from, message, lease, this.#options.isFull(), turn);
   }
 
+  onStoreCopies(from: HostId, message: StoreCopies, turn: EventContext): void {
+    const lease = this.#leases.get(message.name);
+    if (lease) this.#copySets.onStore(from, message, lease, turn);
+  }
+
   onRelease(from: HostId, message: Release, turn: EventContext): void {
     const lease = this.#leases.get(message.name);
     if (!lease || message.ballot.host !== from) return;
@@ -345,7 +378,10 @@ export class Acceptor {
    * started that write.
    */
   onPersisted(token: number, turn: EventContext): boolean {
-    return this.#responses.onPersisted(token, this.isSilent(turn), turn);
+    return (
+      this.#responses.onPersisted(token, this.isSilent(turn), turn) ||
+      this.#copySets.onPersisted(token, turn)
+    );
   }
 
   /** Notifies subscribed hosts of leases that have expired. */

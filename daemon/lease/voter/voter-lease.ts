@@ -3,6 +3,7 @@
  * disk.
  */
 import type { HostId } from '../../../crdt/ids.ts';
+import type { CopySet } from '../copy-set.ts';
 import type { Message } from '../wire/messages.ts';
 import type { Ballot, Epoch, LeaseName, Owner } from '../model.ts';
 
@@ -41,6 +42,9 @@ export interface VoterLease {
    */
   parkedElsewhere: HostId | null;
   parkedElsewhereUntilMs: number;
+  /** The newest set of current copies, and the newest one that is known to be on disk. */
+  copies: CopySet | null;
+  savedCopies: CopySet | null;
   reservedFor: HostId | null;
   reservedUntilMs: number;
   watchers: Map<HostId, number> | null;
@@ -76,6 +80,8 @@ export function newVoterLease(name: LeaseName, floorRest: Epoch): VoterLease {
     parked: null,
     parkedElsewhere: null,
     parkedElsewhereUntilMs: longAgoMs,
+    copies: null,
+    savedCopies: null,
     reservedFor: null,
     reservedUntilMs: 0,
     watchers: null,

@@ -4,6 +4,7 @@
  * one shared minimum for all evicted leases, so that the epoch is never reused.
  */
 import type { HostId } from '../../../crdt/ids.ts';
+import { newerSet, newestSets, type NamedCopySet } from '../copy-set.ts';
 import type { DurableRecord } from '../core-api.ts';
 import { leaseLimits } from '../model.ts';
 import type { Ballot, Epoch, LeaseFloor, LeaseName, Owner } from '../model.ts';
@@ -80,6 +81,7 @@ export class VoterLeases {
     const { name, maxEpoch } = lowest;
     this.#byName.delete(name);
     const records: DurableRecord[] = [{ kind: 'dropped', name }];
+    if (lowest.copies !== null) records.unshift({ kind: 'copies', name, copies: null });
     if (maxEpoch > this.#floorRest) {
       this.#floorRest = maxEpoch;
       records.unshift({ kind: 'floor-rest', epoch: maxEpoch });
@@ -119,12 +121,15 @@ export class VoterLeases {
         const lease = this.#ensure(record.name);
         lease.parked = record.owner === null ? null : { owner: record.owner, epoch: record.epoch };
         lease.savedParked = record.owner === null ? 0 : record.epoch;
+      } else if (record.kind === 'copies') {
+        if (record.copies !== null) this.raiseCopies([{ name: record.name, ...record.copies }]);
       } else if (record.kind === 'dropped') {
         this.#byName.delete(record.name);
       } else if (record.kind === 'floor-rest') {
         this.#floorRest = Math.max(this.#floorRest, record.epoch);
       } else if (record.kind === 'chosen') {
         this.raiseFloors(record.chosen.config.floors, record.chosen.config.floorRest);
+        this.raiseCopies(record.chosen.config.copies ?? []);
       }
     }
     // A voter configuration may list an outdated epoch for a lease that this voter has since evicted. Raise it to the
@@ -214,6 +219,26 @@ export class VoterLeases {
     }
     floors.sort((a, b) => (a.name < b.name ? -1 : 1));
     return { floors, rest: this.#floorRest };
+  }
+
+  /**
+   * Returns the sets of current copies for the next voters. Those of configured leases without a live holder come first,
+   * because a holder writes its set again when the voters change.
+   */
+  copySets(monoMs: number): readonly NamedCopySet[] {
+    const rank = ({ name, untilMs }: VoterLease): number =>
+      this.#ports.isListed(name) ? Number(monoMs < untilMs) : 2;
+    const ranked = [...this.#byName.values()].toSorted((a, b) => rank(a) - rank(b));
+    return newestSets(ranked.flatMap(({ name, copies }) => (copies ? [{ name, ...copies }] : [])));
+  }
+
+  /** Takes in sets of current copies that are already on disk. */
+  raiseCopies(sets: readonly NamedCopySet[]): void {
+    for (const { name, ...set } of sets) {
+      const lease = this.#ensure(name);
+      lease.copies = newerSet(lease.copies, set);
+      lease.savedCopies = newerSet(lease.savedCopies, set);
+    }
   }
 
   /**

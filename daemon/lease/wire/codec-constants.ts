@@ -64,6 +64,8 @@ export const kinds = {
   'chain-accept': 15,
   'chain-accepted': 16,
   stopping: 17,
+  'store-copies': 18,
+  'copies-stored': 19,
 } as const satisfies Record<Message['kind'], number>;
 
 /**

@@ -1,5 +1,6 @@
 /** Decodes a peer's frame into messages, validating every field. See `codec.ts` for the format. Throws only `Malformed`. */
 import type { HostId } from '../../../crdt/ids.ts';
+import { copySetLimits, type CopySet } from '../copy-set.ts';
 import { UnknownEnumValue, type ByteReader } from './codec-bytes.ts';
 import {
   codecLimits,
@@ -15,6 +16,7 @@ import {
   Malformed,
   acceptedConfig,
   chosenConfig,
+  copySetList,
   durationMsMax,
   envName,
   floorList,
@@ -94,6 +96,16 @@ export class MessageReader {
           maxEpoch: from.number(counterMax),
           remainMs: from.number(durationMsMax),
         };
+      case kinds['store-copies']:
+        return { kind: 'store-copies', ...this.#header(from), copies: readCopies(from) };
+      case kinds['copies-stored']:
+        return {
+          kind: 'copies-stored',
+          ...this.#header(from),
+          isFull: from.word(1) === 1,
+          epoch: from.number(counterMax),
+          counter: from.number(counterMax),
+        };
       case kinds.release: {
         const header = this.#header(from);
         const successor = from.word(1) === 1 ? (from.hex(16) as HostId) : null;
@@ -119,6 +131,8 @@ export class MessageReader {
           };
     const maxEpochOwner = (flags & 8) === 0 ? null : this.#owner(from);
     const parkedBy = (flags & 16) === 0 ? null : this.#owner(from);
+    const unfenced = from.isAtEnd ? null : hosts(from);
+    const isUnfencedUnknown = !from.isAtEnd && from.word(1) === 1;
     return {
       kind: 'promise',
       ...header,
@@ -129,7 +143,8 @@ export class MessageReader {
       isReleased: (flags & 2) !== 0,
       promisedCounter,
       parkedBy,
-      unfenced: from.isAtEnd ? null : hosts(from),
+      unfenced: isUnfencedUnknown ? null : unfenced,
+      ...(!from.isAtEnd && { copies: readCopies(from) }),
     };
   }
 
@@ -192,6 +207,7 @@ export class MessageReader {
           accepted: (flags & 4) === 0 ? null : acceptedConfig(this.#json(from)),
           floors: floorList(this.#json(from)),
           floorRest,
+          ...(!from.isAtEnd && { copies: copySetList(this.#json(from)) }),
         };
       }
       case kinds['chain-accept']: {
@@ -295,8 +311,18 @@ function readReference<T>(table: readonly T[], from: ByteReader): T {
   return table[from.number(table.length - 1)]!;
 }
 
-function hosts(from: ByteReader): HostId[] {
-  return Array.from({ length: from.number(unfencedMax) }, () => from.hex(16) as HostId);
+function hosts(from: ByteReader, max: number = unfencedMax): HostId[] {
+  return Array.from({ length: from.number(max) }, () => from.hex(16) as HostId);
+}
+
+function readCopies(from: ByteReader): CopySet {
+  return {
+    isFinal: from.word(1) === 1,
+    epoch: from.number(counterMax),
+    counter: from.number(counterMax),
+    generation: from.number(chainLimits.numberMax),
+    hosts: hosts(from, copySetLimits.hostsMax),
+  };
 }
 
 function readEnum<T extends string>(words: readonly T[], from: ByteReader): T {

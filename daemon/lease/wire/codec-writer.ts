@@ -4,6 +4,7 @@
  */
 import { unhex, type HostId } from '../../../crdt/ids.ts';
 import { invariant } from '../../errors.ts';
+import type { CopySet } from '../copy-set.ts';
 import { ByteWriter } from './codec-bytes.ts';
 import {
   codecLimits,
@@ -74,6 +75,16 @@ export class MessageWriter {
         to.number(message.maxEpoch);
         to.number(wireDuration(message.remainMs));
         return;
+      case 'store-copies':
+        this.#header(message);
+        this.#copies(message.copies);
+        return;
+      case 'copies-stored':
+        this.#header(message);
+        to.number(bits(message.isFull));
+        to.number(message.epoch);
+        to.number(message.counter);
+        return;
       case 'release':
         this.#header(message);
         to.number(bits(message.successor !== null));
@@ -100,7 +111,7 @@ export class MessageWriter {
 
   #promise(message: Of<'promise'>): void {
     const { isOpen, live, maxEpoch, maxEpochOwner, isReleased, promisedCounter } = message;
-    const { parkedBy, unfenced } = message;
+    const { parkedBy, unfenced, copies } = message;
     const to = this.#part;
     this.#header(message);
     to.number(bits(isOpen, isReleased, live !== null, maxEpochOwner !== null, parkedBy !== null));
@@ -113,13 +124,18 @@ export class MessageWriter {
     }
     if (maxEpochOwner !== null) this.#owner(maxEpochOwner);
     if (parkedBy !== null) this.#owner(parkedBy);
-    if (unfenced !== null) this.#hosts(unfenced);
+    // The reader detects the remaining fields by the bytes that remain.
+    if (unfenced !== null || copies !== undefined) this.#hosts(unfenced ?? []);
+    if (copies === undefined) return;
+    to.number(bits(unfenced === null));
+    this.#copies(copies);
   }
 
-  /**
-   * Writes a list of hosts. It must be the last field of a message, because the reader detects its presence by the
-   * bytes that remain.
-   */
+  #copies({ epoch, counter, generation, hosts, isFinal }: CopySet): void {
+    for (const value of [bits(isFinal), epoch, counter, generation]) this.#part.number(value);
+    this.#hosts(hosts);
+  }
+
   #hosts(hosts: readonly HostId[]): void {
     this.#part.number(hosts.length);
     for (const host of hosts) this.#part.raw(bytesOf(host, 16));
@@ -175,6 +191,7 @@ export class MessageWriter {
       if (promised !== null) this.#ballot(promised);
       if (accepted !== null) to.text(JSON.stringify(accepted));
       to.text(JSON.stringify(floors));
+      if (message.copies !== undefined) to.text(JSON.stringify(message.copies));
     }
     if (message.kind === 'chain-accepted') {
       const { hash, isAccepted, waitMs, promised } = message;

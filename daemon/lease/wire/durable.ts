@@ -17,6 +17,7 @@ import type { DurableRecord } from '../core-api.ts';
 import {
   Malformed,
   chosenConfig,
+  copySet,
   counter,
   fields,
   generation,
@@ -100,6 +101,7 @@ function isObsolete(record: DurableRecord): boolean {
     record.kind === 'dropped' ||
     (record.kind === 'intent' && !record.isOn) ||
     (record.kind === 'parked' && record.owner === null) ||
+    (record.kind === 'copies' && record.copies === null) ||
     (record.kind === 'floor-rest' && record.epoch === 0) ||
     (record.kind === 'forgotten' && !record.isOn)
   );
@@ -194,6 +196,12 @@ function readRecord(value: unknown): DurableRecord | null {
         name: leaseName(all['name']),
         owner: nullOr(all['owner'], owner),
         epoch: counter(all['epoch']),
+      };
+    case 'copies':
+      return {
+        kind: 'copies',
+        name: leaseName(all['name']),
+        copies: nullOr(all['copies'], copySet),
       };
     case 'chosen':
       return { kind: 'chosen', chosen: chosenConfig(all['chosen']) };

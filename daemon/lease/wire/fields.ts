@@ -6,6 +6,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { forcedGenerationsMax, type ChainState, type Slot } from '../chain/chain-voter.ts';
+import { copySetLimits, type CopySet, type NamedCopySet } from '../copy-set.ts';
 import type { LinkMark } from '../core-api.ts';
 import { leaseLimits } from '../model.ts';
 import type { Ballot, ChosenConfig, LeaseFloor, LeaseName, Owner, VoterConfig } from '../model.ts';
@@ -103,6 +104,24 @@ export function floor(value: unknown): LeaseFloor {
 
 export const floorList = (value: unknown) => list(value, chainLimits.floorsMax, floor);
 
+export function copySet(value: unknown): CopySet {
+  const all = fields(value);
+  return {
+    epoch: counter(all['epoch']),
+    counter: counter(all['counter']),
+    generation: generation(all['generation']),
+    hosts: list(all['hosts'], copySetLimits.hostsMax, hostId),
+    isFinal: readBoolean(all['isFinal']),
+  };
+}
+
+export function copySetList(value: unknown): NamedCopySet[] {
+  return list(value, copySetLimits.setsMax, (item) => ({
+    name: leaseName(fields(item)['name']),
+    ...copySet(item),
+  }));
+}
+
 export function voterConfig(value: unknown): VoterConfig {
   const all = fields(value);
   return {
@@ -114,6 +133,7 @@ export function voterConfig(value: unknown): VoterConfig {
     ttlMsMax: integer(all['ttlMsMax'], chainLimits.ttlMsMin, chainLimits.ttlMsMax),
     floors: floorList(all['floors']),
     floorRest: counter(all['floorRest']),
+    ...(all['copies'] !== undefined && { copies: copySetList(all['copies']) }),
   };
 }
 

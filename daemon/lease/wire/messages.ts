@@ -4,6 +4,7 @@
  * from the papers.
  */
 import type { HostId } from '../../../crdt/ids.ts';
+import type { CopySet, NamedCopySet } from '../copy-set.ts';
 import type {
   Ballot,
   ChosenConfig,
@@ -59,6 +60,8 @@ export interface PromiseReply extends LeaseHeader {
    * this voter did not grant the lease to that holder itself.
    */
   readonly unfenced: readonly HostId[] | null;
+  /** The newest set of current copies that this voter knows. Omitted if there is none. */
+  readonly copies?: CopySet;
 }
 
 export interface Accept extends LeaseHeader {
@@ -95,6 +98,21 @@ export interface Reject extends LeaseHeader {
   readonly promisedCounter: number;
   readonly maxEpoch: Epoch;
   readonly remainMs: number;
+}
+
+/** Asks a voter to store the holder's set of current copies. */
+export interface StoreCopies extends LeaseHeader {
+  readonly kind: 'store-copies';
+  readonly copies: CopySet;
+}
+
+/** Confirms that the set with this epoch and counter, or a newer one, is on the voter's disk. */
+export interface CopiesStored extends LeaseHeader {
+  readonly kind: 'copies-stored';
+  readonly epoch: Epoch;
+  readonly counter: number;
+  /** As in `Accepted`. */
+  readonly isFull: boolean;
 }
 
 /** Carries the sender's voter configuration, to a peer that has an older one or asked for it. */
@@ -214,6 +232,8 @@ export interface ChainPromise extends ChainHeader {
   /** The highest epoch of each lease that this voter knows, so that the next voters continue above it. */
   readonly floors: readonly LeaseFloor[];
   readonly floorRest: Epoch;
+  /** The sets of current copies that this voter knows. Omitted if there are none. */
+  readonly copies?: readonly NamedCopySet[];
 }
 
 export interface ChainAccept extends ChainHeader {
@@ -235,6 +255,8 @@ export type Message =
   | Accept
   | Accepted
   | Reject
+  | StoreCopies
+  | CopiesStored
   | ConfigUpdate
   | ConfigRequest
   | Release
@@ -257,6 +279,7 @@ export const responseKinds: ReadonlySet<Message['kind']> = new Set([
   'promise',
   'accepted',
   'reject',
+  'copies-stored',
   'learn',
   'expired',
   'stopping',

@@ -1,10 +1,12 @@
 /** Reads the reports of all hosts on one replicated storage, and finds its primary. */
 import type { ReplicationMethod, StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { ClusterError } from '../../errors.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
+import { leaseNameOf, leaseSubjects } from '../../plan/leases/leases.ts';
 import { holderOfStorage, type LeaseWorld } from '../leases/lease-view.ts';
 import { envMembers } from '../../exclusive/members.ts';
 
@@ -39,6 +41,22 @@ export function newestReport(reports: readonly HostReport[]): HostReport | undef
   return reports
     .filter(({ row }) => (row?.epoch ?? 0) > 0)
     .toSorted((a, b) => rank(b) - rank(a))[0];
+}
+
+/** Returns a storage's placement rules, which include those of the services that use it. */
+export function placementOf(
+  node: NodeApi,
+  { id, placement }: Storage,
+): Omit<Storage['placement'], 'where'> {
+  const planned = node.committedPlan()?.inputs;
+  const lease = leaseNameOf(node.env, { kind: 'storage', id });
+  return (planned && leaseSubjects(planned).get(lease)?.placement) ?? placement;
+}
+
+/** Whether a host has the storage's role, and neither a drain nor a pin keeps the storage off it. */
+export function mayRunStorage(node: NodeApi, storage: Storage, host: HostView): boolean {
+  const hasRole = host.roles.includes(storage.role);
+  return hasRole && !host.isDrained && !isPinnedAway(placementOf(node, storage), host.name);
 }
 
 /** Returns the replication method in use, or null if the storage has never been active. */

@@ -9,6 +9,8 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { storageFactOf, storageTopic } from '../../exclusive/storage-facts.ts';
+import { copySetOf } from '../../exclusive/copy-sets.ts';
+import { isoOf } from '../format-time.ts';
 import { envMembers } from '../../exclusive/members.ts';
 
 export interface HostReplica {
@@ -35,10 +37,13 @@ export function replicasOf(
   node: NodeApi,
   storage: Pick<Storage, 'id' | 'driver'>,
 ): readonly HostReplica[] {
+  const isCopied = storage.driver === 'sync';
+  const set = isCopied ? copySetOf(node, storage.id) : null;
   return envMembers(node)
     .flatMap((host) => {
       const row = storageFactOf(node, host)?.storage.find(({ id }) => id === storage.id);
-      return row === undefined ? [] : [toHostReplica(node, host, row, storage.driver === 'sync')];
+      if (row !== undefined) return [toHostReplica(node, host, row, isCopied)];
+      return set?.hosts.includes(host.id) === true ? [unreportedCopy(host, set.epoch)] : [];
     })
     .toSorted((a, b) => newer(b, a) || compareText(a.name, b.name));
 }
@@ -74,12 +79,27 @@ function toHostReplica(node: NodeApi, host: HostView, row: Row, isCopied: boolea
   };
 }
 
+/** Describes a copy that the voters list as current, on a host that is off or no longer manages the storage. */
+function unreportedCopy({ id, name, liveness }: HostView, epoch: number): HostReplica {
+  const isAlive = liveness === 'alive' || liveness === 'suspect';
+  const state = { hasFiles: true, isInSync: false, isLost: false, lagMs: null };
+  return {
+    host: id,
+    name,
+    isAlive,
+    ...state,
+    words: `a current copy at epoch ${epoch}`,
+    age: [epoch, Number.MAX_SAFE_INTEGER],
+  };
+}
+
 function contentOf(row: Row, isCopied: boolean): string {
   if (!isCopied)
     return row.use === undefined || row.use === 0 ? 'files that no service has used' : 'its files';
   if (row.state === 'active') return `the primary data at epoch ${row.epoch}`;
-  const lag = row.lagMs === null ? 'lag unknown' : `${formatSpan(row.lagMs)} behind`;
-  return `a replica at epoch ${row.epoch}, ${lag}`;
+  const { epoch, lagMs, receivedAtMs } = row;
+  if (lagMs !== null) return `a replica at epoch ${epoch}, ${formatSpan(lagMs)} behind`;
+  return `a replica at epoch ${epoch}, ${receivedAtMs === undefined ? 'lag unknown' : `last updated at ${isoOf(receivedAtMs)}`}`;
 }
 
 export function formatSpan(ms: number): string {

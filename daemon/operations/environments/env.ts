@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
+import { copySetsLevel, firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError } from '../../errors.ts';
@@ -22,6 +22,7 @@ import { chooseVoters, twoHostChoices, namesIn, distinct } from './voters.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';
 import { handle, type ParamsOf } from '../handle.ts';
+import { leaseFactsOf } from '../../exclusive/reported-leases.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { approvalSetting } from '../planning/approval-setting.ts';
 import { parseWindowSetting } from './window-setting.ts';
@@ -401,6 +402,7 @@ function raisedLevel(
   }
   const behind = envMembers(node).filter(({ level }) => (level ?? firstLevel) < wanted);
   if (behind.length > 0) throw levelRefused(wanted, behind);
+  if (wanted >= copySetsLevel) assertGuardsUpgraded(node, wanted);
   const warnings =
     wanted === now
       ? []
@@ -408,6 +410,20 @@ function raisedLevel(
           `hosts in ${node.env} can no longer be downgraded to a release with a lower feature level`,
         ];
   return { put: levelPut(wanted), warnings };
+}
+
+/** A guard keeps running its old release after the daemon was upgraded, until it is restarted. */
+function assertGuardsUpgraded(node: NodeApi, wanted: number): void {
+  const old = new Set(
+    leaseFactsOf(node).flatMap(({ host, fact }) => (fact.hasOldGuard ? [host] : [])),
+  );
+  const hosts = envMembers(node).flatMap(({ id, name }) => (old.has(id) ? [name] : []));
+  if (hosts.length === 0) return;
+  throw new ClusterError('CONFLICT', {
+    reason: `the guard process on ${hosts.join(', ')} still runs a release without feature level ${wanted}`,
+    todo: 'restart it on one host at a time, with `systemctl restart trellis-guard`',
+    hosts,
+  });
 }
 
 export function levelRefused(wanted: number, behind: readonly HostView[]): ClusterError {

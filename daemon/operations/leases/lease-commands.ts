@@ -86,7 +86,24 @@ export async function command(
   what: GuardCommand,
   about: { readonly name: string },
 ): Promise<GuardReply & { readonly isOk: true }> {
-  const node = nodeOf(context);
+  return requireOk(context, await tryCommand(context, what), about);
+}
+
+/** Returns a successful reply of the guard process, and throws a rejection with the guard's error code. */
+export function requireOk(
+  context: OperationContext,
+  reply: GuardReply,
+  about: { readonly name: string },
+): GuardReply & { readonly isOk: true } {
+  if (reply.isOk) return reply;
+  throw guardError(reply, nodeOf(context), about);
+}
+
+/** Like `command`, but returns a rejection. */
+export async function tryCommand(
+  context: OperationContext,
+  what: GuardCommand,
+): Promise<GuardReply> {
   await waitForGuard(context);
   const endMs = context.clock.monotonicMs() + guardRestoreMsMax;
   let reply = await sendCommand(context, what, endMs);
@@ -100,8 +117,7 @@ export async function command(
     context.signal.throwIfAborted();
     reply = await sendCommand(context, what, endMs);
   }
-  if (reply.isOk) return reply;
-  throw guardError(reply, node, about);
+  return reply;
 }
 
 /**
@@ -157,11 +173,25 @@ export interface LeaseCall {
   readonly here: boolean;
 }
 
-export function requireHolder(world: LeaseWorld, { name, title }: LeaseSubject): Holder {
+export function requireHolder(world: LeaseWorld, subject: LeaseSubject): Holder {
+  const { name, title } = subject;
   const holder = holderOf(world, name);
-  if (holder !== null) return holder;
-  const reason = 'it has no holder';
-  throw new ClusterError('LEASE_NOT_HELD', { name: title, host: 'any host', reason });
+  if (holder === null)
+    throw new ClusterError('LEASE_NOT_HELD', {
+      name: title,
+      host: 'any host',
+      reason: 'it has no holder',
+    });
+  if ((world.hosts.get(holder.host)?.liveness ?? 'left') !== 'left') return holder;
+  throw new ClusterError('CONFLICT', {
+    reason: `${title} is reserved for ${hostName(world, holder.host)}, which is no longer a member`,
+    todo: `start it on another host with \`trellis lease force-active ${argumentOf(subject)} --host HOST\``,
+  });
+}
+
+/** Returns the name by which commands refer to a lease. */
+export function argumentOf({ name, title }: LeaseSubject): string {
+  return title.split(' ').slice(1).join(' ') || name;
 }
 
 /**

@@ -4,6 +4,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { ClusterError } from '../../errors.ts';
+import type { GuardReply } from '../../lease/guard-api.ts';
 import { votersOf } from '../environments/quorum.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { storageOfLease } from '../services/host-bound-services.ts';
@@ -12,7 +13,10 @@ import { isParkedByOperator, yieldWork } from '../../exclusive/leave.ts';
 import { isSystemdStopping } from '../../guard/host-stopping.ts';
 import { isHeld } from '../../plan/leases/holders.ts';
 import {
+  argumentOf,
   command,
+  requireOk,
+  tryCommand,
   leasesOf,
   leaseWorld,
   waitForGuard,
@@ -87,8 +91,11 @@ async function yieldAll(
     isSoleVoter: votersOf(world).join() === self.host,
     progress: (text) => context.progress(text),
   });
-  if (left.length > 0)
+  if (left.length > 0) {
+    // The host still runs services, so it must be able to acquire their leases again.
+    if (!isShutdown) link.abstain(0);
     throw new ClusterError('HANDOVER_ABORTED', { name: 'on this host', reason: left.join('; ') });
+  }
   const kept = isShutdown ? (await link.look(signal)).leases.filter(isHeld) : [];
   const yielded = work.filter(({ name }) => !kept.some((lease) => lease.name === name));
   return { host: selfHost(world.node).name, leases: yielded.map(({ title }) => title) };
@@ -167,11 +174,11 @@ async function forceActive(
   }
   const startedMs = context.clock.monotonicMs();
   context.progress('waiting for any existing lease to expire');
-  const reply = await withSteps(context, subject, () =>
-    command(context, { kind: 'force-active', name, of }, { name: title }),
-  ).catch((error: unknown) => {
-    throw withSwitchAdvice(error, subject);
-  });
+  const reply = await withSteps(context, subject, () => force(context, world, subject, of)).catch(
+    (error: unknown) => {
+      throw withSwitchAdvice(error, subject);
+    },
+  );
   const after = leaseWorld(context, given);
   return moveAnswer(after, subject, {
     from,
@@ -179,6 +186,25 @@ async function forceActive(
     epoch: reply.epoch ?? holderOf(after, name)?.epoch ?? epoch,
     tookMs: Math.round(context.clock.monotonicMs() - startedMs),
   });
+}
+
+/**
+ * Forces the lease onto this host. A host that does not vote may learn only now that the lease is parked. The operator
+ * has declared the last holder dead, which covers that host unless it is online.
+ */
+async function force(
+  context: OperationContext,
+  world: LeaseWorld,
+  { name, title }: LeaseSubject,
+  of: HostId | null,
+): Promise<GuardReply & { readonly isOk: true }> {
+  const reply = await tryCommand(context, { kind: 'force-active', name, of });
+  const found =
+    reply.isOk || of !== null ? undefined : (reply.details['holder'] as HostId | undefined);
+  const liveness = found === undefined ? null : (world.hosts.get(found)?.liveness ?? 'left');
+  return found !== undefined && (liveness === 'dead' || liveness === 'left')
+    ? await command(context, { kind: 'force-active', name, of: found }, { name: title })
+    : requireOk(context, reply, { name: title });
 }
 
 /**
@@ -195,10 +221,9 @@ function assertNotLost(world: LeaseWorld, subject: LeaseSubject): void {
 }
 
 /** Adds advice to a LEASE_BUSY error, which means that the host declared dead is still renewing the lease. */
-function withSwitchAdvice(error: unknown, { name, title }: LeaseSubject): unknown {
+function withSwitchAdvice(error: unknown, subject: LeaseSubject): unknown {
   if (!(error instanceof ClusterError) || error.code !== 'LEASE_BUSY') return error;
-  const called = title.split(' ').slice(1).join(' ') || name;
-  const reason = `${String(error.details['reason'])}; to move the lease from a host that is online, run \`trellis lease switch ${called}\``;
+  const reason = `${String(error.details['reason'])}; to move the lease from a host that is online, run \`trellis lease switch ${argumentOf(subject)}\``;
   return new ClusterError('LEASE_BUSY', { ...error.details, reason }, error);
 }
 
@@ -264,7 +289,9 @@ function declaredDeadHost(
 ): HostId | null {
   const holder = holderOf(world, name)?.host ?? null;
   if (of === undefined) return holder;
-  const dead = of === '' ? null : findHost(world.node, of).id;
+  // The holder of a parked lease may have been removed from the cluster since.
+  const former = world.node.formerHosts().find(({ id }) => id === of);
+  const dead = of === '' ? null : (former ?? findHost(world.node, of)).id;
   if (holder === null || dead === null || holder === dead) return dead;
   const reason = `it is now held by ${hostName(world, holder)}, which was not declared dead`;
   throw new ClusterError('LEASE_BUSY', { name: title, reason });

@@ -2,8 +2,9 @@
  * Builds the API responses for leases: list rows, the hosts that could take over and why some cannot, and how many host
  * failures each lease tolerates.
  */
-import type { HostId, NodeId } from '../../../crdt/ids.ts';
-import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { HostId } from '../../../crdt/ids.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import { withHostNames } from '../../host-names.ts';
 import { profiles } from '../../lease/profiles.ts';
 import type { ProfileName } from '../../lease/model.ts';
@@ -197,7 +198,7 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
   const engine = hostFactOf(world.node, host)?.engine;
   if (subject.services.length > 0 && engine !== undefined && engine !== 'ok')
     add('engine-down', `its container engine is ${engine}`);
-  const stale = subject.storage === null ? null : replicaProblem(world, subject.storage, host.node);
+  const stale = subject.storage === null ? null : replicaProblem(world, subject.storage, host);
   if (stale !== null) add('not-in-sync', stale);
   const own = id === world.node.self.host ? statusOfLease(world, subject.name) : null;
   const local = own?.mayAcquire === false ? own.why : undefined;
@@ -211,13 +212,15 @@ function hasGate(subject: LeaseSubject): boolean {
 }
 
 /** Returns why a host's replica is not in sync, or null if it is or if the storage is not replicated. */
-function replicaProblem(world: LeaseWorld, storage: string, owner: NodeId): string | null {
+function replicaProblem(world: LeaseWorld, storage: string, host: HostView): string | null {
   if (world.view.storage.get(storage)?.driver !== 'sync') return null;
-  const fact = world.node.fact('storage', owner)?.value as Partial<StorageFact> | undefined;
-  const copy = fact?.storage?.find(({ name }) => name === storage);
+  const copy = storageFactOf(world.node, host)?.storage.find(({ name }) => name === storage);
   if (copy?.isInSync === true) return null;
   const lag = copy?.lagMs ?? null;
-  const missing = copy?.progress ?? copy?.reason ?? 'it has no data yet';
+  const missing =
+    copy?.progress ??
+    copy?.reason ??
+    (copy?.state === 'replica' ? 'its lag is unknown' : 'it has no data yet');
   const detail = lag === null ? missing : `it is ${Math.round(lag / 1_000)} s behind`;
   return `its replica of ${storage} is not in sync: ${detail}`;
 }

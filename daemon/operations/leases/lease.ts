@@ -4,13 +4,26 @@
  */
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError } from '../../errors.ts';
+import {
+  handOverOrRelease,
+  noStandbyReason,
+  release as releaseLease,
+} from '../../exclusive/leave.ts';
 import type { GuardCommand, GuardReply } from '../../lease/guard-api.ts';
 import { isHostLocal } from '../../plan/data/storage-files.ts';
+import { replicasOf } from '../data/storage-copies.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { storageOfLease, replicationAdvice } from '../services/host-bound-services.ts';
 import { findHost, runOn } from '../find-host.ts';
 import type { CandidateRow, LeaseDetails, MoveAnswer } from './lease-answers.ts';
-import { command, leaseWorld, onHolder, withSteps } from './lease-commands.ts';
+import {
+  command,
+  leaseWorld,
+  onHolder,
+  requireOk,
+  tryCommand,
+  withSteps,
+} from './lease-commands.ts';
 import { maintenanceOperations } from './lease-maintenance.ts';
 import { findLease, leaseParams, type LeaseParams } from './lease-names.ts';
 import { candidateRows, leaseDetails, leaseRows, moveAnswer, isFrozen } from './lease-rows.ts';
@@ -177,6 +190,7 @@ async function release(
   const asked = leaseWorld(context, given);
   const subject = findLease(asked, given.name);
   if (given.dryRun) {
+    assertStandbyCanFollow(asked, subject);
     return planned(asked, subject, (from) => [
       `stop ${formatWorkload(subject)} on ${from} and release ${subject.title}`,
       candidateRows(asked, subject).some((row) => row.mayTake)
@@ -201,11 +215,18 @@ async function release(
   });
 }
 
-/**
- * Releases a lease and returns its new holder, if there already is one. The lease of a replicated storage is instead
- * handed over if another host is ready. A handover copies the latest writes, whereas a host that acquires a released
- * lease would start without them.
- */
+/** Refuses the preview of a release that the holder would cancel, because all standbys of the storage are offline. */
+function assertStandbyCanFollow(world: LeaseWorld, { name, title, storage }: LeaseSubject): void {
+  const found = world.view.storage.get(storage ?? '');
+  const holder = holderOf(world, name)?.host;
+  if (found?.driver !== 'sync' || holder === undefined) return;
+  const standbys = replicasOf(world.node, found).filter(({ host }) => host !== holder);
+  if (standbys.length === 0 || standbys.some(({ isAlive, hasFiles }) => isAlive && hasFiles))
+    return;
+  throw new ClusterError('HANDOVER_ABORTED', { name: title, reason: noStandbyReason });
+}
+
+/** Releases a lease, and returns its new holder if it was handed over. Only replicated storage is, to shorten the outage. */
 async function releaseOrHandOver(
   context: OperationContext,
   world: LeaseWorld,
@@ -215,22 +236,15 @@ async function releaseOrHandOver(
   const { name, title, storage } = subject;
   const isCopied = storage !== null && world.view.storage.get(storage)?.driver === 'sync';
   const isWanted = candidateRows(world, subject).some((row) => !row.isHolder && row.mayTake);
-  const ask = (what: GuardCommand) =>
-    withSteps(context, subject, () => command(context, what, { name: title }));
-  if (isCopied && isWanted) {
-    try {
-      return await ask({ kind: 'switch', name, to: null, reason });
-    } catch (error) {
-      if (!(error instanceof ClusterError) || !notHandedOver.has(error.code)) throw error;
-      context.progress(`no host could take over (${error.message}); releasing the lease`);
-    }
-  }
-  await ask({ kind: 'release', name, reason });
-  return {};
+  const { clock, signal } = context;
+  const send = (what: GuardCommand): Promise<GuardReply> => tryCommand(context, what);
+  const progress = (text: string): void => context.progress(text);
+  const steps = { name, title, reason, send, clock, signal, progress };
+  const giveUp = isCopied && isWanted ? handOverOrRelease : releaseLease;
+  return requireOk(context, await withSteps(context, subject, () => giveUp(steps)), {
+    name: title,
+  });
 }
-
-/** Error codes of a failed lease handover after which the services keep running on the current host. */
-const notHandedOver: ReadonlySet<string> = new Set(['HANDOVER_ABORTED', 'LEASE_FROZEN']);
 
 function planned(
   world: LeaseWorld,

@@ -1,8 +1,13 @@
-/** Finds services that cannot start because their latest data is on an unreachable host. */
+/** Finds services that cannot start because their latest data is on a host that is unreachable or may not run them. */
 import type { HostView } from '../../../crdt/model.ts';
+import type { HostId } from '../../../crdt/ids.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
+import { copySetOf } from '../../exclusive/copy-sets.ts';
+import { envMembers } from '../../exclusive/members.ts';
+import { rememberedNumbers, storageFactOf } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { leaseNameOf, leaseOf } from '../../plan/leases/leases.ts';
+import { mayRunStorage } from '../data/replicas.ts';
 import { describeVolume, volumeTying } from './host-bound-services.ts';
 import { replicasOf, type HostReplica } from '../data/storage-copies.ts';
 import type { AwaitedFiles } from './conditions.ts';
@@ -28,31 +33,67 @@ function awaitedStorage(
   home: Pick<HostView, 'id'> | null,
 ): AwaitedFiles | null {
   if (storage.isShared === true) return null;
-  const isCopied = storage.driver === 'sync';
-  const all = replicasOf(node, storage);
-  const copies = all.filter(({ hasFiles }) => hasFiles);
+  if (storage.driver === 'sync') return awaitedCopy(node, storage);
+  const copies = replicasOf(node, storage).filter(({ hasFiles }) => hasFiles);
   const isOne = leaseOf(service, storage) !== null || service.count.perRole?.max === 1;
   const newest = isOne ? copies[0] : copies.find(({ host }) => host === home?.id);
   if (newest === undefined || newest.isAlive) return null;
-  const living = isCopied ? copies.filter(({ isAlive }) => isAlive) : [];
-  // If a live host has an in-sync replica, the service fails over to it as soon as the lease is granted.
-  if (living.some(({ isInSync }) => isInSync)) return null;
-  // Stop waiting if an operator has forced a takeover with `lease force-active`. A live host then holds the lease or
-  // has held it more recently, even if it has no data.
-  const holder = node
-    .leaseHolders()
-    .get(leaseNameOf(node.env, { kind: 'storage', id: storage.id }));
-  const isForced = ({ host, isAlive, age }: HostReplica): boolean =>
-    isAlive && (host === holder?.host || age[0] > newest.age[0]);
-  if (isCopied && all.some(isForced)) return null;
-  const [next] = living;
   return {
     storage: storage.name,
     path: storage.path,
     host: newest.name,
-    next: next === undefined ? null : { host: next.name, words: next.words },
-    isCopied,
+    next: null,
+    isCopied: false,
   };
+}
+
+/** Finds out why no host acquires the lease of a replicated storage, if the reason is where its latest writes are. */
+function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
+  const lease = leaseNameOf(node.env, { kind: 'storage', id: storage.id });
+  const holder = node.leaseHolders().get(lease)?.host;
+  const members = envMembers(node);
+  if (members.some(({ id, liveness }) => id === holder && liveness !== 'dead')) return null;
+  const all = replicasOf(node, storage);
+  const remembered = rememberedNumbers(node, 'epochs').get(storage.id) ?? 0;
+  const epoch = Math.max(remembered, ...all.map(({ age }) => age[0]));
+  // A primary that has lost its directory has a finding of its own.
+  if (epoch === 0 || all.some(({ isLost }) => isLost)) return null;
+  const copies = all.filter(({ hasFiles }) => hasFiles);
+  const listed = copySetOf(node, storage.id)?.hosts ?? [];
+  const isCurrent = ({ host, isInSync, age }: HostReplica): boolean =>
+    age[0] === epoch && (isInSync || (listed.includes(host) && !reports(node, host, storage)));
+  const current = copies.filter(isCurrent);
+  const usable = current.filter(({ isAlive }) => isAlive);
+  const eligible = members.flatMap((host) => (mayRunStorage(node, storage, host) ? [host.id] : []));
+  // The service starts on such a host as soon as the lease is granted.
+  if (usable.some(({ host }) => eligible.includes(host))) return null;
+  const next = usable[0] ?? copies.find(({ isAlive }) => isAlive);
+  const found = {
+    storage: storage.name,
+    path: storage.path,
+    next: next === undefined ? null : { host: next.name, words: next.words },
+    isCopied: true,
+  };
+  if (usable[0] !== undefined) return { ...found, host: usable[0].name, absence: 'ineligible' };
+  const silent = members.filter(
+    ({ id, roles }) => roles.includes(storage.role) && !reports(node, id, storage),
+  );
+  const dead =
+    current[0] ??
+    (listed.length > 0 ? undefined : silent.find(({ liveness }) => liveness === 'dead'));
+  if (dead !== undefined) return { ...found, host: dead.name };
+  // Without a set of current copies, a host that has just started may still report the latest writes.
+  if (listed.length === 0 && silent.some(({ id }) => eligible.includes(id))) return null;
+  const former = node.formerHosts().find(({ id }) => listed.includes(id));
+  return { ...found, host: former?.name ?? 'its last primary', absence: 'removed' };
+}
+
+function reports(node: NodeApi, host: HostId, storage: Storage): boolean {
+  const found = node.hosts().find(({ id }) => id === host);
+  return (
+    found !== undefined &&
+    storageFactOf(node, found)?.storage.some(({ id }) => id === storage.id) === true
+  );
 }
 
 /** Finds data that the service wrote to an anonymous volume on a host that is now dead. */

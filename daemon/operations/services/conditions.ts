@@ -414,8 +414,10 @@ export interface AwaitedFiles {
   /** The name of the storage, or null if the data is in an anonymous volume of the image. */
   readonly storage: string | null;
   readonly path: string;
-  /** The unreachable host that has the latest data. */
+  /** The host that has the latest data. */
   readonly host: string;
+  /** Set if that host is not unreachable, but has been removed or may not run the service. */
+  readonly absence?: 'removed' | 'ineligible';
   /** The reachable host with the most recent replica and a description of its age, or null if there is none. */
   readonly next: { readonly host: string; readonly words: string } | null;
   /** Whether the storage is replicated, so that an operator can force another host to take over. */
@@ -456,12 +458,20 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
         : next === null
           ? `start with empty storage: \`${force} HOST --empty\``
           : `continue from that replica: \`${force} ${next.host}\``;
+  const down = { state: 'down', host: null, isLasting: 'perhaps' } as const;
+  if (files.absence === 'ineligible') {
+    const cause = `${instance} cannot start: only ${host} has the latest writes to ${path}, but that host is drained, lacks the role or is not allowed by the placement`;
+    const todo = `start it there without losing data, after which it moves to an eligible host: \`${force} ${host}\``;
+    return { ...down, cause, todo };
+  }
+  if (files.absence === 'removed') {
+    const cause = `${instance} cannot start: the latest writes to ${path} were on ${host}, which is gone; ${others}`;
+    return { ...down, cause, todo: instead };
+  }
   return {
-    state: 'down',
+    ...down,
     cause: `${instance} is waiting for ${host}, which is unreachable and has its data (${path}); ${others}`,
     todo: `bring ${host} back online, or ${instead}`,
-    host: null,
-    isLasting: 'perhaps',
     awaits: host,
   };
 }

@@ -96,9 +96,9 @@ export function candidatesFor(
   }
   const hosts = fit.toSorted(compareRanked).map(({ id }) => id);
   // The holder stays listed until another host can take over, unless it is permanently ineligible and no other host is
-  // reachable.
-  const isAwaited =
-    awaited.some(({ isAlive }) => isAlive) || (awaited.length > 0 && fit.length === 0);
+  // reachable. Replicated storage also waits for unreachable hosts, whose replicas are out of date.
+  const waitsForAll = fit.length === 0 || dynamic.files?.isPassing === true;
+  const isAwaited = awaited.some(({ isAlive }) => isAlive || waitsForAll);
   const leaving = leaver?.isLasting === true && !isAwaited ? null : leaver;
   return {
     hosts: leaving === null ? hosts : [...hosts, leaving.host],
@@ -138,7 +138,7 @@ export function mayHold(
   if (!refusal.isLasting) return true;
   const later = laterView(subject, inputs, dynamic);
   const awaited = inputs.hosts.filter((one) => later.refusal(one) === null);
-  if (awaited.some(({ isAlive }) => isAlive)) return true;
+  if (awaited.some(({ isAlive }) => isAlive || subject.storage?.driver === 'sync')) return true;
   return awaited.length > 0 && inputs.hosts.every((one) => view.refusal(one) !== null);
 }
 

@@ -4,7 +4,6 @@
  * standby, /srv/.db.trellis contains:
  *
  * - `state.json`: what this host has (see `StorageState`). `state.json.spare` is for a full disk (see `state-file.ts`).
- * - `known.json`: the newest version that this host knows of, if it does not have it.
  * - `copy`: the last complete replica.
  * - `next`: a replica being transferred.
  * - `whole`: a finished transfer that is about to become the replica. `old` is the previous one.
@@ -117,7 +116,7 @@ export class Layout {
    * if there is none.
    */
   async open(lost: Lost = { elsewhere: 0 }): Promise<StorageState> {
-    const found = withKnownVersion(await this.#read(), await this.#remembered());
+    const found = withKnownVersion(await this.#read(), null);
     await mkdir(this.#work, { recursive: true, mode: 0o700 });
     if ((await Subvolumes.find(this.path)) !== null) return found;
     const state = found.role === 'adopting' ? await this.#finishAdoption(found) : found;
@@ -199,22 +198,9 @@ export class Layout {
       await this.purge({ isSpare: true });
   }
 
-  /** Saves the newest known version. It has its own file, so that it can be written while a state change is in progress. */
-  async remember(newest: StorageVersion): Promise<void> {
-    const text = `${JSON.stringify({ v: 1, id: this.#id, ...newest })}\n`;
-    await writeDurably(join(this.#work, 'known.json'), text);
-  }
-
-  async #remembered(): Promise<StorageVersion | null> {
-    try {
-      const text = await readFile(join(this.#work, 'known.json'), 'utf8');
-      const { id, epoch, version } = JSON.parse(text) as Record<string, unknown>;
-      const isOurs = id === this.#id && [epoch, version].every(Number.isSafeInteger);
-      return isOurs ? { epoch: Number(epoch), version: Number(version) } : null;
-    } catch {
-      // The file is missing or unreadable. Other hosts will report the version again.
-      return null;
-    }
+  /** Returns when the state was last saved, by the wall clock. */
+  async savedAtMs(): Promise<number> {
+    return Math.round((await lstat(this.#stateFile)).mtimeMs);
   }
 
   /**

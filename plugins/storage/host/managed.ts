@@ -28,7 +28,7 @@ import type {
 import { epochElsewhere, StorageStatus, type StorageRow, type Active } from './storage-status.ts';
 import { freshState, withKnownVersion, type StorageState } from './state.ts';
 import type { Eligibility } from '../../storage-api.ts';
-import { waitForReplicas } from './wait-for-replicas.ts';
+import { lacksCurrentStandby, waitForReplicas } from './wait-for-replicas.ts';
 import { Verifier } from './verify/verifier.ts';
 import { lostCode } from './directory-identity.ts';
 
@@ -91,6 +91,7 @@ export class ManagedStorage {
     const state = driver === 'local' ? freshState(id) : await layout.open(lost);
     const received = options.former?.newest ?? { epoch: 0, version: 0 };
     const managed = new ManagedStorage(options, layout, withKnownVersion(state, received));
+    if (state.role === 'copy') managed.#status.receivedAtMs = await layout.savedAtMs();
     if (driver === 'sync') await managed.#methods.use(await Subvolumes.find(path));
     return managed;
   }
@@ -194,12 +195,14 @@ export class ManagedStorage {
         wallMs: clock.wallMs(),
       });
       if (role === 'none') await this.#methods.chooseForNewStorage();
+      const hasLastWrite = isFailover && this.#parts.ports.hasLastWrite(this.desired.id);
       await this.#replicator.promote(epoch);
       // Record the failover in memory only. It is saved to disk together with the first new version of the data.
-      if (isFailover) this.#status.state = { ...this.#state, failover };
+      if (isFailover && !(await hasLastWrite)) this.#status.state = { ...this.#state, failover };
       this.#replicator.recognition.surveyed(this.#mounted);
       this.#status.fault = null;
       this.#status.lookedMs = this.#nowMs();
+      this.confirmCopies();
       this.#context.log.info('storage.active', { storage: this.desired.name, epoch });
       return true;
     });
@@ -308,10 +311,9 @@ export class ManagedStorage {
     if (this.#state.role !== 'active') throw new Error("this host is not the storage's primary");
   }
 
-  /** Polls the storage. The primary checks for new writes, and a standby checks whether its replica has become stale. */
+  /** On the primary: checks for new writes. */
   async look(): Promise<void> {
-    if (this.desired.driver === 'local') return;
-    if (this.desired.epoch === null) return await this.#remember();
+    if (this.desired.driver === 'local' || this.desired.epoch === null) return;
     await this.#alone(async () => {
       if (this.#state.role !== 'active') return;
       try {
@@ -339,13 +341,12 @@ export class ManagedStorage {
     });
   }
 
-  /** Saves the fact that other hosts have newer content, because they may not be reachable after a restart. */
-  async #remember(): Promise<void> {
-    this.#learn();
-    const newest = this.#status.toRemember();
-    if (newest === null) return;
-    await this.#layout.remember(newest);
-    this.#status.remembered = newest;
+  /** On the primary: tells the guard how far the standbys have got. It removes those that it does not hear about. */
+  confirmCopies(): void {
+    const { ports } = this.#parts;
+    if (this.#state.role !== 'active') return;
+    const copies = this.#status.confirmedCopies(ports.facts(), this.#nowMs());
+    ports.confirmCopies(this.desired.id, this.#state.epoch, copies);
   }
 
   /**
@@ -417,6 +418,7 @@ export class ManagedStorage {
         this.#mayHaveConverted = true;
       }
       await methods.current.pull(active, kind, stop.signal);
+      status.receivedAtMs = Math.round(context.clock.wallMs());
       status.fault = null;
       if (this.#mayHaveConverted && status.state.role === 'copy') await this.#dropConverted();
       return true;
@@ -503,11 +505,20 @@ export class ManagedStorage {
     };
   }
 
-  /** On a primary whose services have stopped: gives the last writes a version, and waits for the replicas to get it. */
-  async flush(): Promise<void> {
-    if (this.desired.driver === 'local' || this.#state.role !== 'active') return;
+  /** See `StorageDriver.lacksCurrentStandby`. A primary whose directory is missing has no writes to protect. */
+  get lacksCurrentStandby(): boolean {
+    return this.#hasPrimaryData && lacksCurrentStandby(this.#parts);
+  }
+
+  /** On a primary whose services have stopped: gives the last writes a version, and returns the standbys that get it. */
+  async flush(): Promise<readonly HostId[]> {
+    if (!this.#hasPrimaryData) return [];
     await this.#alone(() => this.#replicator.poll(true));
-    await waitForReplicas(this.#parts);
+    return await waitForReplicas(this.#parts);
+  }
+
+  get #hasPrimaryData(): boolean {
+    return this.desired.driver === 'sync' && this.#state.role === 'active' && !this.#status.isLost;
   }
 
   async #demote(epoch: number): Promise<void> {

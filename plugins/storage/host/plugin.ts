@@ -311,8 +311,14 @@ class Storage implements RunningStorage {
     return fitness;
   }
 
-  async flush(id: ObjectId): Promise<void> {
-    await (await this.#ready(id))?.flush();
+  lacksCurrentStandby(id: ObjectId): boolean {
+    return this.#managed.get(id)?.lacksCurrentStandby === true;
+  }
+
+  async flush(id: ObjectId): Promise<readonly HostId[]> {
+    // Files at an unusable path are not the storage's data, so there is nothing to replicate.
+    if (this.#pathProblem(id) !== null) return [];
+    return (await (await this.#ready(id))?.flush()) ?? [];
   }
 
   /**
@@ -567,6 +573,7 @@ class Storage implements RunningStorage {
       this.#context.log.warn('storage.look-failed', { storage: id, reason: String(error) });
     }
     this.#polling.delete(id);
+    if (managed.desired.epoch !== null) managed.confirmCopies();
     this.#publishSoon();
   }
 

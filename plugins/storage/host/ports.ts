@@ -4,6 +4,7 @@
  */
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { ConfirmedCopy } from '../../../daemon/lease/guard-api.ts';
 
 /** An ordered, bidirectional message stream between two cluster members. Its provider encrypts and authenticates it. */
 export interface StorageStream {
@@ -29,7 +30,7 @@ export interface StoragePorts {
   serve(handle: (from: HostId, stream: StorageStream) => Promise<void>): void;
   /**
    * Returns the storage status that each host in the environment last published. `ageMs` is the time since the host was
-   * last heard from.
+   * last heard from, or the age of the status if the host's daemon has restarted since.
    */
   facts(): readonly { readonly host: HostId; readonly ageMs: number; readonly fact: StorageFact }[];
   /**
@@ -42,6 +43,10 @@ export interface StoragePorts {
    * daemon is down. Null if no other host is known to have held it.
    */
   heldAgoMs(storage: ObjectId): number | null;
+  /** Tells the guard that the storage is active in this epoch, and how far its standbys have got. */
+  confirmCopies(storage: ObjectId, epoch: number, copies: readonly ConfirmedCopy[]): void;
+  /** Whether the previous primary released the lease after confirming that this host has its last write. Never rejects. */
+  hasLastWrite(storage: ObjectId): Promise<boolean>;
   /**
    * Restarts the services under a storage's lease after its directory was recreated, because they still have the old
    * one mounted.

@@ -12,10 +12,12 @@ import type {
 } from '../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage } from '../../api.ts';
 import { CopyError } from './copy-error.ts';
-import { VersionTracker, lagMsMax } from './version-tracker.ts';
+import { VersionTracker } from './version-tracker.ts';
 import type { Roots } from './roots.ts';
 import { recreated, type StorageState } from './state.ts';
-import type { Eligibility } from '../../storage-api.ts';
+import { replicaLagMsMax, type Eligibility } from '../../storage-api.ts';
+import type { ConfirmedCopy } from '../../../daemon/lease/guard-api.ts';
+import { StandbyProgress, type StandbyVersion } from './standby-progress.ts';
 import type { StoragePorts } from './ports.ts';
 
 export type StorageRow = StorageFact['storage'][number];
@@ -57,9 +59,10 @@ export class StorageStatus {
   lookedMs = Number.NEGATIVE_INFINITY;
   /** True if this host is the primary and its directory is missing. */
   isLost = false;
+  /** When the replica last received a version, by the wall clock, or null if unknown. */
+  receivedAtMs: number | null = null;
   readonly #self: HostId;
-  /** The newest known version that has been saved to disk. */
-  remembered: StorageVersion;
+  readonly #standbys = new StandbyProgress();
   readonly #known: VersionTracker;
 
   constructor(options: { self: HostId; desired: DesiredStorage; state: StorageState }) {
@@ -67,7 +70,6 @@ export class StorageStatus {
     this.desired = options.desired;
     this.state = options.state;
     this.#known = new VersionTracker(options.state);
-    this.remembered = { epoch: options.state.epoch, version: options.state.version };
   }
 
   /** Takes in the storage status that other hosts have published. See `VersionTracker.learn`. */
@@ -129,7 +131,7 @@ export class StorageStatus {
       };
     const lagMs = this.#known.lagMs(this.state);
     if (lagMs === null) return { isFit: false, why: 'the lag of its replica is unknown' };
-    return lagMs > lagMsMax + intervalMsOf(this.desired) - pollIntervalMs
+    return lagMs > replicaLagMsMax(this.desired)
       ? { isFit: false, why: `its replica is ${Math.round(lagMs / 1_000)} s behind` }
       : { isFit: true, why: '' };
   }
@@ -139,6 +141,7 @@ export class StorageStatus {
     if (driver === 'local') return localRow(name, id, this.desired.epoch);
     const { role, epoch, version, since, from, past = [], inherited, failover } = this.state;
     const { isFit } = this.fitness();
+    const { receivedAtMs } = this;
     const { newest } = this.#known;
     const hasNewest = epoch > newest.epoch || (epoch === newest.epoch && version >= newest.version);
     const state = role === 'active' ? 'active' : role === 'none' ? 'absent' : 'replica';
@@ -153,6 +156,8 @@ export class StorageStatus {
       version,
       lagMs: lagMs === null ? null : Math.round(lagMs / 100) * 100,
       isInSync: isFit,
+      ...(role === 'copy' && { hasReplica: true }),
+      ...(role === 'copy' && lagMs === null && receivedAtMs !== null && { receivedAtMs }),
       // If an up-to-date replica has not been measured since the daemon started, report the primary's size for it.
       bytes: this.bytes === 0 && role === 'copy' && hasNewest ? this.newestBytes : this.bytes,
       ...(role === 'active' && since !== undefined ? { since } : {}),
@@ -255,21 +260,24 @@ export class StorageStatus {
     return this.#known.isTakenOver(this.state, epoch);
   }
 
-  /**
-   * Returns a version that other hosts have and this one does not, or null if there is nothing new. It must be saved,
-   * because those hosts may be unreachable after a restart.
-   */
-  toRemember(): StorageVersion | null {
-    const { epoch, version } = this.#known.newest;
-    if (epoch > this.remembered.epoch) return { epoch, version };
-    const isBehind = epoch === this.state.epoch && !this.fitness().isFit;
-    // Saving one newer version per primary is enough, because it only has to show that this host is missing some data.
-    const isKnown = epoch === this.remembered.epoch && this.remembered.version > this.state.version;
-    // If the primary's daemon is down, its latest writes have no version number yet, so assume that it is one version
-    // ahead of this host.
-    return isBehind && !isKnown
-      ? { epoch, version: Math.max(version, this.state.version + 1) }
-      : null;
+  /** Returns the versions of the complete replicas that other hosts report. */
+  standbyVersions(facts: ReturnType<StoragePorts['facts']>): readonly StandbyVersion[] {
+    return facts.flatMap(({ host, fact }) => {
+      const row = fact.storage.find(({ id }) => id === this.desired.id);
+      const isReplica = row?.state === 'replica' || row?.hasReplica === true;
+      return isReplica && host !== this.#self
+        ? [{ host, epoch: row.epoch, version: row.version }]
+        : [];
+    });
+  }
+
+  /** On the primary: returns how far each standby has got. Must be called after every scan for changes. */
+  confirmedCopies(
+    facts: ReturnType<StoragePorts['facts']>,
+    nowMs: number,
+  ): readonly ConfirmedCopy[] {
+    this.#standbys.note(this.state, this.lookedMs);
+    return this.#standbys.confirmed(this.standbyVersions(facts), nowMs);
   }
 
   /** Returns the earlier versions that are included in the data of the primary with this lease epoch. */

@@ -136,15 +136,14 @@ export class VersionTracker {
   /**
    * Returns a replica's lag in milliseconds: the time since the primary definitely had nothing newer. It grows while
    * the primary may be written to, and stops growing when the primary is gone. Null if the replica came from an earlier
-   * primary, or if this host was offline when the missing data was written.
+   * primary, or if this host has not heard since it started that its version was the newest.
    */
   lagMs(state: StorageState): number | null {
     if (state.role === 'active' && state.epoch >= this.#epoch) return 0;
     if (state.role === 'none' || state.epoch !== this.#epoch) return null;
     const isNewest = state.version >= this.#version;
     const had = this.#heard.findLast(({ version }) => version <= state.version);
-    if (had === undefined)
-      return isNewest && this.#activeMs === Number.NEGATIVE_INFINITY ? 0 : null;
+    if (had === undefined) return null;
     const lagMs = Math.max(0, this.#activeMs - had.lastMs);
     return isNewest && lagMs < quietMsMax ? 0 : lagMs;
   }

@@ -2,7 +2,9 @@
  * Connects the storage plugin to the rest of the daemon: streams to other hosts' storage plugins, the status that those
  * hosts publish, and the storage operations that leases need.
  */
-import type { HostId, NodeId } from '../../../crdt/ids.ts';
+import type { HostId, NodeId, ObjectId } from '../../../crdt/ids.ts';
+import { copySetsLevel, firstLevel } from '../../../crdt/levels.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 import { readStorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { mountProblem } from '../../shared/container.ts';
 import type { StoragePorts } from '../host/ports.ts';
@@ -14,14 +16,18 @@ import { resolveProfile } from '../../../daemon/lease/profiles.ts';
 import { leaseNameOf } from '../../../daemon/plan/leases/leases.ts';
 import type { Clock, Log } from '../../../daemon/ports.ts';
 import {
+  isOfEarlierRun,
   storageFactFilter,
   rememberedNumbers,
   storageTopic,
 } from '../../../daemon/exclusive/storage-facts.ts';
 
+type CopySetPorts = Pick<StoragePorts, 'confirmCopies' | 'hasLastWrite'>;
+
 export function storagePorts(
   member: LocalMember,
-  parts: Pick<StoragePorts, 'reserved' | 'pause' | 'heldAgoMs' | 'restart' | 'whileStopped'>,
+  parts: Pick<StoragePorts, 'reserved' | 'pause' | 'heldAgoMs' | 'restart' | 'whileStopped'> &
+    CopySetPorts,
 ): StoragePorts {
   const { node, network } = member;
   const hostOf = (owner: NodeId): HostId | undefined =>
@@ -59,13 +65,15 @@ export function storagePorts(
     facts: () => {
       const filter = storageFactFilter(node);
       const seen = new Map(node.members().map((member) => [member.node, member.lastSeenMs]));
-      return node.facts(storageTopic).flatMap(({ owner, ageMs, value }) => {
+      return node.facts(storageTopic).flatMap((entry) => {
+        const { owner, ageMs, value } = entry;
         const host = hostOf(owner);
         const fact = readStorageFact(value);
         if (host === undefined || fact === null) return [];
         // A host publishes its status only when it changes, so the status is known to be current as of the last contact
-        // with that host.
-        const heardMs = Math.min(ageMs, seen.get(owner) ?? Infinity);
+        // with that host, unless the daemon that published it is gone.
+        const seenMs = isOfEarlierRun(node, entry) ? null : seen.get(owner);
+        const heardMs = Math.min(ageMs, seenMs ?? Infinity);
         return [{ host, ageMs: heardMs, fact: filter(host, fact) }];
       });
     },
@@ -91,6 +99,32 @@ export function heldAgoBy(
     // it as just renewed.
     if (state === 'parked') return 0;
     return remainMs > 0 ? Math.max(0, resolveProfile(lease.profile).exclusionMs - remainMs) : null;
+  };
+}
+
+/** Connects a storage to the set of current copies that the guard keeps with its lease. */
+export function copySetPorts(
+  guard: Pick<LeaseApi, 'status' | 'look' | 'command'>,
+  node: Pick<NodeApi, 'env' | 'self' | 'envView'>,
+  log: Log,
+): CopySetPorts {
+  const { signal } = new AbortController();
+  const leaseOf = (id: ObjectId): string => leaseNameOf(node.env, { kind: 'storage', id });
+  const hasSets = (): boolean => (node.envView().needs ?? firstLevel) >= copySetsLevel;
+  const logFailure = (error: unknown): null => {
+    log.debug('guard.not-told', { command: 'confirm-copies', error: String(error) });
+    return null;
+  };
+  return {
+    confirmCopies: (id, epoch, copies) => {
+      const command = { kind: 'confirm-copies', name: leaseOf(id), epoch, copies } as const;
+      if (hasSets()) guard.command(command, signal).catch(logFailure);
+    },
+    hasLastWrite: async (id) => {
+      const status = hasSets() ? await guard.look(signal).catch(logFailure) : null;
+      const set = status?.leases.find(({ name }) => name === leaseOf(id))?.copies;
+      return set?.isFinal === true && set.hosts.includes(node.self.host);
+    },
   };
 }
 

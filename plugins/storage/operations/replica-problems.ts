@@ -4,10 +4,10 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
-import { readStorageFact, type StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
-import { storageTopic } from '../../../daemon/exclusive/storage-facts.ts';
-import { leaseNameOf, leaseSubjects } from '../../../daemon/plan/leases/leases.ts';
+import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
+import { mayRunStorage, placementOf } from '../../../daemon/operations/data/replicas.ts';
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { BackgroundWork } from '../../../daemon/operations/operation-hooks.ts';
 
@@ -32,6 +32,8 @@ export interface StorageReplicas {
   readonly active: string;
   /** Whether the data directory on the primary is missing. */
   readonly isLost?: boolean;
+  /** Whether the storage must move away from the primary, because of a drain, a role or a placement rule. */
+  readonly isLeaving?: boolean;
   /** The progress of a long copy on the primary, such as a conversion to btrfs. */
   readonly progress?: string | undefined;
   /** All hosts that have, or should have, a copy of this storage. */
@@ -50,16 +52,16 @@ export function replicaProblems(copies: readonly StorageReplicas[]): readonly Sy
   return copies
     .filter(({ others }) => others.every(({ why }) => why !== ''))
     .filter(({ others }) => others.some(({ obstacle }) => obstacle !== 'copying'))
-    .map(({ storage, active, isLost, progress, hosts, others }) => ({
+    .map(({ storage, active, isLost, isLeaving, progress, hosts, others }) => ({
       subject: storage,
       objects: objectRefs('storage', [storage]),
-      text: `${isLost === true ? `the primary data of ${storage} on ${active} is missing, and no replica is in sync` : `no host could take over ${storage} from ${active}`}: ${others.map(({ name, why }) => `${name} ${why}`).join('; ')}`,
+      text: `${isLost === true ? `the primary data of ${storage} on ${active} is missing, and no replica is in sync` : isLeaving === true ? `${storage} stays on ${active} until another host has a current replica` : `no host could take over ${storage} from ${active}`}: ${others.map(({ name, why }) => `${name} ${why}`).join('; ')}`,
       todo:
         isLost === true
           ? `continue from the most recent replica: \`trellis lease switch ${storage}\``
           : 'fix the reported problem; `trellis storage ls` shows the state of each replica',
       observers: hosts,
-      ...causeOf(others),
+      ...(isLeaving !== true && causeOf(others)),
       ...(progress === undefined && holdOf(others)),
     }));
 }
@@ -101,20 +103,15 @@ export function storageProgress(node: NodeApi): readonly BackgroundWork[] {
 export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
   const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
   const copied = [...node.envView().storage.values()].filter(({ driver }) => driver === 'sync');
-  if (copied.length === 0) return [];
-  const planned = node.committedPlan()?.inputs;
-  const subjects = planned === undefined ? null : leaseSubjects(planned);
-  return copied.flatMap(({ id, name, role, placement: own }) => {
-    // The services that use the storage run on the same host as it does, so their placement rules also limit where it
-    // can go.
-    const lease = leaseNameOf(node.env, { kind: 'storage', id });
-    const placement = subjects?.get(lease)?.placement ?? own;
+  return copied.flatMap((storage) => {
+    const { id, name, role } = storage;
+    const placement = placementOf(node, storage);
     const rows = hosts
-      .filter(({ roles }) => roles.includes(role))
-      .map((host) => {
-        const fact = readStorageFact(node.fact(storageTopic, host.node)?.value);
-        return { host, row: fact?.storage.find((one) => one.id === id) };
-      });
+      .map((host) => ({
+        host,
+        row: storageFactOf(node, host)?.storage.find((one) => one.id === id),
+      }))
+      .filter(({ host, row }) => host.roles.includes(role) || row?.state === 'active');
     const active = rows.find(
       ({ host, row }) => row?.state === 'active' && ['alive', 'suspect'].includes(host.liveness),
     );
@@ -125,6 +122,7 @@ export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
         storage: name,
         active: active.host.name,
         isLost: active.row?.isLost === true,
+        isLeaving: !mayRunStorage(node, storage, active.host),
         progress: active.row?.progress,
         hosts: rows.map(({ host }) => host.id),
         others: others.map(({ host, row }) => {
@@ -152,6 +150,9 @@ function whyNot(row: Row | undefined): string {
   if (row === undefined) return 'has not reported its replica';
   const progress = row.progress === undefined ? '' : `, ${row.progress}`;
   if (row.reason !== null) return `has no in-sync replica: ${row.reason}${progress}`;
-  if (row.lagMs === null) return `has no replica yet${progress}`;
+  if (row.lagMs === null)
+    return row.state === 'replica'
+      ? `has a replica of unknown lag${progress}`
+      : `has no replica yet${progress}`;
   return `is ${Math.round(row.lagMs / 1_000)} s behind${progress}`;
 }

@@ -34,8 +34,6 @@ const inSync = (): Promise<unknown> =>
     expect(b.row()).toMatchObject({ state: 'replica', isInSync: true, epoch: a.row()?.epoch });
     expect(b.row()?.version).toBe(a.row()?.version);
   });
-const remembered = (host: RigHost): { epoch: number; version: number } =>
-  JSON.parse(readFileSync(join(workOf(host), 'known.json'), 'utf8'));
 /** Makes a host a standby that replicates from `active`. */
 const passive = (host: RigHost, active: RigHost, epoch: number): Promise<void> =>
   host.desire({ epoch: null, active: active.id, activeEpoch: epoch });
@@ -51,13 +49,11 @@ describe('a stale replica', () => {
     await until(() => expect(b.row()?.reason ?? '').toMatch(/UNREACHABLE/));
     b.aheadMs = 60_000;
     await until(() => expect(b.row()).toMatchObject({ isInSync: false }));
-    const had = b.row()?.version ?? 0;
-    await until(() => expect(remembered(b).version).toBeGreaterThan(had));
     rig.cut.add(a.id);
     await b.restart();
     await passive(b, a, 1);
     expect(b.running?.fitness(storageId)).toMatchObject({ isFit: false });
-    expect(b.row()).toMatchObject({ isInSync: false, newest: { epoch: 1 } });
+    expect(b.row()).toMatchObject({ isInSync: false, lagMs: null, hasReplica: true });
   });
 
   test('does not take over after a restart if it is from an earlier epoch', async () => {
@@ -71,17 +67,10 @@ describe('a stale replica', () => {
     b.isServing = false;
     await rig.hold(b, 2);
     await until(() => expect(c.running?.fitness(storageId)).toMatchObject({ isFit: false }));
-    await until(() => expect(remembered(c).epoch).toBe(2));
     for (const gone of [a, b]) rig.cut.add(gone.id);
     await c.restart();
     await passive(c, b, 2);
-    expect(c.running?.fitness(storageId).why).toMatch(/epoch 1, but the newest epoch is 2/);
-    // Host a restarts with even older data, and learns the newest epoch from c.
-    rig.cut.delete(a.id);
-    rig.cut.add(b.id);
-    await a.restart();
-    await passive(a, a, 1);
-    expect(a.running?.fitness(storageId)).toMatchObject({ isFit: false });
+    expect(c.running?.fitness(storageId)).toMatchObject({ isFit: false });
   });
 
   test("does not take over in a switchover until it has the writes made after the primary's last scan", async () => {

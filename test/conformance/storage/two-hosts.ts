@@ -99,6 +99,9 @@ export class RigHost {
   isServing = true;
   /** The time since the lease was last seen held, as reported to the plugin. */
   heldAgoMs: number | null = null;
+  /** The last report to the guard. */
+  confirmed: { epoch: number; copies: readonly { host: HostId; ageMs: number }[] } | null = null;
+  hasLastWrite = false;
   /** Directories that must not contain storage, in addition to the plugin's state directory. */
   reserved: readonly string[] = [];
   /** Whether the test's simulated workload must stop writing. */
@@ -181,6 +184,8 @@ export class RigHost {
             .map(({ use = 0 }) => use),
         ),
       heldAgoMs: () => this.heldAgoMs,
+      confirmCopies: (_id, epoch, copies) => (this.confirmed = { epoch, copies }),
+      hasLastWrite: () => Promise.resolve(this.hasLastWrite),
       restart: () => void this.restarts++,
       pause: () => {
         if (!this.pauseWorks) return Promise.resolve(null);

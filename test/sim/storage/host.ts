@@ -3,7 +3,7 @@
  * the real replication rules (`status.ts`, `state.ts`, `known.ts`).
  */
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
-import type { StorageFact, StorageVersion } from '../../../crdt/facts/storage-fact.ts';
+import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { CatchUp } from '../../../daemon/exclusive/catch-up.ts';
 import { StorageStatus } from '../../../plugins/storage/host/storage-status.ts';
 import type { Active } from '../../../plugins/storage/host/storage-status.ts';
@@ -20,7 +20,6 @@ export const storageId = 'a'.repeat(16) as ObjectId;
 /** State that survives a power loss. */
 interface Disk {
   state: StorageState;
-  known: StorageVersion;
   /** The highest storage epoch that this host has seen (see `exclusive/storage-epochs.ts`). */
   epoch: number;
   /** The number stored in the primary's directory, or 0 if it is empty. */
@@ -45,7 +44,6 @@ export class StorageHost {
   readonly id: HostId;
   readonly disk: Disk = {
     state: freshState(storageId),
-    known: { epoch: 0, version: 0 },
     epoch: 0,
     original: 0,
     copy: 0,
@@ -71,7 +69,7 @@ export class StorageHost {
   }
 
   startDaemon(nowMs: number): void {
-    const state = withKnownVersion(this.disk.state, this.disk.known);
+    const state = withKnownVersion(this.disk.state, null);
     this.status = new StorageStatus({ self: this.id, desired: this.#desired(null), state });
     this.roundMs = nowMs;
     this.hearing = new CatchUp();
@@ -97,7 +95,6 @@ export class StorageHost {
     const successor = status.successor();
     if (successor !== null) this.#demote(successor);
     if (held !== null) this.look(nowMs);
-    else this.#remember();
   }
 
   learn(nowMs: number): void {
@@ -187,13 +184,6 @@ export class StorageHost {
     if (isTakenOver) disk.copy = disk.original;
     disk.original = 0;
     this.#keep({ ...status.state, role: isTakenOver ? 'copy' : 'none' });
-  }
-
-  #remember(): void {
-    const newest = this.status?.toRemember() ?? null;
-    if (this.status === null || newest === null) return;
-    this.status.remembered = newest;
-    this.disk.known = newest;
   }
 
   #keep(state: StorageState): void {

@@ -11,7 +11,7 @@ export const storageMutants: readonly Mutant[] = [
     name: 'any-lag-will-do',
     breaks: 'a replica takes over only within the lag limit',
     file: status,
-    edits: [{ find: 'return lagMs > lagMsMax', replace: 'return false && lagMs > lagMsMax' }],
+    edits: [{ find: 'return lagMs > replica', replace: 'return false && lagMs > replica' }],
     falls: ['S1'],
     hunt: { count: 60 },
   },

@@ -27,6 +27,14 @@ export const sampleChosen: ChosenConfig = {
   votes: [host('a'), host('b')],
 };
 
+export const sampleCopies = {
+  epoch: 18,
+  counter: 19,
+  generation: 2,
+  hosts: [host('a'), host('c')],
+  isFinal: true,
+};
+
 export const sampleMessages: { readonly [K in Message['kind']]: Extract<Message, { kind: K }> } = {
   prepare: { kind: 'prepare', ...header, isForced: true },
   promise: {
@@ -59,6 +67,8 @@ export const sampleMessages: { readonly [K in Message['kind']]: Extract<Message,
     maxEpoch: 15,
     remainMs: 900,
   },
+  'store-copies': { kind: 'store-copies', ...header, copies: sampleCopies },
+  'copies-stored': { kind: 'copies-stored', ...header, epoch: 18, counter: 19, isFull: true },
   config: { kind: 'config', chosen: sampleChosen },
   'config-ask': { kind: 'config-ask', env: 'prod', generation: 0, n: -1 },
   release: { kind: 'release', ...header, successor: host('b') },

@@ -2,39 +2,7 @@ import { expect, test } from 'vitest';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { StorageStatus } from '../../../plugins/storage/host/storage-status.ts';
-import { freshState, withKnownVersion } from '../../../plugins/storage/host/state.ts';
-
-test('remembers across a reboot that the primary kept running, even if no daemon counted its writes', () => {
-  const id = 'ab'.repeat(8) as ObjectId;
-  const self = 'bb'.repeat(16) as HostId;
-  const desired = {
-    id,
-    name: 's',
-    driver: 'sync',
-    path: '/s',
-    lease: 'storage/e/s',
-    epoch: null,
-    active: null,
-  } as const;
-  const state = { ...freshState(id), role: 'copy', epoch: 3, version: 5 } as const;
-  const status = new StorageStatus({ self, desired, state });
-  const row = { name: 's', id, state: 'active', epoch: 3, version: 5, reason: null, bytes: 7 };
-  const fact = { v: 1, storage: [row] } as unknown as StorageFact;
-  const host = 'aa'.repeat(16) as HostId;
-  status.learn([{ host, ageMs: 0, fact }], 0, 0);
-  expect([status.fitness().isFit, status.toRemember()]).toEqual([true, null]);
-  expect(status.row(0).bytes).toBe(7);
-
-  // The holder's guard process keeps the lease, but its daemon has stopped reporting.
-  status.learn([{ host, ageMs: 30_000, fact }], 30_000, 0);
-  expect(status.fitness().isFit).toBe(false);
-  const remembered = status.toRemember();
-  expect(remembered).toEqual({ epoch: 3, version: 6 });
-
-  const afterBoot = (known: typeof remembered): boolean =>
-    new StorageStatus({ self, desired, state: withKnownVersion(state, known) }).fitness().isFit;
-  expect([afterBoot(null), afterBoot(remembered)]).toEqual([true, false]);
-});
+import { freshState } from '../../../plugins/storage/host/state.ts';
 
 function replica(settings = {}) {
   const id = 'ab'.repeat(8) as ObjectId;
@@ -99,4 +67,42 @@ test('reports the age of the data after a failover, and how long the previous pr
     dataAtMs: 1_009_000,
     missingMs: 4_000,
   });
+});
+
+test('does not call a replica in sync before it has heard from the primary', () => {
+  const { status, hear } = replica();
+  status.receivedAtMs = 1_000;
+  expect(status.row(0)).toMatchObject({
+    isInSync: false,
+    lagMs: null,
+    hasReplica: true,
+    receivedAtMs: 1_000,
+  });
+  hear(5, 0);
+  expect(status.row(0)).toMatchObject({ isInSync: true, lagMs: 0, bytes: 7 });
+});
+
+test('counts the time in which the primary held the lease without reporting as lag', () => {
+  const { status, hear } = replica();
+  hear(5, 0);
+  status.learn([], 30_000, 0);
+  expect(status.row(30_000)).toMatchObject({ isInSync: false, lagMs: 30_000 });
+});
+
+test('confirms a standby up to the last moment at which its version had every write', () => {
+  const { status, host } = replica();
+  const confirm = (version: number, lookedMs: number, standby: object) => {
+    status.state = { ...status.state, role: 'active', version };
+    status.lookedMs = lookedMs;
+    const row = { id: status.desired.id, state: 'replica', epoch: 3, ...standby };
+    const fact = { v: 1, storage: [row] } as unknown as StorageFact;
+    return status.confirmedCopies([{ host, ageMs: 60_000, fact }], lookedMs + 100);
+  };
+  expect(confirm(5, 1_000, { version: 5 })).toEqual([{ host, ageMs: 100 }]);
+  // Without writes, even an offline standby stays current.
+  expect(confirm(5, 50_000, { version: 5 })).toEqual([{ host, ageMs: 100 }]);
+  expect(confirm(6, 53_000, { version: 5 })).toEqual([{ host, ageMs: 3_100 }]);
+  expect(confirm(6, 54_000, { version: 4 })).toEqual([]);
+  expect(confirm(6, 54_000, { version: 6, epoch: 2 })).toEqual([]);
+  expect(confirm(6, 54_000, { version: 6, state: 'absent' })).toEqual([]);
 });
