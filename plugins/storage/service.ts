@@ -7,6 +7,8 @@ import { storageFilesOf, storageFactOf } from '../../daemon/exclusive/storage-fa
 import { leaseNameOf } from '../../daemon/plan/leases/leases.ts';
 import type { PluginKey } from '../api.ts';
 import { storageKey, type RunningStorage } from './host/running-storage.ts';
+import { intervalMsOf } from './host/storage-status.ts';
+import { lagMsMax } from './host/version-tracker.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { missingRoleReason } from '../../daemon/plan/placement/eligibility.ts';
 import { instanceRows } from '../../daemon/operations/hosts/host-rows.ts';
@@ -46,6 +48,11 @@ export function backupHostOf(node: NodeApi, storage: Storage): HostView | null {
     host.liveness === 'alive' && row?.state === 'replica' && row.isInSync ? [host] : [],
   );
   return primary && (standbys.toSorted((a, b) => (a.name < b.name ? -1 : 1))[0] ?? primary);
+}
+
+/** Returns the longest period of writes that an automatic failover can lose. */
+export function failoverLagMsMax(storage: Pick<Storage, 'intervalMs'>): number {
+  return lagMsMax + intervalMsOf(storage);
 }
 
 export function assertMayInitialize(node: NodeApi, storage: Storage, host: HostView): void {
