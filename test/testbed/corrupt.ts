@@ -4,9 +4,13 @@ export function changeByteInPlace(file: string): string {
   return `at=$(stat -c %y '${file}') && printf X | dd of='${file}' conv=notrunc status=none && touch -d "$at" '${file}'`;
 }
 
-/** Changes the first byte of `text` in the image file of a pool, behind the back of btrfs. */
-export function changeByteInImage(pool: string, text: string): string {
-  return `cd '${pool}' && sync -f mnt &&
-    offsets=$(tr '\\0' '\\n' <pool.img | LC_ALL=C grep -obaF '${text}' | cut -d: -f1) && [ -n "$offsets" ] &&
-    for at in $offsets; do printf X | dd of=pool.img bs=1 seek=$at conv=notrunc,fsync status=none; done`;
+/** Changes the first byte of `text` in the image file of the file system that is mounted at `point`. */
+export function changeByteInImage(image: string, point: string, text: string): string {
+  return `sync -f '${point}' &&
+    offsets=$(tr '\\0' '\\n' <'${image}' | LC_ALL=C grep -obaF '${text}' | cut -d: -f1) && [ -n "$offsets" ] &&
+    for at in $offsets; do printf X | dd of='${image}' bs=1 seek=$at conv=notrunc,fsync status=none; done`;
+}
+
+export function changeByteInPool(pool: string, text: string): string {
+  return changeByteInImage(`${pool}/pool.img`, `${pool}/mnt`, text);
 }

@@ -66,7 +66,7 @@ describe('replication without enough disk space', () => {
     expect(existsSync(join(workOf(b), 'next'))).toBe(false);
   });
 
-  test('does not stage a copy next to a busy workload, which can keep writing', async () => {
+  test('does not stage a copy next to a busy workload, and sends its files during a pause', async () => {
     mount(join(rig.dir, 'aaaa'), 64);
     const a = await rig.add('aaaa');
     const b = await rig.add('bbbb');
@@ -75,18 +75,15 @@ describe('replication without enough disk space', () => {
     let isRunning = true;
     const writer = (async () => {
       for (let i = 0; isRunning; i++) {
-        put(a, 'busy', String(i));
+        if (!a.isPaused) put(a, 'busy', String(i));
         await new Promise((done) => setImmediate(done));
       }
     })();
     try {
-      await until(
-        () =>
-          expect(b.row()?.reason ?? '').toMatch(
-            /on the primary: not enough disk space at .* needed/,
-          ),
-        60_000,
-      );
+      await until(() => {
+        expect(existsSync(join(workOf(b), 'copy', 'busy'))).toBe(true);
+        expect(a.pauses).toBeGreaterThan(0);
+      }, 60_000);
       expect(existsSync(join(workOf(a), 'snapshot'))).toBe(false);
     } finally {
       isRunning = false;

@@ -13,8 +13,8 @@ let b: RigHost;
 
 beforeEach(async () => {
   rig = new PoolRig();
-  const disk = { type: 'ext4', megabytes: 640 } as const;
-  [a, b] = [await rig.addHost('aaaa', disk), await rig.addHost('bbbb', disk)];
+  a = await rig.addHost('aaaa', { type: 'ext4', megabytes: 640 });
+  b = await rig.addHost('bbbb');
 });
 afterEach(() => rig.dispose());
 
@@ -59,6 +59,17 @@ test('a primary with snapshots replicates and hands over on a full root disk', a
   await rig.move(b, a, 3);
   expect([get(a, 'mark'), quarantinedDirs(a)]).toEqual(['moved', []]);
 }, 90_000);
+
+test('a primary hands over when its pool is full too', async () => {
+  await rig.begin(a);
+  put(a, 'mark', 'one');
+  await replicated([b], 'mark', 'one');
+  fill(diskOf(a));
+  put(a, 'mark', 'last');
+  expect(() => sh('cat /dev/zero >"$1/zeros"', a.path)).toThrow('No space left');
+  await rig.move(a, b, 2);
+  expect(get(b, 'mark')).toBe('last');
+}, 120_000);
 
 test('a primary with rsync replicates a busy file and hands over on a full disk', async () => {
   a.settings = b.settings = {};

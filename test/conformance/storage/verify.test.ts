@@ -3,8 +3,17 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { changeByteInImage, changeByteInPlace } from '../../testbed/corrupt.ts';
-import { PoolRig, poolOf, quarantinedDirs, replicaOf, sh, workOf } from './pools.ts';
+import { changeByteInImage, changeByteInPlace, changeByteInPool } from '../../testbed/corrupt.ts';
+import {
+  diskOf,
+  PoolRig,
+  poolOf,
+  quarantinedDirs,
+  replicaOf,
+  replicated,
+  sh,
+  workOf,
+} from './pools.ts';
 import { put, storageId, until, type RigHost } from './two-hosts.ts';
 
 const dayMs = 86_400_000;
@@ -39,7 +48,7 @@ describe.each(['snapshots', 'rsync'] as const)('verification with %s', (method) 
   const replica = (): string => (method === 'rsync' ? join(workOf(b), 'copy') : replicaOf(b));
   const damage = (host: RigHost): string =>
     method === 'snapshots'
-      ? sh(changeByteInImage(poolOf(host), marker))
+      ? sh(changeByteInPool(poolOf(host), marker))
       : sh(changeByteInPlace(join(host === a ? a.path : replica(), 'table')));
 
   beforeEach(async () => {
@@ -117,3 +126,20 @@ describe.each(['snapshots', 'rsync'] as const)('verification with %s', (method) 
       });
     }, 60_000);
 });
+
+test('a read error on a standby is repaired, and one on the primary leaves the replica alone', async () => {
+  rig = new PoolRig();
+  // On a btrfs partition, data checksums turn a changed byte into a read error.
+  const disk = { type: 'btrfs', megabytes: 300 } as const;
+  [a, b] = [await rig.addHost('aaaa', disk), await rig.addHost('bbbb', disk)];
+  await rig.begin(a);
+  writeFileSync(join(a.path, 'table'), table);
+  put(a, 'mark', 'written');
+  await replicated([b], 'mark', 'written');
+  sh(changeByteInImage(`${diskOf(b)}.img`, diskOf(b), marker));
+  expect(await verify()).toMatchObject({ result: 'repaired', difference: { files: ['table'] } });
+
+  sh(changeByteInImage(`${diskOf(a)}.img`, diskOf(a), marker));
+  await expect(verify()).rejects.toThrow(/on the primary: .*table: Input\/output error/);
+  expect([b.row()?.isInSync, quarantinedDirs(b).length]).toEqual([true, 1]);
+}, 90_000);
