@@ -2,7 +2,7 @@
 # Installs Trellis on the first host of a cluster, from a source checkout or a bundle, or uninstalls it.
 #
 #   install.sh [--bundle FILE] [--name CLUSTER] [--advertise IP] [--no-engine] [--keep-firewall] [--force]
-#   install.sh uninstall [--engine]
+#   install.sh uninstall [--engine] [--force]
 #   install.sh units                  rewrite the systemd units without starting anything
 #
 # --name also creates a single-host cluster. Without it, run `trellis init --name NAME` later. Installing from a source
@@ -128,32 +128,49 @@ install_host() {
   [ -n "$name" ] || [ -e "$state/cluster.json" ] || say 'next, create a cluster with: trellis init --name NAME'
 }
 
-# Removes Trellis completely. An engine that was installed with it is kept unless --engine is given, because other
-# software may use it by now.
-uninstall_host() {
-  no_engine=1
-  case ${1-} in
-    '') ;;
-    --engine) no_engine=0 ;;
-    *) usage ;;
-  esac
-  need_root
-  refuse_package
-  packages=$(cat "$prefix/engine-packages" 2>/dev/null) || packages=
-  program_packages=$(cat "$prefix/program-packages" 2>/dev/null | tr '\n' ' ') || program_packages=
+# Only the daemon can tell whether this host has the only copy of some data, such as the values of secrets.
+leave_cluster() {
   effect='stops all services on this host and deletes its state'
-  if [ -e "$state/cluster.json" ] && ! daemon_answers; then
-    say "warning: the daemon is not responding, so this host cannot leave its cluster, and its containers and iptables rules stay; after uninstalling, run 'trellis host remove' on another host"
+  if daemon_answers; then
+    can_leave=1
+    # The dry run names the data that only this host has.
+    "$link" leave --dry-run $force >&2 || refuse_unless_forced 'this host cannot leave its cluster; see the error above'
+  else
+    can_leave=0
+    refuse_unless_forced 'the daemon is not responding, so this host cannot leave its cluster or check whether it has the only copy of some data; start the daemon'
+    say "warning: the containers and iptables rules stay; after uninstalling, run 'trellis host remove' on another host"
     effect="deletes this host's state"
   fi
-  if [ -e "$state/cluster.json" ] && [ -t 0 ]; then
+  if [ -t 0 ]; then
     printf 'This %s in %s, including any keys stored there. Continue? [y/N] ' "$effect" "$state" >&2
     read -r answer
     case $answer in [Yy]*) ;; *) fail 3 'nothing was changed' ;; esac
   fi
-  if [ -e "$state/cluster.json" ] && [ -x "$link" ] && daemon_answers; then
-    "$link" leave --yes --force >&2 || say 'leaving the cluster failed; continuing to uninstall'
-  fi
+  [ "$can_leave" = 0 ] || "$link" leave --yes $force >&2 || refuse_unless_forced 'leaving the cluster failed; see the error above'
+}
+
+refuse_unless_forced() {
+  [ -n "$force" ] || fail 3 "$1. Trellis was not uninstalled; to go ahead anyway, run: sh $0 uninstall --force"
+  say "warning: $1"
+}
+
+# Removes Trellis completely. An engine that was installed with it is kept unless --engine is given, because other
+# software may use it by now.
+uninstall_host() {
+  no_engine=1
+  force=
+  for option; do
+    case $option in
+      --engine) no_engine=0 ;;
+      --force) force=--force ;;
+      *) usage ;;
+    esac
+  done
+  need_root
+  refuse_package
+  packages=$(cat "$prefix/engine-packages" 2>/dev/null) || packages=
+  program_packages=$(cat "$prefix/program-packages" 2>/dev/null | tr '\n' ' ') || program_packages=
+  [ ! -e "$state/cluster.json" ] || leave_cluster
   set +e
   if [ -e "$units/$rollback_unit" ]; then
     rm -f "$prefix/.upgrade/armed"

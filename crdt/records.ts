@@ -180,6 +180,16 @@ export const knownSchema = z.looseObject({
   edits: z.record(z.string().max(80), z.record(hexId, z.tuple([z.number().int().min(1), hash]))),
 });
 
+/** The data that only a host had when an operator forced it out of the cluster. */
+const dataLossSchema = z.object({
+  atMs: z.number().int().min(0).max(8e15),
+  /** The number of copies, of which `copies` describes the first ones. */
+  count: z.number().int(),
+  copies: z.array(z.string().max(300)).max(10),
+});
+
+export type DataLoss = z.infer<typeof dataLossSchema>;
+
 /**
  * A revocation, which can never be undone. It is signed by a session, by the departing host (`self`), or with the
  * recovery key (`authority`). The subject `session` revokes one session or, with `login`, all past and future sessions
@@ -199,6 +209,8 @@ export const removalSchema = z.looseObject({
   login: key.optional(),
   /** The records that stay valid. Omitted by the first release, in which case everything that was signed stays valid. */
   knew: knownSchema.optional(),
+  /** For the subject `member`. Older releases accept any value here, so an invalid one must not void the record. */
+  lost: dataLossSchema.optional().catch(undefined),
 });
 
 /**

@@ -67,6 +67,8 @@ import { mountKey } from './api/mount.ts';
  * hang.
  */
 const readyWithinMs = 10_000;
+/** Lets the response to `host depart` reach its caller before the connection closes. */
+const responseMs = 500;
 
 export class Daemon implements Lifecycle, MachineControl {
   readonly host: Lifecycle['host'];
@@ -85,7 +87,7 @@ export class Daemon implements Lifecycle, MachineControl {
   #isReady = false;
   /** The functions that stop the plugins' work in quarantine, or null if this machine is not quarantined. */
   #quarantined: readonly (() => void)[] | null = null;
-  #departure: Promise<unknown> | null = null;
+  #departure: Promise<void> | null = null;
   #transitions: Promise<unknown> = Promise.resolve();
 
   /** Locks the state directory. Throws STATE_LOCKED, STATE_NEWER or DISK_FULL. */
@@ -245,9 +247,9 @@ export class Daemon implements Lifecycle, MachineControl {
     const life = this.#life;
     if (life === null) throw new ClusterError('NOT_INITIALISED');
     const { clusterId, clusterName } = life.member.node;
-    const toldPeers = await life.leave(request, control);
+    const outcome = await life.leave(request, control);
     await this.#wipe({ keepsIdentity: false });
-    return { clusterId, name: clusterName, toldPeers };
+    return { clusterId, name: clusterName, ...outcome };
   }
 
   // ---- MachineControl ----
@@ -256,16 +258,23 @@ export class Daemon implements Lifecycle, MachineControl {
     return this.#quarantined !== null;
   }
 
-  depart(reason?: string): void {
-    const { log } = this.#settings;
+  depart({ reason, isForced = false }: Parameters<MachineControl['depart']>[0]): Promise<void> {
+    if (this.#departure !== null) return this.#departure;
+    const { log, clock } = this.#settings;
     const progress = (text: string): void => log.info('leave.progress', { text });
-    if (this.#departure !== null) return;
-    this.#departure = this.leave(
-      { isForced: false, reason },
-      { signal: new AbortController().signal, progress },
-    )
-      .catch((error: unknown) => log.warn('leave.failed', { error: String(error) }))
+    const decided = Promise.withResolvers<void>();
+    const onDecided = (): Promise<void> => {
+      decided.resolve();
+      return new Promise((resolve) => clock.setTimer(responseMs, resolve));
+    };
+    this.#departure = decided.promise;
+    this.leave({ isForced, reason, onDecided }, { signal: new AbortController().signal, progress })
+      .catch((error: unknown) => {
+        log.warn('leave.failed', { error: String(error) });
+        decided.reject(error);
+      })
       .finally(() => (this.#departure = null));
+    return decided.promise;
   }
 
   quarantine(): Promise<void> {
@@ -470,6 +479,7 @@ export class Daemon implements Lifecycle, MachineControl {
           return this.#life.blobs;
         },
         remote: () => this.#life?.remote ?? null,
+        askFact: async (host, topic) => (await this.#life?.askFact(host, topic)) ?? null,
         isQuarantined: () => this.isQuarantined(),
       },
       mayAct: (session, right, env) => this.#life?.member.mayAct(session, right, env) === true,

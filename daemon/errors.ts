@@ -205,6 +205,11 @@ export const errorTable = {
     text: '{field} requires feature level {needs}, but environment {env} is at level {level}; once every host has this release, run `trellis env set level {needs}`',
   },
   CONFLICT: { exit: 3, http: 409, text: '{reason}; {todo}' },
+  SOLE_COPY: {
+    exit: 3,
+    http: 409,
+    text: '{host} has the only copy of {reason}; to go ahead without this data, run `{force}`',
+  },
   STALE: {
     exit: 3,
     http: 409,

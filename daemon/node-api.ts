@@ -14,6 +14,7 @@ import type { Damage } from './ports.ts';
 import type { ClusterError } from './errors.ts';
 import type { Problem } from './health/problem.ts';
 import type { ApprovalMark, ApprovalRequest } from '../crdt/approval.ts';
+import type { DataLoss } from '../crdt/records.ts';
 
 export interface EditReceipt {
   /** The hash that identifies the edit, or null if nothing had to change. */
@@ -212,6 +213,8 @@ export interface RemovedHost {
   readonly id: HostId;
   /** The name under which the host joined. */
   readonly name: string;
+  /** Set if the host had the only copy of some data. */
+  readonly lost?: DataLoss;
 }
 
 /** Covers one environment, `env`: its hosts, their facts and events, and its configuration, history and plan. */

@@ -273,9 +273,13 @@ export class Workload {
     await this.#host.stop();
   }
 
+  /** Asks the other hosts which replicas `purge` may delete, while this host is still a member. */
+  async prepareToLeave(): Promise<void> {
+    await this.#storage?.prepareToLeave();
+  }
+
   /** Removes everything that Trellis manages on this host, and returns what could not be removed. */
   async purge(): Promise<readonly string[]> {
-    await this.#storage?.prepareToLeave();
     await this.#stopBackgroundWork();
     for (const { background } of this.#parts) background?.purge?.();
     // Ignore the caller's abort signal: the host has already left the cluster, so the cleanup cannot be undone halfway.

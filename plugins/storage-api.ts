@@ -57,7 +57,7 @@ export interface StorageDriver {
   groundOf(id: ObjectId): BackingDiskState;
   grounds(): Readonly<Record<string, BackingDiskState>>;
   /**
-   * Records which data other hosts have, while they are still reachable, before this host leaves the cluster. `purge`
+   * Asks which data other hosts have, just before this host leaves the cluster and can no longer reach them. `purge`
    * relies on this. Never rejects.
    */
   prepareToLeave(): Promise<void>;

@@ -43,11 +43,27 @@ purge() {
   rm -rf --one-file-system "$state" "$run" "$etc"
 }
 
+# The check that `prerm` ran counts only if the package was removed just now, as by the same apt command.
+refuse_data_loss() {
+  [ -e "$state/cluster.json" ] && [ ! -d "$prefix" ] || return 0
+  [ -z "$(find "$state" -maxdepth 1 -name safe-to-purge -mmin -10)" ] || return 0
+  if [ -e "$state/safe-to-purge" ] || [ ! -e "$state/sole-copies.txt" ]; then
+    say 'this host is still a member of its cluster, and may have the only copy of some data'
+  else
+    cat "$state/sole-copies.txt" >&2
+  fi
+  [ "${TRELLIS_FORCE_PURGE-}" = 1 ] ||
+    fail 1 "$state was not purged; install the package again and run \`trellis leave\`, or go ahead anyway with: TRELLIS_FORCE_PURGE=1 apt purge trellis"
+}
+
 case $1 in
   remove)
     rm -rf /var/cache/trellis
     [ ! -d /run/systemd/system ] || systemctl --system daemon-reload >/dev/null || true
     ;;
-  # A step that fails must not prevent the others, or leave the package half purged.
-  purge) purge || true ;;
+  purge)
+    refuse_data_loss
+    # A step that fails must not prevent the others, or leave the package half purged.
+    purge || true
+    ;;
 esac

@@ -21,15 +21,22 @@ export function readStorageFact(value: unknown): StorageFact | null {
 function read(value: object): StorageFact | null {
   const { v, storage } = fieldsOf(value);
   if (v !== 1 || !Array.isArray(storage)) return null;
-  const { asides: reported, left: reportedLeft, snapshotProblem, ...rest } = value as StorageFact;
+  const {
+    asides: reported,
+    left: reportedLeft,
+    replicas: reportedReplicas,
+    snapshotProblem,
+    ...rest
+  } = value as StorageFact;
   const asides = Array.isArray(reported) ? reported.filter(isAside).slice(0, asidesMax) : [];
-  const left = Array.isArray(reportedLeft) ? reportedLeft.filter(isLeft).slice(0, leftMax) : [];
+  const [left, replicas] = [readLeftovers(reportedLeft), readLeftovers(reportedReplicas)];
   return {
     ...rest,
     storage: storage.filter(isRow).map(withoutInvalidFields),
     ...(typeof snapshotProblem === 'string' && { snapshotProblem }),
     ...(asides.length === 0 ? {} : { asides }),
     ...(left.length === 0 ? {} : { left }),
+    ...(replicas.length === 0 ? {} : { replicas }),
   };
 }
 
@@ -103,9 +110,17 @@ function isAside(value: unknown): value is NonNullable<StorageFact['asides']>[nu
   return isNamed && Number.isSafeInteger(atMs) && (bytes === null || Number.isSafeInteger(bytes));
 }
 
-function isLeft(value: unknown): value is NonNullable<StorageFact['left']>[number] {
-  const { storage, path } = fieldsOf(value);
-  return typeof storage === 'string' && typeof path === 'string';
+function readLeftovers(reported: unknown): readonly Leftover[] {
+  return (Array.isArray(reported) ? reported : []).slice(0, leftMax).flatMap((value) => {
+    const { storage, path, versions, atMs } = fieldsOf(value);
+    if (typeof storage !== 'string' || typeof path !== 'string') return [];
+    return {
+      storage,
+      path,
+      ...(Array.isArray(versions) && versions.every(isVersion) && { versions }),
+      ...(Number.isSafeInteger(atMs) && { atMs: atMs as number }),
+    };
+  });
 }
 
 function isVersion(value: unknown): value is StorageVersion {
@@ -247,11 +262,20 @@ export interface StorageFact {
    * Files left behind at the paths of storage that this host no longer has. Omitted if there are none or the host does
    * not report them.
    */
-  readonly left?: readonly {
-    /** The storage that last used the path. */
-    readonly storage: string;
-    readonly path: string;
-  }[];
+  readonly left?: readonly Leftover[];
+  /** The complete replicas of storage that this host no longer has. Omitted if there are none, and by older releases. */
+  readonly replicas?: readonly Leftover[];
+}
+
+/** Data that a host has kept from storage that it no longer has. */
+export interface Leftover {
+  /** The storage that last used the path. */
+  readonly storage: string;
+  readonly path: string;
+  /** The version of the data, followed by its ancestors. Omitted if it was not replicated, and by older releases. */
+  readonly versions?: readonly StorageVersion[];
+  /** When the host stopped using the path, by its wall clock. Omitted by older releases. */
+  readonly atMs?: number;
 }
 
 export type ReplicationMethod = 'snapshots' | 'rsync';

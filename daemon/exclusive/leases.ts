@@ -406,6 +406,11 @@ export class Leases implements PlanningLeases {
     throw signal.reason;
   }
 
+  /** Undoes `leave` for a host that stays in the cluster after all, so that it acquires leases again. */
+  stay(): void {
+    this.#setLeaving(false);
+  }
+
   /** Publishes whether this host is leaving, so that other hosts exclude it when choosing voters. */
   #setLeaving(isLeaving: boolean): void {
     this.#desiredState.isLeaving = isLeaving;

@@ -30,10 +30,10 @@ export function createHostTools(options: {
   return {
     machine: options.machine,
     advertise: options.advertise,
-    removeMember: async (session, target, reason) => {
+    removeMember: async (session, target, reason, lost) => {
       const life = options.life();
       if (life === null) throw new ClusterError('NOT_INITIALISED');
-      await life.member.removeMember(session, target.node, reason);
+      await life.member.removeMember(session, target.node, reason, lost);
     },
     rescanInventory: async () => workload().rescan(),
     missingParts: (paths) => (isInContainer() ? null : paths.filter((path) => !existsSync(path))),

@@ -15,7 +15,12 @@ import { leaseRootOf, Leases, type GuardOptions } from '../exclusive/leases.ts';
 import { freeBytes } from '../load/free-bytes.ts';
 import { BlobTransfer } from '../net/blob-transfer.ts';
 import type { Bus, RemoteCaller } from '../operations/bus.ts';
-import type { ClusterAccess, Control, LeaveRequest } from '../operations/cluster/lifecycle.ts';
+import type {
+  ClusterAccess,
+  Control,
+  LeaveOutcome,
+  LeaveRequest,
+} from '../operations/cluster/lifecycle.ts';
 import { createRemoteCaller, serveRemoteCalls } from '../operations/remote.ts';
 import { noLeases, type PlanningLeases } from '../plan/leases/planning-leases.ts';
 import { BlobStore } from '../store/blobs.ts';
@@ -33,6 +38,10 @@ import { originCheck } from '../trust/call-origin.ts';
 import type { DoctorAnswer } from '../health/doctor/doctor-answers.ts';
 import { publicAddressesOf } from '../../crdt/addresses/public-address.ts';
 import type { InviteDeps } from '../operations/cluster/invite.ts';
+import type { SoleCopy } from '../operations/data/copy-survey.ts';
+import { lossRecord } from '../operations/data/sole-copies.ts';
+import { factAsker, serveFacts, type AskFact } from './current-facts.ts';
+import { ownSoleCopies, refuseToLeave, soleCopiesAfterHandover } from './leave-check.ts';
 
 /** The settings with which the daemon was started. */
 export interface DaemonSettings extends MemberSettings {
@@ -55,6 +64,7 @@ export interface MemberLifecycleOptions extends MemberState {
 }
 
 const blobChunkBytes = 256 << 10;
+const readyWithinMs = 10_000;
 
 export class MemberLifecycle {
   readonly member: LocalMember;
@@ -62,6 +72,7 @@ export class MemberLifecycle {
   readonly leases: Leases;
   readonly blobs: BlobTransfer;
   readonly remote: RemoteCaller;
+  readonly askFact: AskFact;
   readonly workload: Workload;
   readonly #options: MemberLifecycleOptions;
   readonly #alerts: AlertWatch;
@@ -103,6 +114,7 @@ export class MemberLifecycle {
     });
     this.blobs = createBlobTransfer(options, member);
     this.remote = makeRemoteCaller(settings, member);
+    this.askFact = factAsker(member, log);
     this.workload = new Workload({
       member,
       store,
@@ -146,6 +158,7 @@ export class MemberLifecycle {
     const { settings, api } = this.#options;
     const { member, leases } = this;
     await member.start();
+    serveFacts(member);
     leases.start();
     this.#alerts.start();
     leases.jobs.register(alertReminder(member.node, leases.link, () => settings.clock.wallMs()));
@@ -166,10 +179,13 @@ export class MemberLifecycle {
 
   /**
    * Leaves the cluster: releases this host's leases, notifies the other members and removes the resources managed by
-   * Trellis. Call `purge` afterward. Returns the number of members notified. Throws CONFLICT if no member is reachable,
-   * unless forced.
+   * Trellis. Call `purge` afterward. Unless forced, throws CONFLICT if no member is reachable, and SOLE_COPY if data
+   * would be lost.
    */
-  async leave({ isForced, reason }: LeaveRequest, control: Control): Promise<number> {
+  async leave(
+    { isForced, reason, onDecided }: LeaveRequest,
+    control: Control,
+  ): Promise<Pick<LeaveOutcome, 'toldPeers' | 'soleCopies'>> {
     // Only a plugin that has started can remove its containers and rules.
     if (!this.workload.isStarted) control.progress('waiting for the daemon to finish starting');
     // A host must also be able to leave after a failed start.
@@ -183,12 +199,12 @@ export class MemberLifecycle {
         todo: 'reconnect this host, or use --force and then run `trellis host remove` on another host',
       });
     }
-    // Release the leases before leaving the cluster, because this host must still be able to reach the other hosts to
-    // give up its leases and its place in the quorum.
-    const kept = await this.leases.leave(control.signal, (text) => control.progress(text));
-    for (const what of kept) control.progress(`warning: ${what}`);
+    const soleCopies = await this.#handOver(isForced, control);
+    await this.workload.prepareToLeave();
+    await onDecided?.();
     control.progress('notifying the other hosts');
-    const toldPeers = await this.member.depart(reason);
+    const lost = lossRecord(soleCopies, this.#options.settings.clock.wallMs());
+    const toldPeers = await this.member.depart(reason, lost);
     control.progress('removing Trellis resources from this host');
     const left = await this.workload.purge();
     for (const what of left) control.progress(`could not remove ${what}`);
@@ -197,7 +213,31 @@ export class MemberLifecycle {
     } catch (error) {
       this.#options.settings.log.warn('logout.failed', { error: String(error) });
     }
-    return toldPeers;
+    return { toldPeers, soleCopies };
+  }
+
+  /**
+   * Gives up the leases and the vote, which takes the other hosts, and returns the data that only this host has
+   * afterward. If that is a reason to stay, it throws SOLE_COPY and the host acquires leases again.
+   */
+  async #handOver(isForced: boolean, control: Control): Promise<readonly SoleCopy[]> {
+    const { node, ownFact } = this.member;
+    // A plugin reports its data only after it has examined this host.
+    await ownFact.whenReady(readyWithinMs);
+    const sources = { node, askFact: this.askFact, clock: this.#options.settings.clock };
+    const before = await ownSoleCopies(sources, { willHandOver: true });
+    if (!isForced) refuseToLeave(node, before);
+    const kept = await this.leases.leave(control.signal, (text) => control.progress(text));
+    for (const what of kept) control.progress(`warning: ${what}`);
+    try {
+      // A standby may have failed since the first check.
+      const after = await soleCopiesAfterHandover(sources, before);
+      if (!isForced) refuseToLeave(node, after);
+      return after;
+    } catch (error) {
+      this.leases.stay();
+      throw error;
+    }
   }
 
   /** Stops everything, including the guard, without releasing leases or telling other hosts. */

@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
-import type { SignedBytes } from '../../crdt/records.ts';
+import type { DataLoss, SignedBytes } from '../../crdt/records.ts';
 import { ClusterError } from '../errors.ts';
 import { Gateway } from '../net/gateway.ts';
 import { localAddresses, watchLocalAddresses } from '../net/local-addresses.ts';
@@ -256,7 +256,12 @@ export class LocalMember {
    * Removes a member from the cluster and revokes the logins created on it. Throws LOGIN_REQUIRED, FORBIDDEN or
    * DISK_FULL.
    */
-  async removeMember(session: EditSession, node: NodeId, reason: string): Promise<void> {
+  async removeMember(
+    session: EditSession,
+    node: NodeId,
+    reason: string,
+    lost?: DataLoss,
+  ): Promise<void> {
     const member = this.node.replica.roster.memberEver(node);
     const env = member?.record.env ?? this.node.env;
     if (!this.node.mayWrite(session.id, `env/${env}`)) {
@@ -266,11 +271,13 @@ export class LocalMember {
     const ending = { by: session.id, reason, sign };
     const logins = loginsToRevoke(this.roster, session.id, (one) => one.host === member?.host);
     for (const one of logins) await this.keep(createLoginRevocation(this.roster, one, ending));
-    await this.keepMember(createRevocation(this.roster, { subject: 'member', id: node }, ending));
+    await this.keepMember(
+      createRevocation(this.roster, { subject: 'member', id: node }, { ...ending, lost }),
+    );
   }
 
   /** Announces that this host is leaving the cluster. Returns the number of connected members that were notified. */
-  async depart(reason = 'left'): Promise<number> {
+  async depart(reason = 'left', lost?: DataLoss): Promise<number> {
     const { clock, store } = this.#options;
     const { nodeId, keyPair } = store.identity;
     this.ownFact.publish({ isLeaving: true });
@@ -278,7 +285,7 @@ export class LocalMember {
     const record = createRevocation(
       this.roster,
       { subject: 'member', id: nodeId },
-      { by: 'self', reason, sign: (bytes) => keyPair.sign(bytes) },
+      { by: 'self', reason, lost, sign: (bytes) => keyPair.sign(bytes) },
     );
     this.node.membership.leave(clock.monotonicMs());
     const notified = this.network.connected().length;

@@ -8,6 +8,9 @@ export interface MachineControl {
   resume(): Promise<void>;
   /** Stops this host's containers and deletes its keys and cluster state, without telling the cluster. */
   replaceIdentity(): Promise<void>;
-  /** Starts to leave the cluster as `trellis leave` does. The reason is stored in the signed departure. */
-  depart(reason?: string): void;
+  /**
+   * Starts to leave the cluster as `trellis leave` does. Resolves once nothing can stop the departure any more, and
+   * rejects if the host stays a member. The reason is stored in the signed departure.
+   */
+  depart(request: { readonly reason?: string; readonly isForced?: boolean }): Promise<void>;
 }

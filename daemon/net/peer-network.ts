@@ -406,6 +406,7 @@ export class PeerNetwork implements Network {
       ['boots', many, (node, stream) => this.#rpc.serveStream(node, stream, 'boots')],
       ['logs', many, (node, stream) => this.#rpc.serveStream(node, stream, 'logs')],
       ['volumes', many, (node, stream) => this.#rpc.serveStream(node, stream, 'volumes')],
+      ['facts', many, (node, stream) => this.#rpc.serveStream(node, stream, 'facts')],
       ['blob', many, (node, stream) => this.blobs.answer(node, stream)],
     ];
     for (const [name, streamsMax, serve] of protocols) {

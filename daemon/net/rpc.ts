@@ -25,6 +25,7 @@ const streamProtocols = {
   boots: 'boots',
   logs: 'logs',
   volumes: 'volumes',
+  facts: 'facts',
 } as const;
 
 /**

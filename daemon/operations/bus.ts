@@ -23,6 +23,7 @@ import type { AuditEntry } from './audit/audit-line.ts';
 import { assertCanActIn, assertExists, assertHome, isHome } from './environments/access.ts';
 import { nearestHost, runOn } from './find-host.ts';
 import { nodeOfCall } from './environments/own-tools.ts';
+import type { AskFact } from '../member/current-facts.ts';
 
 /** Default timeout for non-streaming operations that do not set their own. */
 const operationTimeLimitMs = 120_000;
@@ -50,6 +51,7 @@ export interface BusHost {
   /** Throws NOT_INITIALISED if this host is not in a cluster. */
   blobs(): Blobs;
   remote(): RemoteCaller | null;
+  readonly askFact: AskFact;
   /**
    * Returns the interface to this host's leases. Omitted if this daemon does not communicate with a guard process,
    * which manages them.
@@ -247,6 +249,7 @@ export class Bus {
       progress,
       io,
       runtime: host.runtime(),
+      askFact: host.askFact,
       leases: node === home ? (host.leases?.() ?? null) : null,
       get blobs() {
         // A getter, because the store for images and uploaded files does not exist before `trellis init`.

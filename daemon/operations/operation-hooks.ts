@@ -15,6 +15,7 @@ import type { NamedCheck } from '../health/doctor/check-result.ts';
 import type { Control, InitRequest } from './cluster/lifecycle.ts';
 import type { HostNote } from './hosts/host-answers.ts';
 import type { Recommendation } from '../plan/explain/advice.ts';
+import type { CopySurvey, SoleCopy } from './data/copy-survey.ts';
 
 export interface OperationHooks {
   /** The plugin's keys for `trellis env set` and `trellis env show`. */
@@ -31,12 +32,14 @@ export interface OperationHooks {
   seedEnvironment?(context: OperationContext, from: string): Promise<readonly string[]>;
   /** Returns what an invitation for this host name gives unless the operator says otherwise, and notes to show. */
   inviteDefaults?(node: NodeApi, hostName: string | undefined): InviteDefaults;
+  /** Lists the plugin's data that only `host` has. Any entry stops a command that would take the host away. */
+  soleCopies?(host: HostView, survey: CopySurvey): Promise<readonly SoleCopy[]>;
   /** Returns more fields for `host remove` to write, and warnings for it to show. The host is still a member. */
   beforeHostRemoval?(
     context: OperationContext,
     host: HostView,
   ): { readonly puts: readonly LeafPut[]; readonly warnings: readonly string[] };
-  /** Throws to stop `trellis leave`. It is not called with `--force`, or on a host that has been removed. */
+  /** Throws to stop `trellis leave` for a reason other than a sole copy. It is not called with `--force`, or on a host that has been removed. */
   beforeLeave?(node: NodeApi): void;
   /** Returns lines for the confirmation prompt of `trellis leave`. */
   previewLeave?(node: NodeApi, self: HostView): readonly string[];

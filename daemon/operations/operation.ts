@@ -12,6 +12,7 @@ import type { Clock, Log } from '../ports.ts';
 import type { Display } from '../trust/displays.ts';
 import type { PlanRows } from './wire.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
+import type { AskFact } from '../member/current-facts.ts';
 
 export interface Call {
   readonly group: string;
@@ -127,4 +128,6 @@ export interface OperationContext {
    * HOST_UNREACHABLE if the host does not respond.
    */
   remote(host: HostId, call: Call, io?: StreamIo): Promise<unknown>;
+  /** Asks a host for its current status. It needs no session. */
+  readonly askFact: AskFact;
 }

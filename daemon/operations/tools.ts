@@ -9,6 +9,7 @@ import type { SeenHead, AuditEntry, AuditHead, AuditLine } from './audit/audit-l
 import type { UnauthenticatedLine } from './audit/unauthenticated-log.ts';
 import type { PluginKey } from '../../plugins/api.ts';
 import type { MachineControl } from '../member/machine-control.ts';
+import type { DataLoss } from '../../crdt/records.ts';
 
 export interface HostTools {
   readonly machine: MachineControl;
@@ -22,6 +23,7 @@ export interface HostTools {
     session: EditSession,
     member: { readonly node: NodeId; readonly host: HostId },
     reason: string,
+    lost?: DataLoss,
   ): Promise<void>;
   /** Rescans this host's inventory now and publishes it. Fails with PLUGIN_FAILED. */
   rescanInventory(): Promise<InventoryFact>;

@@ -118,10 +118,14 @@ export class KnownHosts {
     const known = this.#former.get(env);
     if (known !== undefined) return known;
     const present = new Set(this.#entries(env).map(({ host }) => host));
-    const former = this.#options.replica.roster
+    const { roster } = this.#options.replica;
+    const former = roster
       .membersEver()
       .filter(({ host, record }) => record.env === env && !present.has(host))
-      .map(({ host, record }) => ({ id: host, name: record.name }));
+      .map(({ host, node, record }) => {
+        const lost = roster.lossOf(node);
+        return { id: host, name: record.name, ...(lost && { lost }) };
+      });
     this.#former.set(env, former);
     return former;
   }

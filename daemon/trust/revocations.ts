@@ -12,6 +12,7 @@ export interface RevocationSigner {
   readonly by: SessionId | 'self' | 'authority';
   readonly issuer?: Uint8Array;
   readonly reason: string;
+  readonly lost?: RemovalRecord['lost'];
   readonly sign: (bytes: Uint8Array) => Uint8Array;
 }
 
@@ -60,7 +61,7 @@ export function loginsToRevoke(
 function signRevocation(
   roster: Pick<RosterAccess, 'authority'>,
   ended: Pick<RemovalRecord, 'subject' | 'id' | 'login' | 'knew'>,
-  { by, issuer, reason, sign }: RevocationSigner,
+  { by, issuer, reason, lost, sign }: RevocationSigner,
 ): SignedBytes {
   const clusterId = roster.authority()?.clusterId ?? '';
   return seal(
@@ -71,6 +72,7 @@ function signRevocation(
       ...ended,
       by,
       ...(issuer && { issuer }),
+      ...(lost && { lost }),
       reason: reason.slice(0, 200),
     },
     sign,

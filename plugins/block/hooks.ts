@@ -10,6 +10,7 @@ import { poolChecks } from './doctor.ts';
 import { prepareApply } from './operations/volumes.ts';
 import { poolRows, userOf, volumeRows } from './status.ts';
 import { refuse } from '../../daemon/errors.ts';
+import { soleVolumeCopies } from './sole-copies.ts';
 
 function volumesOn(node: NodeApi, { name }: HostView): readonly string[] {
   return volumeRows(node).flatMap((row) =>
@@ -118,6 +119,7 @@ export default defineHooks({
         summary: `a copy of volume ${name} is being rebuilt`,
         details,
       })),
+  soleCopies: soleVolumeCopies,
   beforeHostRemoval: ({ node }, host) => ({
     puts: [],
     warnings: volumesOn(node!, host).map(

@@ -133,9 +133,12 @@ export function blockPut<Kind extends 'pools' | 'volumes'>(
 const noFact: BlockFact = { pools: [], copies: [], volumes: [] };
 const factIn = memoized((value: object) => blockSchemas().fact.safeParse(value).data ?? noFact);
 
-export function blockFactOf(node: NodeApi, host: HostView | undefined): BlockFact {
-  const value = host && node.fact(blockTopic, host.node)?.value;
+export function readBlockFact(value: unknown): BlockFact {
   return typeof value === 'object' && value !== null ? factIn(value) : noFact;
+}
+
+export function blockFactOf(node: NodeApi, host: HostView | undefined): BlockFact {
+  return readBlockFact(host && node.fact(blockTopic, host.node)?.value);
 }
 
 /** Returns the member that has a pool. */

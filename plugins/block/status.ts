@@ -95,7 +95,7 @@ export function volumeRow(node: NodeApi, name: string, volume: Volume): IscsiVol
   return { ...row, state: isWhole ? 'in sync' : 'degraded', details };
 }
 
-function isNeeded(node: NodeApi, name: string, { machine }: Volume): boolean {
+export function isNeeded(node: NodeApi, name: string, { machine }: Volume): boolean {
   const { storage, metal = {} } = node.envView();
   return machine === undefined
     ? [storage.get(name), ...volumeStorage(node)].some(

@@ -11,6 +11,7 @@ import { refuseCredentialsInUse } from './credentials.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { withheldReason } from '../reboots/service.ts';
 import { isOnline } from '../../crdt/model.ts';
+import { soleSecretCopies } from './vault/sole-copies.ts';
 
 const holdMs = 10_000;
 const objectsMax = 5;
@@ -26,6 +27,7 @@ export default defineHooks({
     return Promise.resolve();
   },
   ...exposureHooks,
+  soleCopies: soleSecretCopies,
   doctorChecks: (node) =>
     hasVolatileSecrets(node) ? [['volatile secrets', () => volatileMemoryCheck()]] : [],
   checks: [

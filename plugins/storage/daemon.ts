@@ -8,6 +8,10 @@ import { storagePlugin } from './host/plugin.ts';
 import { storageKey } from './host/running-storage.ts';
 import { copySetPorts, heldAgoBy, pauseBy, storagePorts } from './operations/connect.ts';
 import { storageOperations } from './operations/storage.ts';
+import { readStorageFact } from '../../crdt/facts/storage-fact.ts';
+import { storageTopic } from '../../daemon/exclusive/storage-facts.ts';
+import { factAsker } from '../../daemon/member/current-facts.ts';
+import { askOtherHosts } from '../../daemon/operations/data/copy-survey.ts';
 
 export default definePlugin({
   operations: storageOperations,
@@ -17,6 +21,11 @@ export default definePlugin({
     const leaseOf = (id: ObjectId) => leaseNameOf(node.env, { kind: 'storage', id });
     const ports = storagePorts(member, {
       reserved: [host.store.stateDir, host.runDir],
+      askOthers: async () => {
+        const sources = { node, askFact: factAsker(member, host.log) };
+        const statuses = await askOtherHosts(sources, { id: node.self.host }, storageTopic);
+        return statuses.flatMap(({ value }) => readStorageFact(value) ?? []);
+      },
       pause: pauseBy(leases.link, node.env, host),
       heldAgoMs: heldAgoBy(leases.link, node.env, node.self.host),
       ...copySetPorts(leases.link, node, host.log),

@@ -12,6 +12,8 @@ import { snapshotSpaceProblems } from './operations/snapshot-problems.ts';
 import { storageRows } from './operations/storage-rows.ts';
 import { unreplicatedVolumeProblems } from './operations/unreplicated-volumes.ts';
 import { differenceProblems, unverifiedProblems } from './operations/verify-problems.ts';
+import { mountNotes, soleStorageCopies } from './operations/sole-copies.ts';
+import { soleImageVolumes } from './operations/sole-volumes.ts';
 
 export default defineHooks({
   checks: [
@@ -36,6 +38,11 @@ export default defineHooks({
     { code: 'snapshots-fill-disk', severity: 'warn', find: snapshotSpaceProblems },
     { code: 'set-aside', severity: 'notice', find: quarantineProblems },
   ],
+  soleCopies: async (host, survey) => [
+    ...(await soleStorageCopies(host, survey)),
+    ...(await soleImageVolumes(host, survey)),
+  ],
+  previewLeave: mountNotes,
   backgroundWork: storageProgress,
   storageOnMap: (world) =>
     storageRows(world)

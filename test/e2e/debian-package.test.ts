@@ -193,7 +193,10 @@ describe('purging the package', () => {
   test("leaves nothing but users' data and containers", long, async () => {
     const count = await counter.increment(0);
     await run(0, 'docker run -d --name mine --network none demo/counter:1 sleep 1000');
-    await run(0, `${apt} purge trellis`);
+    const refused = await attempt(0, `${apt} purge trellis`);
+    expect(refused.stdout + refused.stderr).toContain('h1 has the only copy of');
+    await run(0, 'test -e /var/lib/trellis/cluster.json');
+    await run(0, `TRELLIS_FORCE_PURGE=1 ${apt} purge trellis`);
     // The mounts of the storage stay in /etc/fstab, from which systemd generates units.
     const leftovers = `
       find / /run -xdev \\( -path /root -o -path /srv -o -path /run/systemd/generator \\) -prune -o -name '*trellis*' -print

@@ -199,7 +199,7 @@ describe('a hybrid cluster', { timeout: 300_000 }, () => {
     await trellis('env set failover manual');
     const output = await on(
       1,
-      'systemctl stop trellis trellis-guard; sh /usr/local/lib/trellis/*/share/install.sh uninstall 2>&1',
+      'systemctl stop trellis trellis-guard; sh /usr/local/lib/trellis/*/share/install.sh uninstall --force 2>&1',
     );
     expect(output).toContain('this host cannot leave its cluster');
     expect(
@@ -208,7 +208,7 @@ describe('a hybrid cluster', { timeout: 300_000 }, () => {
     await untilPrints(0, 'trellis findings', /failover is manual.*host drain h2/);
     await trellis('host drain h2 --yes');
     await untilPrints(0, 'trellis ps shop', /h1 .*running/);
-    await on(0, 'sh /usr/local/lib/trellis/*/share/install.sh uninstall');
+    await on(0, 'sh /usr/local/lib/trellis/*/share/install.sh uninstall --force');
     expect(await on(0, 'ufw show added')).not.toContain('Trellis');
   });
 });

@@ -207,7 +207,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     const hasExited = async (pattern: string) => (await host.exec(`pgrep ${pattern}`)).code === 1;
     await eventually(async () => !(await hasExited('-x haproxy')), { withinMs: 60_000 });
     await host.mustExec("pkill -KILL -f '[d]aemon.mjs'");
-    await host.mustExec('sh /usr/local/lib/trellis/*/share/install.sh uninstall', {
+    await host.mustExec('sh /usr/local/lib/trellis/*/share/install.sh uninstall --force', {
       timeoutMs: 120_000,
     });
     await eventually(() => hasExited('-x haproxy'), {

@@ -54,6 +54,8 @@ import { leaseFactsByOwner, leaseFactsOf } from '../../daemon/exclusive/reported
 import type { AuditEntry } from '../../daemon/operations/audit/audit-line.ts';
 import { originCheck } from '../../daemon/trust/call-origin.ts';
 import type { Blobs } from '../../plugins/api.ts';
+import { isOnline } from '../../crdt/model.ts';
+import { publishedFact } from '../../daemon/member/current-facts.ts';
 
 /** The state that all hosts of a simulated cluster share. */
 export interface Shared {
@@ -291,6 +293,8 @@ class Daemon {
         runtime: () => pageRuntime(engine, wallMs),
         blobs: () => (shared.services.get('blobs') as Blobs | undefined) ?? noBlobs(),
         remote: (): RemoteCaller => remote,
+        askFact: async (other, topic) =>
+          isOnline(other) ? publishedFact(node, other.node, topic) : null,
       },
       mayAct: (session, right, env) => mayAct(node, session, right, env),
       watch: (session) => this.ends.watch(session),
@@ -353,7 +357,7 @@ function toolsOf(
       quarantine: notSimulated,
       resume: notSimulated,
       replaceIdentity: notSimulated,
-      depart: () => void notSimulated(),
+      depart: notSimulated,
     },
     rescanInventory: notSimulated,
     missingParts: () => [],

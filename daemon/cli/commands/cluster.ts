@@ -341,18 +341,20 @@ export const clusterCommands = section('cluster', {
   leave: command({
     summary: 'Leave the cluster gracefully and clean up this host',
     about:
-      'Exclusive services move to other hosts first. If you interrupt that step, moves that have begun still finish, and this host stays a member.',
+      'Exclusive services move to other hosts first. If you interrupt that step, moves that have begun still finish, and this host stays a member. ' +
+      'It also stays if it has data that no other online host has, unless it is the last host.',
     ...mutation('local'),
     timeLimitMs: joinTimeLimitMs,
     flags: [
       {
         name: 'force',
         kind: 'boolean',
-        summary: 'Leave even if no other host can be notified, or secrets would be lost',
+        summary:
+          'Leave even if no other host can be notified, or this host has the only copy of some data',
       },
-      { ...dryRunFlag, only: 'api' },
+      dryRunFlag,
     ],
-    examples: ['trellis leave', 'trellis leave --yes'],
+    examples: ['trellis leave', 'trellis leave --dry-run', 'trellis leave --yes'],
     otherEnv: 'refuse',
     answer: typed<LeaveAnswer>(),
     view: leftCluster,

@@ -154,7 +154,20 @@ const initOnFlag = {
   complete: 'host',
   isName: true,
 } as const satisfies Flag;
-export const fileFlags = [fileDryRunFlag, pruneFlag, overwriteFlag, setFlag, initOnFlag] as const;
+const emptyFlag = {
+  name: 'empty',
+  kind: 'boolean',
+  summary:
+    'Start new storage empty, even if a host has a replica, quarantined data or Docker Compose volumes for it',
+} as const satisfies Flag;
+export const fileFlags = [
+  fileDryRunFlag,
+  pruneFlag,
+  overwriteFlag,
+  setFlag,
+  initOnFlag,
+  emptyFlag,
+] as const;
 
 export const desiredCommands = section('desired state', {
   apply: command({
@@ -195,12 +208,7 @@ export const desiredCommands = section('desired state', {
       nowFlag,
       setFlag,
       initOnFlag,
-      {
-        name: 'empty',
-        kind: 'boolean',
-        summary: 'Start the project with empty volumes, ignoring existing Docker Compose data',
-        only: 'cli',
-      },
+      emptyFlag,
       fileSourceFlag,
       {
         ...waitFlag,
@@ -302,6 +310,7 @@ export const desiredCommands = section('desired state', {
       pruneFlag,
       overwriteFlag,
       setFlag,
+      emptyFlag,
       initOnFlag,
       {
         name: 'without',

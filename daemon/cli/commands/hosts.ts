@@ -20,6 +20,7 @@ import {
   hostDetails,
   hostDrained,
   hostRemoved,
+  soleCopyList,
   hostTable,
   roleDetails,
   roleTable,
@@ -31,6 +32,7 @@ import type {
   DrainAnswer,
   HostDetails,
   HostRemovedAnswer,
+  SoleCopiesAnswer,
   HostRow,
   LackingParts,
   RescanAnswer,
@@ -240,7 +242,8 @@ export const hostCommands = section('hosts', {
     summary: 'Permanently remove a host from the cluster',
     about:
       'Use --drain for an online host. Without it, the command refuses to remove a voter that is needed for quorum. ' +
-      'In that case, choose new voters first with `trellis env force-voters`.',
+      'In that case, choose new voters first with `trellis env force-voters`. ' +
+      'A host with data that no other online host has is removed only with --force.',
     ...changes,
     positionals: [hostArg],
     flags: [
@@ -249,7 +252,11 @@ export const hostCommands = section('hosts', {
         kind: 'boolean',
         summary: 'Move instances and images to other hosts first, and let the host clean up',
       },
-      { name: 'force', kind: 'boolean', summary: 'Remove the host even if it is online' },
+      {
+        name: 'force',
+        kind: 'boolean',
+        summary: 'Remove the host even if it is online, or has the only copy of some data',
+      },
       {
         name: 'lose-majority',
         kind: 'boolean',
@@ -262,11 +269,26 @@ export const hostCommands = section('hosts', {
     view: hostRemoved,
     confirm: confirmDryRun,
   }),
+  'host sole-copies': command({
+    summary: 'List the data that no other online host has',
+    about:
+      'Use this before you erase a machine. The command fails if the host has such data, unless it is the last host. ' +
+      'Storage whose service runs on the host is listed too, because its last writes move only in a handover.',
+    ...reads,
+    positionals: [{ ...hostArg, isOptional: true }],
+    examples: ['trellis host sole-copies', 'trellis host sole-copies h3'],
+    answer: typed<SoleCopiesAnswer>(),
+    view: soleCopyList,
+    isFailure: ({ copies, isLastHost }) => copies.length > 0 && !isLastHost,
+  }),
   'host depart': command({
     summary: 'Make this host leave the cluster, unless it has the only copy of any data',
     ...changes,
     withoutEnv: true,
-    flags: [dryRunFlag],
+    flags: [
+      { name: 'force', kind: 'boolean', summary: 'Leave even with the only copy of some data' },
+      dryRunFlag,
+    ],
     answer: typed<{ readonly blobs: readonly string[] }>(),
   }),
   'host wait': command({

@@ -104,6 +104,8 @@ export function joinedCluster(data: JoinOutcome): string {
 }
 
 export function leftCluster(data: LeaveAnswer): string {
+  if (data.plan !== undefined)
+    return [`this host can leave cluster ${data.name}`, ...data.plan].join('\n');
   return [
     `left cluster ${data.name}; notified ${count(data.toldPeers ?? 0, 'host')}`,
     ...(data.files ?? []),

@@ -3,6 +3,7 @@ import type {
   DrainAnswer,
   HostDetails,
   HostRemovedAnswer,
+  SoleCopiesAnswer,
   HostRow,
   LeftWork,
   RoleRow,
@@ -99,6 +100,12 @@ export function hostRemoved(data: HostRemovedAnswer, { style, params }: ViewCont
   // If the removed host had no settings, the configuration did not change, so only the warnings are printed.
   const warnings = (data.warnings ?? []).map((text) => style.warn(`warning: ${text}`));
   return [summary, ...(data.hash === null ? warnings : [editedText(data, style)])].join('\n');
+}
+
+export function soleCopyList({ host, copies }: SoleCopiesAnswer): string {
+  if (copies.length === 0) return `${host} has no data that the other online hosts lack`;
+  const lines = copies.map(({ what, details, todo }) => `  ${what} (${details}): ${todo}`);
+  return [`${host} has the only copy of:`, ...lines].join('\n');
 }
 
 function formatRemaining(left: readonly LeftWork[], host: string, style: Style): string {

@@ -47,9 +47,9 @@ export interface LeaveAnswer {
   readonly clusterId?: string;
   /** Number of online members that were notified that this host left. */
   readonly toldPeers?: number;
-  /** One line for each storage whose data exists only on this host. Omitted if there is none. */
+  /** Describes the data that only this host had. Omitted if there is none. */
   readonly files?: readonly string[];
-  /** With `dryRun`, one line for each storage whose data exists only on this host. */
+  /** With `dryRun`, the data that only this host has, and what else stays on it. */
   readonly plan?: readonly string[];
 }
 

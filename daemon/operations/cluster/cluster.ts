@@ -20,7 +20,7 @@ import {
   isForeignAddress,
   nonMemberAddresses,
 } from '../../health/doctor/doctor-host.ts';
-import { localOnlyData } from '../data/storage-copies.ts';
+import { leaveOperation } from './leave.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { monitoringCommands } from '../../cli/commands/monitoring.ts';
 import { isIP } from 'node:net';
@@ -36,21 +36,7 @@ export function clusterOperations(
   return [
     init(lifecycle),
     join(lifecycle, deps.tools),
-    handle(clusterCommands.leave, async (context, given) => {
-      const { node } = clusterOf(lifecycle);
-      const self = node.hosts().find(({ id }) => id === node.self.host);
-      const files = self === undefined ? [] : localOnlyData(node, self);
-      if (given.dryRun) {
-        const more = operationHooks.flatMap(
-          (hooks) => (self && hooks.previewLeave?.(node, self)) ?? [],
-        );
-        return { name: node.clusterName, plan: [...files, ...more] };
-      }
-      if (!given.force && node.exclusion() === null)
-        for (const hooks of operationHooks) hooks.beforeLeave?.(node);
-      const outcome = await lifecycle.leave({ isForced: given.force }, context);
-      return files.length === 0 ? outcome : { ...outcome, files };
-    }),
+    leaveOperation(lifecycle, deps.tools),
     handle(monitoringCommands.info, (context) => {
       const { host } = lifecycle;
       const cluster = lifecycle.cluster();

@@ -12,6 +12,7 @@ import type { PluginKey } from '../../../plugins/api.ts';
 import type { RosterAccess } from '../../trust/roster-access.ts';
 import { sessionOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
+import type { SoleCopy } from '../data/copy-survey.ts';
 
 export interface Lifecycle {
   /** The cluster that this daemon belongs to. Null before `init` or `join`, and after `leave`. */
@@ -33,7 +34,7 @@ export interface Lifecycle {
   join(request: JoinRequest, control: Control): Promise<JoinOutcome>;
   /**
    * Announces that this host is leaving, removes everything that the plugins manage on it, stops the node, and deletes
-   * the keys and cluster state.
+   * the keys and cluster state. Fails with SOLE_COPY, and stays a member in that case.
    */
   leave(request: LeaveRequest, control: Control): Promise<LeaveOutcome>;
 }
@@ -175,9 +176,11 @@ export interface JoinOutcome {
 }
 
 export interface LeaveRequest {
-  /** Leave even if no other host could be notified. */
+  /** Leave even if no other host could be notified, or this host has the only copy of some data. */
   readonly isForced: boolean;
   readonly reason?: string | undefined;
+  /** Awaited after the last check, while the other hosts can still reach this one. */
+  readonly onDecided?: () => Promise<void>;
 }
 
 export interface LeaveOutcome {
@@ -185,6 +188,8 @@ export interface LeaveOutcome {
   readonly name: string;
   /** Number of online members that were notified that this host left. */
   readonly toldPeers: number;
+  /** The data that only this host had when it left. */
+  readonly soleCopies: readonly SoleCopy[];
 }
 
 export interface Signing {

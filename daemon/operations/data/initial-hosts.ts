@@ -22,6 +22,8 @@ import { hostNames } from '../../host-names.ts';
 import { leaseNameOf } from '../../plan/leases/leases.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import type { SettledStorage } from '../desired/apply-answers.ts';
+import { askedFactsLevel } from '../../member/current-facts.ts';
+import { earlierCopies, emptyStartError, storageReports } from './earlier-copies.ts';
 
 /** Maximum number of hosts to query. For a larger role, the first hosts by name are used. */
 const hostsMax = 64;
@@ -168,32 +170,52 @@ export function initialHostPuts(
 type ResumedStorage = ReadonlyMap<string, ObjectId>;
 
 /**
- * Finds storage that was removed and is recreated while a host that may have its files is offline. The new storage
- * gets the ID of the removed one, so that what is known about its files and replicas still applies and no host starts
- * with empty storage. This is unnecessary if all hosts are online, because they then report their files themselves.
+ * Keeps new storage from starting empty while a member may have earlier data for its path. If that data is a replica,
+ * or may be on an offline host, the new storage gets the ID of the removed one, so that what is known about its copies
+ * still applies. Throws CONFLICT for data that no host would start from.
  */
 async function findResumedStorage(
   context: OperationContext,
   node: NodeApi,
-  { reader, before, after }: { reader: LeafReader; before: EnvView; after: EnvView },
+  { before, after }: { readonly before: EnvView; readonly after: EnvView },
 ): Promise<ResumedStorage> {
+  const reader = node.reader(envDoc(node));
   const found = new Map<string, ObjectId>();
   const fresh = [...after.storage.values()].filter(
     ({ name, isShared }) => isShared !== true && !before.storage.has(name),
   );
+  const reports = fresh.length === 0 ? [] : await storageReports(context, node);
   for (const storage of fresh) {
-    const previous = newestRemoved(node, reader, storage, 'name');
     const hosts = envMembers(node).filter(({ roles }) => roles.includes(storage.role));
-    const isThere = ({ liveness }: HostView): boolean => liveness === 'alive';
-    const offline = hosts.filter((host) => !isThere(host)).map(({ name }) => name);
-    if (previous === null || offline.length === 0) continue;
-    if ((await withFiles(context, hosts.filter(isThere), storage.path)).length > 0) continue;
+    const copies = earlierCopies(reports, storage, reader);
+    const replica = copies.find(
+      ({ kind, host }) =>
+        kind === 'replica' && host.roles.includes(storage.role) && storage.driver === 'sync',
+    );
+    const unknown = hosts.filter((host) => mayHaveUnreportedCopy(node, host, storage));
+    const previous =
+      replica?.storage ??
+      (unknown.length > 0 ? newestRemoved(node, reader, storage, 'name') : null);
+    if (previous === null && copies.length === 0) continue;
+    const online = hosts.filter(({ liveness }) => liveness === 'alive');
+    if ((await withFiles(context, online, storage.path)).length > 0) continue;
+    if (previous === null) throw emptyStartError(storage, copies);
     found.set(storage.name, previous);
+    const resumes =
+      replica === undefined
+        ? `its files may be on a host that cannot report them (${unknown.map(({ name }) => name).join(', ')}): it will resume from those files or from a sufficiently recent replica`
+        : `${replica.host.name} has a replica of it: it will resume from that replica, or wait for \`trellis lease force-active ${storage.name}\` if the replica is out of date`;
     context.progress(
-      `${storage.name} existed before, and its files may be on an unreachable host (${offline.join(', ')}): it will resume from those files or from a sufficiently recent replica; see \`trellis storage ls\``,
+      `${storage.name} existed before, and ${resumes}; see \`trellis storage ls\`, or use --empty to start without that data`,
     );
   }
   return found;
+}
+
+/** Older releases do not report the replicas of removed storage. */
+function mayHaveUnreportedCopy(node: NodeApi, host: HostView, { driver }: Storage): boolean {
+  const isOlder = host.id !== node.self.host && (host.level ?? askedFactsLevel) < askedFactsLevel;
+  return host.liveness !== 'alive' || (isOlder && driver === 'sync');
 }
 
 /** Finds the storage that was removed last among those that hosts have used and that have the same path and `field`. */
@@ -275,19 +297,22 @@ export interface StorageInitialization {
 }
 
 /**
- * Decides where each new storage is initialized. `named` is the host whose existing files the operator chose to start
- * from. Throws CONFLICT in the same cases as `chooseInitialHosts`.
+ * Decides where each new storage is initialized. `beginOn` is the host whose existing files the operator chose to start
+ * from. Throws CONFLICT in the same cases as `chooseInitialHosts` and `findResumedStorage`.
  */
 export async function planInitialization(
   context: OperationContext,
   node: NodeApi,
   views: { readonly before: EnvView; readonly after: EnvView },
-  named: string | undefined,
+  {
+    beginOn,
+    empty,
+  }: { readonly beginOn?: string | undefined; readonly empty?: boolean | undefined },
 ): Promise<StorageInitialization> {
-  const hosts = await chooseInitialHosts(context, node, views, named);
-  if (named !== undefined) return { hosts, former: new Map() };
-  const reader = node.reader(envDoc(node));
-  return { hosts, former: await findResumedStorage(context, node, { ...views, reader }) };
+  const chosen = await chooseInitialHosts(context, node, views, beginOn);
+  const former: ResumedStorage =
+    empty === true ? new Map() : await findResumedStorage(context, node, views);
+  return { hosts: new Map([...chosen].filter(([name]) => !former.has(name))), former };
 }
 
 /**

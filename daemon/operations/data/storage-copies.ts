@@ -109,39 +109,6 @@ export function formatSpan(ms: number): string {
   return `${Math.round(ms / 86_400_000)} days`;
 }
 
-/**
- * Lists the data that exists only on this host, one line each: storage without an up-to-date replica on an online host,
- * and quarantined data. All of it stays on the host's disk.
- */
-export function localOnlyData(node: NodeApi, self: HostView): readonly string[] {
-  const alone = [...node.envView().storage.values()].filter((storage) => {
-    const copies = replicasOf(node, storage);
-    const own = copies.find(({ host }) => host === self.id);
-    if (own?.hasFiles !== true || storage.isShared === true) return false;
-    const others = copies.filter((copy) => copy !== own && copy.isAlive);
-    const isElsewhere = (other: HostReplica): boolean =>
-      storage.driver === 'sync'
-        ? other.isInSync && other.age[0] >= own.age[0]
-        : newer(other, own) > 0;
-    return !others.some(isElsewhere);
-  });
-  const { asides = [], storage: rows = [] } = storageFactOf(node, self) ?? {};
-  const mounted = [...node.envView().storage.values()].filter(({ id }) =>
-    rows.some((row) => row.id === id && row.state === 'active' && row.method === 'snapshots'),
-  );
-  return [
-    ...alone.map(
-      ({ name, path }) =>
-        `no other host has storage ${name}: its files stay in ${path}, and its services cannot run`,
-    ),
-    ...mounted.map(
-      (storage) =>
-        `${alone.includes(storage) ? '' : 'unless another host takes over, '}the files of ${storage.name} stay readable in ${storage.path}, which /etc/fstab mounts from btrfs; keep the x-trellis lines in /etc/fstab and any btrfs image file that they refer to`,
-    ),
-    ...asides.map(({ path, name }) => `the quarantined data next to ${path} is kept: ${name}`),
-  ];
-}
-
 /** Replicated storage whose primary host is online but reports that the directory no longer exists. */
 export interface LostPrimary {
   readonly storage: string;

@@ -59,6 +59,8 @@ export interface FileParams {
   readonly firstRole?: string | undefined;
   /** The host on which new storage is initialized. */
   readonly beginOn?: string | undefined;
+  /** Whether new storage may start empty although a host has earlier data for its path. */
+  readonly empty?: boolean | undefined;
   /** The directory on this host from which a project is applied. */
   readonly directory?: string | undefined;
   /** The Compose profiles to enable for the project. If omitted, the profiles are unchanged. */

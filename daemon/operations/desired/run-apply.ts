@@ -114,7 +114,7 @@ export async function applyParsed(
   const found = hasImages ? noImages : await imagesOf(context, node, file, given);
   const images = given.noPush ? [] : found.here;
   const views = appliedTo(node, file, result);
-  const first = await planInitialization(context, node, views, given.beginOn);
+  const first = await planInitialization(context, node, views, given);
   await yieldToEventLoop();
   const expected = [...result.edit.puts, ...(await expectedImages(context, images, file.services))];
   const atOnce = given.now ? [...namesIn(file), ...usersIn(node, file, given.set)] : [];
@@ -212,7 +212,7 @@ export async function planFile(
   const images = await imagesOf(context, node, file, given);
   const expected = await expectedImages(context, images.here, file.services);
   const views = appliedTo(node, file, result);
-  const first = await planInitialization(context, node, views, given.beginOn);
+  const first = await planInitialization(context, node, views, given);
   const proposal = proposeAfter(node, withInitialHosts(node, [...puts, ...expected], first));
   const bound = await hostPathWarnings(context, proposal.inputs, {
     names: namesIn(file),

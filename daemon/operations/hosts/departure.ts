@@ -1,5 +1,4 @@
 /** Takes an online host out of the cluster without losing requests or data, for `host remove --drain`. */
-import { firstOf } from '../../../crdt/listed.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { capacityLevel, firstLevel } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -10,7 +9,7 @@ import { hostCommands } from '../../cli/commands/hosts.ts';
 import { ClusterError } from '../../errors.ts';
 import { neededBlobs, replicaHostsOf } from '../../member/blob-replicas.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { localOnlyData } from '../data/storage-copies.ts';
+import { refuseSoleCopies, soleCopies } from '../data/sole-copies.ts';
 import { runOn, selfHost } from '../find-host.ts';
 import { handle } from '../handle.ts';
 import { nodeOf } from '../member-access.ts';
@@ -20,24 +19,10 @@ import { until } from '../until.ts';
 import type { DrainAnswer } from './host-answers.ts';
 import { formatRemaining } from './remaining-instances.ts';
 import type { InstancesFact } from '../../../crdt/facts/instances-fact.ts';
-
-/** Lets the response reach the caller before the connection closes. */
-const responseMs = 500;
+import { copySources } from '../data/copy-survey.ts';
 
 function containersOn(node: NodeApi, host: HostView): Partial<InstancesFact> {
   return node.fact('docker', host.node)?.value ?? {};
-}
-
-function writtenVolumes(node: NodeApi, host: HostView): readonly string[] {
-  const { volumes = [] } = containersOn(node, host);
-  return volumes.flatMap(({ instance, path, hasData }) =>
-    hasData === false ? [] : `${instance} has written data to its volume ${path}`,
-  );
-}
-
-/** Describes the data that would be lost together with the host's disk. */
-export function dataOnlyOn(node: NodeApi, host: HostView): readonly string[] {
-  return [...writtenVolumes(node, host), ...localOnlyData(node, host)];
 }
 
 /** Whether the host runs nothing, and has examined its volumes since their containers were removed. */
@@ -59,19 +44,11 @@ export function storedBlobs(node: NodeApi, blobs: Pick<Blobs, 'has'>): readonly 
   );
 }
 
-function refuseDataLoss({ name }: HostView, data: readonly string[]): void {
-  if (data.length > 0)
-    throw new ClusterError('CONFLICT', {
-      reason: `${name} has data that no other host has: ${firstOf(data)}`,
-      todo: `move or delete the data first, or abandon it with \`trellis host remove ${name} --force\``,
-    });
-}
-
 export function departOperation(tools: HostTools): Operation {
-  return handle(hostCommands['host depart'], async (context, { dryRun }) => {
+  return handle(hostCommands['host depart'], async (context, { dryRun, force }) => {
     const node = nodeOf(context);
     const self = selfHost(node);
-    for (const hooks of operationHooks) hooks.beforeLeave?.(node);
+    if (!force) for (const hooks of operationHooks) hooks.beforeLeave?.(node);
     const blobs = storedBlobs(node, context.blobs);
     if (dryRun) return { blobs };
     const timedOut = () => ({
@@ -85,42 +62,45 @@ export function departOperation(tools: HostTools): Operation {
         check: () => isVacant(node, self) || null,
         timedOut,
       });
-    refuseDataLoss(self, dataOnlyOn(node, self));
-    context.clock.setTimer(responseMs, () => tools.machine.depart());
+    await tools.machine.depart({ isForced: force });
     return { blobs };
   });
 }
 
-/** Throws CONFLICT if it is already clear that the host cannot leave. */
-export function assertCanDepart(node: NodeApi, host: HostView): void {
+/** Throws CONFLICT if the host's release cannot leave on request. */
+export function assertCanDepart(host: HostView): void {
   if ((host.level ?? firstLevel) < capacityLevel)
     throw new ClusterError('CONFLICT', {
       reason: `${host.name} runs an older release`,
       todo: `run \`trellis host drain ${host.name} --wait\`, and then \`trellis leave\` on it`,
     });
-  refuseDataLoss(host, writtenVolumes(node, host));
 }
 
+/** Set `isForced` if the operator has agreed to lose the host's sole copies. */
 export async function drainAndDepart(
   context: OperationContext,
   host: HostView,
-  timeoutMs: number,
+  { timeoutMs, isForced }: { readonly timeoutMs: number; readonly isForced: boolean },
 ): Promise<void> {
   const node = nodeOf(context);
   const { name, id } = host;
   const depart = (dryRun: boolean) =>
-    runOn(context, host, { group: 'host', command: 'depart', params: { dryRun } });
+    runOn(context, host, {
+      group: 'host',
+      command: 'depart',
+      params: { dryRun, ...(isForced && { force: true }) },
+    });
   const { blobs } = (await depart(true)) as { blobs: readonly Hash[] };
   context.progress(
     `draining ${name}; to cancel, interrupt this command and run \`trellis host undrain ${name}\``,
   );
-  const params = { env: node.env, host: id, wait: true, timeoutMs };
+  const params = { env: node.env, host: id, wait: true, timeoutMs, partly: isForced };
   const { left = [] } = (await context.remote(node.self.host, {
     group: 'host',
     command: 'drain',
     params,
   })) as DrainAnswer;
-  if (left.length > 0)
+  if (left.length > 0 && !isForced)
     throw new ClusterError('CONFLICT', {
       reason: `${name} is drained but not empty: ${formatRemaining(left)}`,
       todo: `stop or move these instances, or run \`trellis host undrain ${name}\``,
@@ -131,7 +111,21 @@ export async function drainAndDepart(
     for (const other of replicaHostsOf(blob, others))
       await context.remote(other, { group: 'image', command: 'keep', params: { blobs: [blob] } });
   context.progress(`asking ${name} to leave`);
-  await depart(false);
+  const force = `trellis host remove ${name} --force`;
+  try {
+    // The host checks again after it has handed over its leases, unless it runs an older release.
+    const copies = isForced
+      ? []
+      : await soleCopies(copySources(context), host, { willHandOver: true });
+    refuseSoleCopies(host, copies, force);
+    await depart(false);
+  } catch (error) {
+    if (!(error instanceof ClusterError) || error.code !== 'SOLE_COPY') throw error;
+    // A drained host could not run the services whose data only it has.
+    const undrain = { group: 'host', command: 'undrain', params: { env: node.env, host: id } };
+    if (!host.isDrained) await context.remote(node.self.host, undrain);
+    throw new ClusterError('SOLE_COPY', { ...error.details, force }, error);
+  }
   await until(context, {
     timeoutMs,
     check: () => node.hosts().every((one) => one.id !== id) || null,

@@ -29,6 +29,8 @@ import { waitForHost } from './wait.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { activeRollouts } from '../services/rollout-progress.ts';
 import { serviceStatuses } from '../services/service-rows.ts';
+import { refuseSoleCopies, soleCopies } from '../data/sole-copies.ts';
+import { copySources } from '../data/copy-survey.ts';
 
 /** The feature level from which a drain can store options, such as its start time. */
 const drainTermsLevel = 5;
@@ -75,7 +77,12 @@ function canceledMoves(node: NodeApi, { id, name }: HostView): RequestedMoves {
 async function drain(context: OperationContext, given: DrainGiven): Promise<DrainAnswer> {
   const node = nodeOf(context, given);
   const host = findHost(node, given.host);
-  if (!given.partly) assertNothingBound(node, host, '--partly');
+  if (!given.partly) {
+    assertNothingBound(node, host, '--partly');
+    const copies = await soleCopies(copySources(context), host, { willHandOver: true });
+    const served = copies.filter(({ isServedToOthers }) => isServedToOthers);
+    refuseSoleCopies(host, served, `trellis host drain ${host.name} --partly`);
+  }
   const message = `drain host ${host.name}`;
   const puts = drainPuts(node, host, termsOf(node, host, given, context.clock.wallMs()));
   const leaving = leavingServices(node, host);

@@ -88,6 +88,18 @@ export interface HostRemovedAnswer extends EditAnswer {
   readonly removed?: string;
 }
 
+export interface SoleCopiesAnswer {
+  readonly host: string;
+  /** The data that no other online host has, each with its age where known and the next step. */
+  readonly copies: readonly {
+    readonly what: string;
+    readonly details: string;
+    readonly todo: string;
+  }[];
+  /** Whether the cluster has no other host. The last host may leave with its data. */
+  readonly isLastHost: boolean;
+}
+
 /** An instance that remains on a host that is being drained. */
 export interface LeftWork {
   /** The instance name, such as 'site-0'. */

@@ -7,26 +7,25 @@ import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withoutSecret } from '../audit/audited-params.ts';
 import type { EditAnswer } from '../edit-answers.ts';
-import type { HostDetails, HostRemovedAnswer, RescanAnswer } from './host-answers.ts';
+import type { HostDetails, RescanAnswer } from './host-answers.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
-import { memberOf, nodeOf, sessionOf } from '../member-access.ts';
+import { memberOf, nodeOf } from '../member-access.ts';
 import { hostFactOf, hostRow, hostRows, instanceRows } from './host-rows.ts';
 import { drainOperations } from './drain.ts';
 import { waitForHost } from './wait.ts';
-import { leaseWorld } from '../leases/lease-commands.ts';
-import type { LeaseWorld } from '../leases/lease-view.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { editAndPlan, refuseUnseen } from '../planning/planning.ts';
-import { votersOf, forceCommand, lostMajority, type LostMajority } from '../environments/quorum.ts';
+import { editAndPlan } from '../planning/planning.ts';
 import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hostNotes } from '../../health/checks.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import { approvedInputs } from '../planning/approval.ts';
-import { assertCanDepart, departOperation, drainAndDepart } from './departure.ts';
-import { isRented } from '../../../crdt/rented-hosts.ts';
+import { departOperation } from './departure.ts';
+import { isLastHost, soleCopies } from '../data/sole-copies.ts';
+import { removeHost } from './remove-host.ts';
+import { copySources } from '../data/copy-survey.ts';
 
 const metaValueCharsMax = 256;
 
@@ -65,6 +64,16 @@ export function hostOperations(tools: HostTools): readonly Operation[] {
     handle(hostCommands['host rename'], renameHost),
     ...drainOperations,
     departOperation(tools),
+    handle(hostCommands['host sole-copies'], async (context, given) => {
+      const node = nodeOf(context, given);
+      const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
+      const copies = await soleCopies(copySources(context), host, { willHandOver: false });
+      return {
+        host: host.name,
+        copies: copies.map(({ what, details, todo }) => ({ what, details, todo })),
+        isLastHost: isLastHost(node),
+      };
+    }),
     handle(hostCommands['host remove'], (context, given) => removeHost(tools, context, given)),
   ];
 }
@@ -93,102 +102,6 @@ function renameHost(context: OperationContext, given: Given<'host rename'>): Pro
     message: `rename host ${host.name} to ${given.name}`,
     puts: [setting(host, 'name', given.name), ...renamed(node, host.name, given.name)],
   });
-}
-
-async function removeHost(
-  tools: HostTools,
-  context: OperationContext,
-  given: Given<'host remove'>,
-): Promise<HostRemovedAnswer> {
-  const node = nodeOf(context, given);
-  const host = findHost(node, given.host);
-  if (host.id === node.self.host) {
-    throw new ClusterError('CONFLICT', {
-      reason: `cannot remove ${host.name} because it is the local host`,
-      todo: 'run `trellis leave` on it',
-    });
-  }
-  const isAlive = host.liveness === 'alive' || host.liveness === 'suspect';
-  if (given.drain && !isAlive)
-    throw new ClusterError('CONFLICT', {
-      reason: `${host.name} is offline, so it cannot be drained`,
-      todo: 'bring it back online, or omit --drain',
-    });
-  if (given.drain) assertCanDepart(node, host);
-  else if (isAlive && !given.force) {
-    throw new ClusterError('CONFLICT', {
-      reason: `${host.name} is ${host.liveness}`,
-      todo: 'use --drain, or run `trellis leave` on it, or use --force',
-    });
-  }
-  const world = leaseWorld(context, given);
-  // A host that leaves hands its vote over first.
-  const lost = given.drain ? null : lostMajority(world, host.id);
-  if (lost !== null && !given.loseMajority) refuseLastVoter(host, lost);
-  const session = sessionOf(context, 'host remove');
-  const reason = `removed by ${session.operator} while ${host.liveness}`;
-  const added = operationHooks.flatMap((hooks) => hooks.beforeHostRemoval?.(context, host) ?? []);
-  const puts = (): readonly LeafPut[] => [
-    ...[...node.reader(`env/${node.env}`).leaves('settings').keys()]
-      .filter((pointer) => pointer.startsWith(`${pointerOf('hosts', host.id)}/`))
-      .map((pointer): LeafPut => ({ object: 'settings', pointer, value: null })),
-    ...added.flatMap((one) => one.puts),
-  ];
-  refuseUnseen(node, { ...given, without: host.id }, puts());
-  if (!given.dryRun)
-    await (given.drain
-      ? drainAndDepart(context, host, given.timeoutMs)
-      : tools.removeMember(session, { node: host.node, host: host.id }, reason));
-  const actions = [
-    `${given.drain ? 'drain and ' : ''}remove host ${host.name} (${host.id}), ${host.liveness}`,
-    ...(isRented(host) ? ['delete its rented machine, including the disk'] : []),
-    ...votersAfter(world, host, lost),
-  ];
-  const options = { ...given, seenPlan: undefined, actions, without: host.id };
-  const edited = await editAndPlan(context, options, {
-    message: `remove host ${host.name}`,
-    puts: puts(),
-  });
-  const warnings = [...(edited.warnings ?? []), ...added.flatMap((one) => one.warnings)];
-  const answer = {
-    ...edited,
-    warnings,
-    planned: edited.planned && { ...edited.planned, warnings },
-  };
-  return given.dryRun ? answer : { ...answer, removed: host.name };
-}
-
-/**
- * Refuses to remove a host if too few voters would remain for a quorum, because the set of voters could then be
- * repaired only by force.
- */
-function refuseLastVoter({ name, liveness }: HostView, lost: LostMajority): never {
-  const todo =
-    liveness === 'alive' || liveness === 'suspect'
-      ? 'run `trellis leave` on that host, which first hands its vote to another host; to remove it immediately, add --lose-majority'
-      : `bring it back online, or if it is permanently lost, reset the voters first: \`${forceCommand(lost)}\``;
-  throw new ClusterError('CONFLICT', {
-    reason: `removing ${name} would leave too few voters for a quorum, so no exclusive service could start`,
-    todo,
-  });
-}
-
-/** Returns warnings about how removing the host affects the voters. */
-function votersAfter(
-  world: LeaseWorld,
-  { id }: HostView,
-  lost: LostMajority | null,
-): readonly string[] {
-  if (lost !== null)
-    return [
-      `quorum will be lost: no exclusive service can start until you run \`${forceCommand({ ...lost, dead: lost.dead.filter((one) => one.id !== id) })}\``,
-    ];
-  const left = [...world.hosts.values()].filter((one) => one.id !== id && one.liveness !== 'left');
-  const isChosen = world.view.voters !== null || votersOf(world).length === 0;
-  if (left.length !== 2 || isChosen) return [];
-  return [
-    'two hosts will remain, and only one of them votes: if it fails, exclusive services cannot start on the other; see `trellis env show`',
-  ];
 }
 
 function details(node: NodeApi, host: HostView): HostDetails {

@@ -29,6 +29,8 @@ export interface ProjectGround {
     /** The host that holds the project's lease. Omitted if the project has no lease or no host holds it. */
     readonly runsOn?: string;
   } | null;
+  /** Set if `apply` accepts the parameter `empty`. Omitted by older releases. */
+  readonly takesEmpty?: true;
   /** The source of each secret that has a value and whose name starts with the project's. Omitted if there are none. */
   readonly secrets?: Readonly<Record<string, string>>;
   readonly roles: readonly { readonly name: string; readonly hosts: readonly string[] }[];

@@ -70,6 +70,7 @@ export const projectOperations: readonly Operation[] = [
                 ...originRow(node, storage),
                 ...holderRow(node, storage),
               },
+        takesEmpty: true as const,
         ...secretsRow(node, given.project),
         roles: roleRows(node).map(({ name, hosts: carriers }) => ({ name, hosts: carriers })),
         hosts: hosts.map((host) => ({

@@ -452,7 +452,7 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
   const force = `trellis lease force-active ${storage} --host`;
   const instead =
     storage === null
-      ? `abandon the data: \`trellis host remove ${host}\``
+      ? `abandon the data: \`trellis host remove ${host} --force\``
       : !isCopied
         ? `start over with the files on another host: \`trellis storage init ${storage} --on HOST\``
         : next === null

@@ -197,6 +197,13 @@ export class Roster {
     return this.#authority;
   }
 
+  /** Returns the data that was abandoned when a host's membership ended, if any. */
+  lossOf(node: NodeId): RemovalRecord['lost'] {
+    return this.#revocations.find(
+      ({ record }) => record.subject === 'member' && record.id === node && record.lost,
+    )?.record.lost;
+  }
+
   /** Returns the permissions and revocations that determine which signatures are authorized. */
   authorization(): Authorization {
     this.#authorization ??= new Authorization({

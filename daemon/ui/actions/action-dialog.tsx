@@ -23,8 +23,10 @@ export function ActionDialog() {
   return action === null ? null : <Confirmation key={action.title} action={action} />;
 }
 
+type Failure = Pick<ApiError, 'message'> & Partial<Pick<ApiError, 'code'>>;
+
 function Confirmation({ action }: { readonly action: Action }) {
-  const problem = useSignal<string | null>(null);
+  const problem = useSignal<Failure | null>(null);
   const words = useSignal<ActionLabels>({});
   const preview = usePreview(action, problem, words);
   const labeled = { ...action, ...words.value };
@@ -41,7 +43,8 @@ function Confirmation({ action }: { readonly action: Action }) {
       if ('now' in outcome) {
         words.value = await currentLabels(action);
         preview.value = outcome.now;
-        if (seen !== null) problem.value = 'The cluster has changed. Review the updated plan.';
+        if (seen !== null)
+          problem.value = { message: 'The cluster has changed. Review the updated plan.' };
         return;
       }
       notice.value = { text: labeled.done, hash: outcome.done.hash ?? null };
@@ -49,7 +52,8 @@ function Confirmation({ action }: { readonly action: Action }) {
       if (current.value === action) current.value = null;
     }, problem);
     progress.value = null;
-    if (!isShown.current && problem.value !== null) notifyFailure(labeled.title, problem.value);
+    const failure = problem.peek();
+    if (!isShown.current && failure !== null) notifyFailure(labeled.title, failure.message);
   };
   // If the dry run failed, the main button retries it.
   const isUnseen = preview.value === null && problem.value !== null;
@@ -60,6 +64,7 @@ function Confirmation({ action }: { readonly action: Action }) {
     if (isReady) next.current?.focus();
   }, [isReady]);
   const isTyped = action.typed === undefined || typed.value.trim() === action.typed;
+  const withDataLoss = problem.value?.code === 'SOLE_COPY' ? action.withDataLoss : undefined;
   const known = cluster();
   const place = known?.environments === undefined ? '' : ` (${known.env})`;
   return (
@@ -72,13 +77,18 @@ function Confirmation({ action }: { readonly action: Action }) {
         ))}
         {preview.value !== null && <Preview action={labeled} answer={preview.value} />}
         {preview.value === null && !isUnseen && <p class="muted">Computing the plan…</p>}
-        <Problem text={problem.value} />
+        <Problem text={problem.value?.message ?? null} />
         {action.typed !== undefined && <Typed name={action.typed} typed={typed} field={next} />}
         <div class="buttons">
           <span role="status">{progress.value}</span>
           <button type="button" onClick={() => (current.value = null)}>
             {progress.value === null ? 'Cancel' : 'Continue in background'}
           </button>
+          {withDataLoss !== undefined && (
+            <button type="button" onClick={() => (current.value = withDataLoss)}>
+              Review the data loss…
+            </button>
+          )}
           <button
             type="submit"
             class="main"
@@ -96,7 +106,7 @@ function Confirmation({ action }: { readonly action: Action }) {
 /** Performs the action's dry run. The result is null until the host responds. */
 function usePreview(
   action: Action,
-  problem: Signal<string | null>,
+  problem: Signal<Failure | null>,
   words: Signal<ActionLabels>,
 ): Signal<ActionAnswer | null> {
   const preview = useSignal<ActionAnswer | null>(action.hasNoPlan === true ? {} : null);
@@ -155,15 +165,15 @@ function confirmLabel({ word }: Action, answer: ActionAnswer | null): string {
   return word ?? (plan === null ? 'Apply' : `Apply ${formatStepCount(plan)}`);
 }
 
-/** Runs a request and stores the message of any API error in `problem`. A change that awaits approval closes the dialog. */
-async function attempt(work: () => Promise<void>, problem: Signal<string | null>): Promise<void> {
+/** Runs a request and stores any API error in `problem`. A change that awaits approval closes the dialog. */
+async function attempt(work: () => Promise<void>, problem: Signal<Failure | null>): Promise<void> {
   try {
     await work();
   } catch (error) {
     if (error instanceof ApiError && error.code === 'APPROVAL_NEEDED') {
       notice.value = { text: "Saved. The change awaits a second operator's approval.", hash: null };
       current.value = null;
-    } else if (error instanceof ApiError) problem.value = error.message;
+    } else if (error instanceof ApiError) problem.value = error;
     else if (!(error instanceof DOMException && error.name === 'AbortError')) throw error;
   }
 }

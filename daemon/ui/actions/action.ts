@@ -36,6 +36,8 @@ export interface Action {
   readonly word: string | null;
   /** For a permanent deletion, the name that the user must type to confirm. */
   readonly typed?: string;
+  /** Offered as a button if the host refuses the action because it has the only copy of some data. */
+  readonly withDataLoss?: Action;
   /** The message to show on success, such as 'Scaling mail to 3'. */
   readonly done: string;
   /**

@@ -170,7 +170,7 @@ function ComposeChoices({ refusal }: { readonly refusal: ApplyError | null }) {
           text={beginOn}
         />
         <Check
-          word="Start empty, even if Docker already has data for this project"
+          word="Start empty, even if a host has earlier data for this project"
           isOn={isEmpty.value !== ''}
           onChange={(isOn) => (isEmpty.value = isOn ? 'yes' : '')}
         />

@@ -193,15 +193,23 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
       ? 'This is the only host'
       : 'You are connected to this host; open the web UI on another host';
   const notDrained = isDrained(state) ? 'The host is already drained' : undefined;
+  const removal = (how: object): Action => ({
+    title: `Permanently remove ${name}`,
+    call: 'host/remove',
+    params: { host: name, ...how },
+    word: `Remove ${name}`,
+    typed: name,
+    done: `Removed ${name}`,
+    onDone: () => go(at(['hosts'])),
+  });
   const remove = (how: object): void =>
     confirmAction({
-      title: `Permanently remove ${name}`,
-      call: 'host/remove',
-      params: { host: name, ...how },
-      word: `Remove ${name}`,
-      typed: name,
-      done: `Removed ${name}`,
-      onDone: () => go(at(['hosts'])),
+      ...removal(how),
+      withDataLoss: {
+        ...removal({ ...how, force: true }),
+        title: `Remove ${name} and abandon its data`,
+        word: `Abandon the data and remove ${name}`,
+      },
     });
   return [
     {

@@ -1,7 +1,7 @@
 /** Runs on a rented host, which decides for itself whether it can leave when it is asked to. */
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { dataOnlyOn, isVacant, storedBlobs } from '../../../daemon/operations/hosts/departure.ts';
+import { isVacant, storedBlobs } from '../../../daemon/operations/hosts/departure.ts';
 import { issuersOf } from './manager.ts';
 import { factOf } from '../fact.ts';
 import { firstOf } from '../../../crdt/listed.ts';
@@ -11,6 +11,8 @@ import { referencedBlobs } from '../../docker/images/manifest.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import type { Hash } from '../../../crdt/ids.ts';
+import { factAsker } from '../../../daemon/member/current-facts.ts';
+import { formatCopy, soleCopies } from '../../../daemon/operations/data/sole-copies.ts';
 
 export class Release {
   readonly #context: HostContext;
@@ -35,16 +37,19 @@ export class Release {
         ),
       ),
     );
-    const data = dataOnlyOn(node, self);
+    const { member, clock, log } = this.#context;
+    const sources = { node, clock, askFact: factAsker(member, log) };
+    const data = (await soleCopies(sources, self, { willHandOver: true })).map(formatCopy);
     const isLeaving = isAsked && data.length === 0;
     ownFact.setDraining('release', isLeaving);
     const isReady = (): boolean =>
-      isVacant(node, self) &&
-      dataOnlyOn(node, self).length === 0 &&
-      node.effectivePlacements().every(({ host }) => host !== self.id);
+      isVacant(node, self) && node.effectivePlacements().every(({ host }) => host !== self.id);
     if (isLeaving && isReady() && (await this.#areCopied(storedBlobs(node, blobs))) && isReady())
-      machine.depart(this.#hasServed ? 'released' : unusedReason);
-    return firstOf(data);
+      // The departure checks for sole copies again. If it finds one, so does the next step.
+      machine
+        .depart({ reason: this.#hasServed ? 'released' : unusedReason })
+        .catch((error: unknown) => log.info('capacity.not-released', { error: String(error) }));
+    return data.length === 0 ? '' : `it has the only copy of ${firstOf(data)}`;
   }
 
   /** Whether permanent hosts have all parts of these images and files. They fetch those of the plan automatically. */

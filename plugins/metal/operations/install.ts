@@ -149,6 +149,7 @@ async function prepare(
       `${mac} belongs to the running host ${former.name}`,
       'reinstall it once `trellis host ls` shows it as dead',
     );
+  if (former) await removeFormer(context, former, { dryRun: true });
   const records = [...metalRecords(node.envView()).machines.values()];
   const earlier = records.find((one) => one.mac === mac);
   const others = [
@@ -199,6 +200,16 @@ async function prepare(
   };
 }
 
+/** Fails as `trellis host remove` does, for example if the disk that would be erased has the only copy of some data. */
+async function removeFormer(
+  context: OperationContext,
+  { id }: HostView,
+  { dryRun }: { readonly dryRun: boolean },
+): Promise<void> {
+  const call = { group: 'host', command: 'remove', params: { host: id, dryRun } };
+  await context.remote(nodeOf(context).self.host, call);
+}
+
 async function approve(
   tools: HostTools,
   context: OperationContext,
@@ -211,12 +222,7 @@ async function approve(
     sessionOf(context, 'installing a machine').id,
   ];
   const replaced = knownMachines(node).filter((one) => one.approval && one.mac === machine.mac);
-  if (former)
-    await context.remote(node.self.host, {
-      group: 'host',
-      command: 'remove',
-      params: { host: former.id },
-    });
+  if (former) await removeFormer(context, former, { dryRun: false });
   for (const one of replaced) await revokeApproval(context, one);
   const invite = createInvite({
     clusterId: node.clusterId,

@@ -1,7 +1,4 @@
-/**
- * Finds the secrets that a host or operator could read, so that they can be changed after a removal, and
- * keeps the last copy of a value from leaving with its host.
- */
+/** Finds the secrets that a host or operator could read, so that they can be changed after a removal. */
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { shortVersion, type Secret } from '../../../crdt/files/secrets.ts';
 import { listed } from '../../../crdt/listed.ts';
@@ -13,7 +10,7 @@ import { envDoc, nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { secretsFor } from '../vault/needs.ts';
-import { hostStatuses, hasOnlyCopy } from '../vault/status.ts';
+import { hostStatuses } from '../vault/status.ts';
 import { vaultHosts } from '../service.ts';
 
 function withValues(node: NodeApi): readonly Secret[] {
@@ -83,30 +80,18 @@ export function exposureWarnings(
   ];
 }
 
-const onlyCopy = 'has values of secrets that no other host has stored';
-
 export const exposureHooks: OperationHooks = {
-  beforeLeave: (node) => {
-    if (!hasOnlyCopy(node, node.self.host)) return;
-    throw new ClusterError('CONFLICT', {
-      reason: `this host ${onlyCopy}`,
-      todo: 'run `trellis login`, and wait until `trellis secret vault` shows another open vault host, which must not have `voter=never`; or add --force to discard the values',
-    });
-  },
   beforeHostRemoval: (context, host) => {
     const node = nodeOf(context);
     const { name } = host;
     const secrets = readableBy(context, host);
-    const lost = hasOnlyCopy(node, host.id)
-      ? [`${name} ${onlyCopy}: unless it hands them over first, you must set them again`]
-      : [];
-    if (secrets.length === 0) return { puts: [], warnings: lost };
+    if (secrets.length === 0) return { puts: [], warnings: [] };
     // Keep what an earlier host with this name could read.
     const all = [...secrets, ...(recordedFor(node, name) ?? [])];
     const value = [...new Set(all.map(({ version = '' }) => shortVersion(version)))];
     return {
       puts: [{ object: 'settings', pointer: recordPointer(name), value }],
-      warnings: [...lost, ...exposureWarnings(name, secrets, `--seen-by ${name}`)],
+      warnings: exposureWarnings(name, secrets, `--seen-by ${name}`),
     };
   },
   warnOfOperatorRemoval: (node, name, mayChange) =>

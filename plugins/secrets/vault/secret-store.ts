@@ -2,7 +2,6 @@
  * Keeps this host's secrets in step with the configuration. Every host fetches the values that its roles use. A vault
  * host fetches all values, and also stores them in its vault files.
  */
-import { hash } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { equalBytes } from '../../../crdt/codec.ts';
@@ -23,6 +22,7 @@ import { entriesFor, versionsInUse } from './needs.ts';
 import { readersOf, type Readers } from './readers.ts';
 import { HostSecretSource } from './source.ts';
 import {
+  digestOf,
   hostStatuses,
   namesMax,
   secretsTopic,
@@ -354,8 +354,4 @@ export class SecretStore implements Vault {
       this.#node.fact(secretsTopic, this.#node.self.node) !== null;
     if (this.#hasPublished) this.#node.publishFact(secretsTopic, this.#fact());
   }
-}
-
-function digestOf(versions: readonly string[]): string {
-  return hash('sha256', versions.toSorted().join()).slice(0, 16);
 }

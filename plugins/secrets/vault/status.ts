@@ -1,9 +1,9 @@
 /** The status that each host publishes about its secrets. It contains only names and counts. */
+import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
-import type { HostId } from '../../../crdt/ids.ts';
 
 export const secretsTopic = 'secrets';
 export const namesMax = 100;
@@ -41,30 +41,26 @@ export interface HostStatus extends SecretsFact {
 
 const parsed = new WeakMap<object, SecretsFact | undefined>();
 
+export function readSecretsFact(value: unknown): SecretsFact | undefined {
+  if (typeof value !== 'object' || value === null) return undefined;
+  if (!parsed.has(value)) parsed.set(value, factSchema.safeParse(value).data);
+  return parsed.get(value);
+}
+
 /** Returns the status of each host in the environment that has published one. */
 export function hostStatuses(node: NodeApi): readonly HostStatus[] {
   const facts = node.facts(secretsTopic);
   const hosts = new Map(facts.length === 0 ? [] : envMembers(node).map((one) => [one.node, one]));
   return facts.flatMap(({ owner, value }) => {
     const host = hosts.get(owner);
-    if (host === undefined || typeof value !== 'object' || value === null) return [];
-    if (!parsed.has(value)) parsed.set(value, factSchema.safeParse(value).data);
-    const fact = parsed.get(value);
-    return fact === undefined ? [] : { ...fact, host };
+    const fact = readSecretsFact(value);
+    return host === undefined || fact === undefined ? [] : { ...fact, host };
   });
 }
 
-/** Whether a host has stored values that the remaining hosts of the environment lack. */
-export function hasOnlyCopy(node: NodeApi, host: HostId): boolean {
-  const statuses = hostStatuses(node);
-  const own = statuses.find((one) => one.host.id === host);
-  if (own === undefined || own.stored === 0 || envMembers(node).length === 1) return false;
-  return !statuses.some(
-    (one) =>
-      one !== own &&
-      one.stored >= own.stored &&
-      one.lacking.every((name) => !own.isVault || own.lacking.includes(name)),
-  );
+/** Returns the hash by which hosts compare the versions that they have stored. */
+export function digestOf(versions: readonly string[]): string {
+  return hash('sha256', versions.toSorted().join()).slice(0, 16);
 }
 
 /** `closed` means that the vault hosts that are online have rebooted, so that only a login can decrypt their files. */

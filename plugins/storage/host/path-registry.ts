@@ -1,6 +1,6 @@
 /**
  * Records every path at which this host has had storage, including storage that was removed, even while the daemon was
- * down. A leftover replica is deleted if another host has its data. A primary's data, quarantined data, and a replica
+ * down. A leftover replica is deleted if another host confirms at that moment that it has the data. A primary's data, quarantined data, and a replica
  * that may be the last one are kept until an operator deletes them, because a role or cluster may be removed while the
  * primary's host is gone.
  */
@@ -21,8 +21,6 @@ interface Owned {
 interface PathRecord extends Owned {
   /** The wall-clock time at which a leftover replica is cleaned up, or null while the path is in use. */
   readonly dueMs: number | null;
-  /** True if the primary was online when this host stopped needing its replica. */
-  readonly isSpare?: boolean;
   /** The disk that the path was on when it was first checked, or when an operator accepted it. */
   readonly disk?: Disk;
   /**
@@ -46,18 +44,22 @@ export interface OwnedQuarantinedData extends QuarantinedData {
 }
 
 const dayMs = 86_400_000;
-/**
- * How long a leftover replica is kept if its primary is online. That is enough time to restore a role that was removed
- * by mistake or for lack of capacity.
- */
+/** How long a leftover replica is kept. That is enough time to restore a role that was removed by mistake. */
 const spareMs = dayMs;
+/** How long a leftover replica is kept before it is quarantined, if no other host confirms that it has the data. */
 const lastReplicaMs = 7 * dayMs;
+const askAgainMs = 3_600_000;
+
+/** Asks the other hosts whether a primary has all the data of the replica at a path. */
+export type IsElsewhere = (place: Owned) => Promise<boolean>;
 
 export class PathRegistry {
   readonly #file: string;
   #all: readonly PathRecord[];
   /** The content that was last written to the file. */
   #written: string;
+  /** When the other hosts were last asked about each leftover replica, by path. */
+  readonly #askedMs = new Map<string, number>();
 
   constructor(file: string) {
     this.#file = file;
@@ -66,13 +68,15 @@ export class PathRegistry {
     this.#written = JSON.stringify(this.#all);
   }
 
-  get used(): readonly Owned[] {
-    return this.#all.filter(({ dueMs }) => dueMs === null);
+  get all(): readonly Owned[] {
+    return this.#all;
   }
 
   /** Paths that this host no longer uses and has not cleaned up yet. */
-  get former(): readonly Owned[] {
-    return this.#all.filter(({ dueMs }) => dueMs !== null);
+  get former(): readonly (Owned & { readonly sinceMs: number })[] {
+    return this.#all.flatMap(({ path, id, dueMs }) =>
+      dueMs === null ? [] : { path, id, sinceMs: dueMs - spareMs },
+    );
   }
 
   /**
@@ -105,21 +109,19 @@ export class PathRegistry {
 
   /**
    * Records the storage paths in use, before anything is created at a new one. `used` lists the storage whose path is
-   * usable. `lost` lists the storage whose path is not, and whose records stay as they are. `isElsewhere` says whether
-   * an online primary has all the data at a path.
+   * usable. `lost` lists the storage whose path is not, and whose records stay as they are.
    */
   async use(
     used: readonly (Owned & { readonly disk: Disk })[],
     lost: ReadonlySet<string>,
     nowMs: number,
-    isElsewhere: (place: Owned) => Promise<boolean>,
   ): Promise<void> {
     const paths = new Set(used.map(({ path }) => path));
     const others: PathRecord[] = [];
     for (const place of this.#all) {
       if (paths.has(place.path)) continue;
       const isLeftNow = place.dueMs === null && !lost.has(place.id);
-      others.push(isLeftNow ? markUnused(place, nowMs, await isElsewhere(place)) : place);
+      others.push(isLeftNow ? { ...place, dueMs: nowMs + spareMs } : place);
     }
     const now = used.map(({ path, id, disk }): PathRecord => {
       const before = this.#at(path);
@@ -133,27 +135,27 @@ export class PathRegistry {
    * Cleans up leftover replicas that are due: deletes those whose data other hosts have, and quarantines any that may
    * be the last.
    */
-  async clear(nowMs: number): Promise<void> {
+  async clear(nowMs: number, isElsewhere: IsElsewhere): Promise<void> {
     for (const place of this.#all) {
       if (place.dueMs === null || place.dueMs > nowMs) continue;
       const layout = new Layout(place.path, place.id);
       if (!(await layout.isSpare())) continue;
-      await layout.purge({ isSpare: place.isSpare === true });
+      if (Math.abs(nowMs - (this.#askedMs.get(place.path) ?? -Infinity)) < askAgainMs) continue;
+      this.#askedMs.set(place.path, nowMs);
+      const hasReplica = (await Layout.find(place.path, place.id))?.role === 'copy';
+      const isSpare = await isElsewhere(place);
+      if (hasReplica && !isSpare && nowMs < place.dueMs - spareMs + lastReplicaMs) continue;
+      await layout.purge({ isSpare });
       // Keep the record for as long as there is quarantined data.
       if ((await layout.asides.list()).length > 0) continue;
       await this.#write(this.#all.filter((one) => one !== place));
     }
   }
 
-  /**
-   * Cleans up all storage paths when the host leaves the cluster. For a path that is still in use, `isElsewhere` says
-   * whether another host has all its data, so that the replica can be deleted.
-   */
-  async purge(isElsewhere: (id: string) => boolean): Promise<void> {
-    for (const { path, id, dueMs, isSpare } of this.#all)
-      await new Layout(path, id).purge({
-        isSpare: dueMs === null ? isElsewhere(id) : isSpare === true,
-      });
+  /** Cleans up all storage paths when the host leaves the cluster. Replicas are quarantined unless their path is `spare`. */
+  async purge(spare: ReadonlySet<string>): Promise<void> {
+    for (const { path, id } of this.#all)
+      await new Layout(path, id).purge({ isSpare: spare.has(path) });
     await this.#write([]);
   }
 
@@ -191,8 +193,4 @@ export class PathRegistry {
     await writeDurably(this.#file, `${text}\n`);
     this.#written = text;
   }
-}
-
-function markUnused(place: PathRecord, nowMs: number, isSpare: boolean): PathRecord {
-  return { ...place, isSpare, dueMs: nowMs + (isSpare ? spareMs : lastReplicaMs) };
 }

@@ -26,7 +26,6 @@ import { CopyRequests } from './copy-requests.ts';
 import { ReplicationScheduler } from './replication-scheduler.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { StoragePaths } from './storage-paths.ts';
-import { VersionTracker } from './version-tracker.ts';
 import { Layout } from './layout.ts';
 import { ManagedStorage } from './managed.ts';
 import { Mover } from './move.ts';
@@ -112,10 +111,7 @@ class Storage implements RunningStorage {
   #timer: NodeJS.Timeout | null = null;
   #publishTimer: NodeJS.Timeout | null = null;
   #published = '';
-  /**
-   * The IDs of the storage whose data another host also had when this host was about to leave the cluster. Their
-   * replicas can be deleted.
-   */
+  /** The paths whose replicas another host also had when this host was about to leave the cluster. */
   #spare: ReadonlySet<string> | null = null;
 
   constructor(options: HostParts, grounds: StoragePaths, support: SnapshotSupport) {
@@ -246,12 +242,21 @@ class Storage implements RunningStorage {
     }
   }
 
+  async #scanLeftovers(): Promise<void> {
+    await this.#paths.scanLeftovers().catch((error: unknown) => {
+      this.#context.log.warn('storage.paths-not-checked', { reason: reasonOf(error) });
+    });
+  }
+
   /** Checks all paths, then stops managing storage that is no longer desired or has moved. */
   async #stopOthers(
     wanted: ReadonlyMap<string, DesiredStorage>,
   ): Promise<ReadonlyMap<string, ManagedStorage>> {
     const former = new Map<string, ManagedStorage>();
-    await this.#paths.look([...wanted.values()], (place) => this.#isElsewhere(place));
+    // Notice deleted files before their storage is recreated, and report kept files before their storage is dropped.
+    await this.#scanLeftovers();
+    await this.#paths.look([...wanted.values()]);
+    await this.#scanLeftovers();
     for (const [id, managed] of this.#managed) {
       const desired = wanted.get(id);
       if (desired !== undefined && managed.isOf(desired, this.#paths.pathOf(id))) continue;
@@ -367,13 +372,12 @@ class Storage implements RunningStorage {
     }));
     storage.push(...this.#lost.values());
     const asides = this.#paths.asides();
-    const left = this.#paths.left();
     return {
       v: 1,
       storage,
       ...(this.#support.problem === null ? {} : { snapshotProblem: this.#support.problem }),
       ...(asides.length === 0 ? {} : { asides }),
-      ...(left.length === 0 ? {} : { left }),
+      ...this.#paths.leftovers(),
     };
   }
 
@@ -500,29 +504,15 @@ class Storage implements RunningStorage {
   }
 
   async prepareToLeave(): Promise<void> {
-    const spare = new Set<string>();
-    for (const place of this.#paths.inUse) if (await this.#isElsewhere(place)) spare.add(place.id);
-    this.#spare = spare;
+    this.#spare = await this.#paths.sparePaths();
   }
 
   /** Deletes the replicas whose data other hosts have. A primary's data stays at its path. */
   async purge(): Promise<void> {
-    if (this.#spare === null) await this.prepareToLeave();
+    const spare = this.#spare ?? (await this.#paths.sparePaths());
     await this.stop();
-    await this.#paths.purge((id) => this.#spare?.has(id) === true);
+    await this.#paths.purge(spare);
     this.#managed.clear();
-  }
-
-  /** Whether a recently seen host has all the data of this host's replica. */
-  async #isElsewhere({ path, id }: { path: string; id: string }): Promise<boolean> {
-    const managed = this.#managed.get(id);
-    if (managed !== undefined) return managed.isElsewhere();
-    const state = await Layout.find(path, id);
-    if (state === null) return false;
-    const known = new VersionTracker(state);
-    const nowMs = this.#context.clock.monotonicMs();
-    known.learn(id, this.#ports.facts(), nowMs);
-    return known.isElsewhere(state, nowMs);
   }
 
   #pathProblem(id: string): string | null {

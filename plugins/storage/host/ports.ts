@@ -33,6 +33,8 @@ export interface StoragePorts {
    * last heard from, or the age of the status if the host's daemon has restarted since.
    */
   facts(): readonly { readonly host: HostId; readonly ageMs: number; readonly fact: StorageFact }[];
+  /** Asks the other hosts for their current status. Hosts that do not respond or are leaving are left out. */
+  askOthers(): Promise<readonly StorageFact[]>;
   /**
    * Returns the sequence number of the most recent known use of a storage on another host, or 0 if there is none. See
    * `uses.ts`.

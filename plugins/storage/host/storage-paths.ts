@@ -27,6 +27,7 @@ import { Subvolumes } from './btrfs/subvolumes.ts';
 import { Disks, type Disk, type PathLocation } from './disks.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';
+import { findLeftovers, isReplicaElsewhere, type Leftovers } from './leftovers.ts';
 
 interface PathCheck {
   /** The path, with symbolic links resolved if possible. */
@@ -64,7 +65,7 @@ export class StoragePaths {
   #used: ReadonlySet<string> = new Set();
   readonly #rows = new Map<string, FilesRow>();
   #asides: NonNullable<StorageFact['asides']> = [];
-  #left: NonNullable<StorageFact['left']> = [];
+  #leftovers: Leftovers = {};
   /** Cached sizes of quarantined data, which never changes. Null while a size is being measured. */
   readonly #bytes = new Map<string, number | null>();
 
@@ -73,14 +74,8 @@ export class StoragePaths {
     this.#places = new PathRegistry(options.file);
   }
 
-  /**
-   * Checks all storage paths before anything is done with them. `isElsewhere` says whether another host has all the
-   * data at a path that this host no longer needs.
-   */
-  async look(
-    wanted: readonly DesiredStorage[],
-    isElsewhere: (place: { readonly path: string; readonly id: string }) => Promise<boolean>,
-  ): Promise<void> {
+  /** Checks all storage paths before anything is done with them. */
+  async look(wanted: readonly DesiredStorage[]): Promise<void> {
     const { context } = this.#options;
     this.#checks = await this.#survey(wanted);
     for (const [id, { problem }] of this.#checks) if (problem === null) this.#wasRight.add(id);
@@ -91,7 +86,7 @@ export class StoragePaths {
     const ids = new Set(found.map(({ id }) => id as string));
     const lost = new Set(wanted.map(({ id }) => id as string).filter((id) => !ids.has(id)));
     try {
-      await this.#places.use(found, lost, context.clock.wallMs(), isElsewhere);
+      await this.#places.use(found, lost, context.clock.wallMs());
     } catch (error) {
       // Only log the error, because a full disk must not block the storage. The write is retried, and at worst an
       // unused replica is not cleaned up.
@@ -291,38 +286,38 @@ export class StoragePaths {
   // ---- Leftover data ----
 
   async clear(): Promise<void> {
-    const { context } = this.#options;
+    const { context, ports } = this.#options;
     try {
-      await this.#places.clear(context.clock.wallMs());
+      await this.#places.clear(context.clock.wallMs(), (place) =>
+        isReplicaElsewhere(place, () => ports.askOthers()),
+      );
       await this.scanQuarantine();
     } catch (error) {
       context.log.warn('storage.not-cleared', { reason: String(error) });
     }
   }
 
-  get inUse(): readonly { readonly path: string; readonly id: string }[] {
-    return this.#places.used;
+  /** Asks the other hosts now, and returns the paths whose replicas may be deleted. */
+  async sparePaths(): Promise<ReadonlySet<string>> {
+    let facts: Promise<readonly StorageFact[]> | undefined;
+    const askOnce = () => (facts ??= this.#options.ports.askOthers());
+    const spare = new Set<string>();
+    for (const place of this.#places.all)
+      if (await isReplicaElsewhere(place, askOnce)) spare.add(place.path);
+    return spare;
   }
 
-  async purge(isElsewhere: (id: string) => boolean): Promise<void> {
-    await this.#places.purge(isElsewhere);
+  async purge(spare: ReadonlySet<string>): Promise<void> {
+    await this.#places.purge(spare);
   }
 
-  /** Returns the paths of removed storage that still contain a primary's data. */
-  left(): NonNullable<StorageFact['left']> {
-    return this.#left;
+  /** Returns the files and replicas of storage that this host no longer has. */
+  leftovers(): Leftovers {
+    return this.#leftovers;
   }
 
-  /** Rescans the leftover paths, because users may delete or reuse them. */
   async scanLeftovers(): Promise<void> {
-    const former = this.#places.former.slice(0, leftMax);
-    const isFull = await Promise.all(
-      // An unreadable directory counts as not empty.
-      former.map(({ path }) => hasEntries(path).catch(() => true)),
-    );
-    for (const [i, { path, id }] of former.entries())
-      if (!isFull[i]) await new Layout(path, id).releaseIfEmptied();
-    this.#left = former.flatMap(({ id, path }, i) => (isFull[i] ? [{ storage: id, path }] : []));
+    this.#leftovers = await findLeftovers(this.#places.former.slice(0, leftMax));
   }
 
   asides(): NonNullable<StorageFact['asides']> {

@@ -26,7 +26,10 @@ type CopySetPorts = Pick<StoragePorts, 'confirmCopies' | 'hasLastWrite'>;
 
 export function storagePorts(
   member: LocalMember,
-  parts: Pick<StoragePorts, 'reserved' | 'pause' | 'heldAgoMs' | 'restart' | 'whileStopped'> &
+  parts: Pick<
+    StoragePorts,
+    'askOthers' | 'reserved' | 'pause' | 'heldAgoMs' | 'restart' | 'whileStopped'
+  > &
     CopySetPorts,
 ): StoragePorts {
   const { node, network } = member;

@@ -1,4 +1,7 @@
-/** Reports the writes that a failover left behind on the previous primary, for as long as that host may still have them. */
+/**
+ * Reports the writes that a failover left behind on the previous primary, for as long as that host may still have them,
+ * and the data that an operator abandoned together with a host.
+ */
 import type { Failover } from '../../../crdt/facts/storage-fact.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
@@ -10,7 +13,31 @@ import type { LostWrites } from './storage-answers.ts';
 import { formatSpan } from '../../../daemon/operations/data/storage-copies.ts';
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 
-export function lostWriteProblems(node: NodeApi): readonly Symptom[] {
+/** How long the data that was abandoned with a host is reported. The audit log keeps it permanently. */
+const abandonedShownMs = 7 * 86_400_000;
+
+export function lostWriteProblems(node: NodeApi, nowMs: number): readonly Symptom[] {
+  return [...failoverLosses(node), ...abandonedData(node, nowMs)];
+}
+
+function abandonedData(node: NodeApi, nowMs: number): readonly Symptom[] {
+  return node.formerHosts().flatMap(({ id, name, lost }): Symptom[] => {
+    if (lost === undefined || nowMs - lost.atMs > abandonedShownMs) return [];
+    const more = lost.count - lost.copies.length;
+    const copies = [...lost.copies, ...(more > 0 ? [`${more} more`] : [])].join('; ');
+    return [
+      {
+        subject: `host ${name} (${id.slice(0, 8)})`,
+        text: `${name} was forced out of the cluster at ${timeOf(lost.atMs)} with the only copy of ${copies}`,
+        todo: 'if you need this data, copy it from the disk of that machine or restore a backup; see `trellis backup ls`',
+        sinceWallMs: lost.atMs,
+        statusField: 'replication',
+      },
+    ];
+  });
+}
+
+function failoverLosses(node: NodeApi): readonly Symptom[] {
   return [...allLostWrites(node)].map(([subject, { text, todo, at, aside }]) => ({
     subject,
     objects: objectRefs('storage', [subject]),

@@ -494,6 +494,17 @@ describe('a host whose storage was removed', () => {
     expect(kept(b)).toBe('1');
   });
 
+  test('keeps its replica if the primary has gone since the storage was removed', async () => {
+    for (const host of [a, b]) await host.drop();
+    expect(b.running?.facts().replicas).toMatchObject([{ path: b.path }]);
+    rig.cut.add(a.id);
+    b.aheadMs = 2 * 86_400_000;
+    await b.drop();
+    expect(existsSync(join(workOf(b), 'copy', 'row'))).toBe(true);
+    await b.running?.purge(new AbortController().signal);
+    expect(kept(b)).toBe('1');
+  });
+
   test("keeps its replica when it leaves the cluster while the primary's host is gone", async () => {
     rig.cut.add(a.id);
     b.aheadMs = 60_000;

@@ -174,6 +174,11 @@ export class RigHost {
         [...this.#rig.hosts.values()]
           .filter((host) => host.fact !== null && (host === this || !this.#rig.cut.has(host.id)))
           .map((host) => ({ host: host.id, ageMs: 0, fact: host.fact as StorageFact })),
+      askOthers: async () =>
+        [...this.#rig.hosts.values()]
+          .filter((host) => host !== this && host.isServing)
+          .filter((host) => !this.#rig.cut.has(host.id) && !this.#rig.cut.has(this.id))
+          .flatMap((host) => host.running?.facts() ?? []),
       usedElsewhere: (id) =>
         Math.max(
           0,

@@ -138,7 +138,7 @@ export async function startWorld(
         recovery: 'r',
       }) as never,
     join: async () => Promise.reject(new Error('not in this test')),
-    leave: async () => ({ clusterId, name: 'shop', toldPeers: 1 }),
+    leave: async () => ({ clusterId, name: 'shop', toldPeers: 1, soleCopies: [] }),
   };
   const page = new PageSource({ keptDir: join(dir, 'page'), log: silentLog });
   const tokens = new TokenTable(Date.now, new Displays(join(dir, 'displays.json'), silentLog));
@@ -156,6 +156,7 @@ export async function startWorld(
       ...(options.operations ?? []),
     ],
     host: {
+      askFact: async () => null,
       node: () => (isMember ? node : null),
       runtime: () => null,
       blobs: () => ({}) as Blobs,

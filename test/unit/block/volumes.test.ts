@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { declaredListeners } from '../../../daemon/plan/listeners.ts';
 import hooks from '../../../plugins/block/hooks.ts';
 import type { Reservation } from '../../../plugins/block/pool-server.ts';
-import { blockRecords } from '../../../plugins/block/records.ts';
+import { blockRecords, type BlockFact } from '../../../plugins/block/records.ts';
 import { soleCopyBlocker } from '../../../plugins/block/service.ts';
 import { blockWorld, volumeFile } from '../../page/block-world.ts';
 import type { PageWorld } from '../../page/world.ts';
@@ -30,6 +30,35 @@ test('a new volume reserves fresh copies in the two freest pools, whose hosts ad
   );
   const listeners = declaredListeners(node().planInputs(), node().envView());
   expect(listeners).toMatchObject([{ ports: [7444], allow: [], hosts: { length: 3 } }]);
+});
+
+test('the host with the last complete copy is neither drained nor removed', async () => {
+  const { copies, sizeBytes } = volume('pg')!;
+  const preview = (params: object) => ({ ...params, dryRun: true });
+  const published = node().fact('block', node().self.node)!.value as BlockFact;
+  const setComplete = (complete: readonly string[]): void => {
+    const volumes = published.volumes.map((one) => ({ ...one, complete }));
+    node().publishFact('block', { ...published, volumes });
+  };
+  const stored = { volume: 'pg', sizeBytes, epoch: 1, generation: 1, attached: [], isFresh: false };
+  const other = world.host(1).node;
+  const before = other.fact('block', other.self.node)!.value as BlockFact;
+  other.publishFact('block', { ...before, copies: [{ ...stored, ...copies[1] }] });
+  world.pass(3_000);
+  await expect(world.call('host/drain', preview({ host: 'h1' }))).rejects.toThrow(
+    'only copy of iSCSI volume pg',
+  );
+  expect(await output('host sole-copies h1')).toContain('trellis storage repair pg');
+  setComplete(copies.map(({ id }) => id));
+  await world.call('host/drain', preview({ host: 'h1' }));
+
+  setComplete([copies[1]!.id]);
+  await expect(world.call('host/remove', preview({ host: 'h2', drain: true }))).rejects.toThrow(
+    'only copy of iSCSI volume pg',
+  );
+  node().publishFact('block', published);
+  other.publishFact('block', before);
+  world.pass(3_000);
 });
 
 test('a degraded volume is reported, does not grow, and keeps its last copy from rebooting', async () => {

@@ -57,6 +57,7 @@ function operation(access: Access, changes: Partial<Operation> = {}): Operation 
 const host: BusOptions['host'] = {
   node: () => node,
   runtime: () => null,
+  askFact: async () => null,
   blobs: () => ({}) as Blobs,
   remote: () => null,
 };
@@ -217,6 +218,7 @@ describe('running operations', () => {
     const host: BusOptions['host'] = {
       node: () => null,
       runtime: () => null,
+      askFact: async () => null,
       blobs,
       remote: () => null,
     };
@@ -280,6 +282,7 @@ describe('running operations', () => {
     const host: BusOptions['host'] = {
       node: () => node,
       runtime: () => null,
+      askFact: async () => null,
       blobs: () => ({}) as Blobs,
       remote: () => remote,
     };

@@ -10,7 +10,7 @@ import type { LeafReader } from '../../../crdt/document/leaves.ts';
 import { knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import type { EnvView, HostView } from '../../../crdt/model.ts';
+import { isOnline, type EnvView, type HostView } from '../../../crdt/model.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import { buildEnvView } from '../../../crdt/view.ts';
 import { systemCrypto } from '../../../daemon/crypto.ts';
@@ -46,6 +46,7 @@ import type {
 
 import { assertDescribed, assertMessageDescribed } from '../api/openapi-assertions.ts';
 import type { Problem } from '../../../daemon/health/problem.ts';
+import { publishedFact } from '../../../daemon/member/current-facts.ts';
 
 export const session: EditSession = {
   id: '5e'.repeat(16) as SessionId,
@@ -488,6 +489,8 @@ export interface RunOptions {
   readonly leases?: LeaseApi;
   readonly isLoggedOut?: boolean;
   readonly remote?: OperationContext['remote'];
+  /** By default, every online host responds with the facts that the test has set. */
+  readonly askFact?: OperationContext['askFact'];
   readonly io?: StreamIo;
   readonly signal?: AbortSignal;
   readonly clock?: Clock;
@@ -560,6 +563,12 @@ function createContext(options: RunOptions): OperationContext {
         : ({ ...defaultRuntime, ...options.runtime } as ContainerRuntime),
     blobs: (options.blobs ?? {}) as Blobs,
     leases: options.leases ?? null,
+    askFact:
+      options.askFact ??
+      (async (host, topic) =>
+        isOnline(host) && options.node != null
+          ? publishedFact(options.node, host.node, topic)
+          : null),
     remote: options.remote ?? (() => Promise.reject(new Error('no other host answers here'))),
   };
 }

@@ -111,6 +111,7 @@ async function pair(
   const bus = new Bus({
     operations: operations(seen),
     host: {
+      askFact: async () => null,
       node: () =>
         ({
           env: 'prod',

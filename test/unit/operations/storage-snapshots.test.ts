@@ -17,7 +17,7 @@ import type {
   RollbackAnswer,
   SnapshotsAnswer,
 } from '../../../plugins/storage/operations/storage-answers.ts';
-import { localOnlyData } from '../../../daemon/operations/data/storage-copies.ts';
+import { mountNotes } from '../../../plugins/storage/operations/sole-copies.ts';
 import { storageOperations } from '../../../plugins/storage/operations/storage.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { ListedSnapshot } from '../../../plugins/storage/host/btrfs/replicator.ts';
@@ -317,8 +317,8 @@ test('doctor reports why this host cannot use snapshots, with the fix', () => {
 });
 
 test('leave reports where the files of a primary remain', () => {
-  expect(localOnlyData(node, node.host('h1'))).toEqual([]);
-  expect(localOnlyData(node, node.host('h2')).join()).toMatch(
+  expect(mountNotes(node, node.host('h1'))).toEqual([]);
+  expect(mountNotes(node, node.host('h2')).join()).toMatch(
     /in \/srv\/shop, which \/etc\/fstab mounts/,
   );
 });

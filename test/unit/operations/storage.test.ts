@@ -15,7 +15,6 @@ import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { serviceProblems } from '../../../daemon/health/alerts/service-problems.ts';
-import { localOnlyData } from '../../../daemon/operations/data/storage-copies.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { StorageRow } from '../../../plugins/storage/operations/storage-answers.ts';
 import { storageOperations } from '../../../plugins/storage/operations/storage.ts';
@@ -267,6 +266,9 @@ storage: { data: { role: db, path: /srv/pg${more} } }
     expect(idOf('data')).toBe(id);
     await takeAway();
     await run('desired/apply', { text: yaml(), source, beginOn: 'h1' }, having());
+    expect(idOf('data')).toBe(id);
+    await takeAway();
+    await run('desired/apply', { text: yaml(), source, beginOn: 'h1', empty: true }, having());
     expect([idOf('data') === id, placeOf()]).toEqual([false, 'h1']);
   });
 
@@ -342,7 +344,7 @@ services: { pg: { role: db, image: x } }
     const [row] = await run<{ cause: string; todo: string }[]>('service/ls');
     expect(row).toMatchObject({
       cause: `pg-0 is waiting for ${host}, which is unreachable and has its data (the anonymous volume /data); no other host has a replica`,
-      todo: `bring ${host} back online, or abandon the data: \`trellis host remove ${host}\``,
+      todo: `bring ${host} back online, or abandon the data: \`trellis host remove ${host} --force\``,
     });
   });
 
@@ -441,20 +443,6 @@ services: { pg: { role: db, image: x } }
     expect(text).toContain('`find /srv/pg -mindepth 1 -delete` on its host');
     await run('desired/apply', { text: yaml() }, having());
     expect((await run<StorageRow[]>('storage/ls')).map(({ name }) => name)).toEqual(['data']);
-  });
-
-  test('are reported when that host leaves the cluster', async () => {
-    await run<ApplyAnswer>('desired/apply', {
-      text: yaml(', exclusive: true, driver: sync', true),
-    });
-    const left = (): readonly string[] => localOnlyData(node, node.host('h1'));
-    says('h1', { state: 'active', epoch: 2, use: 1, hasFiles: true, isInSync: true });
-    says('h2', { state: 'replica', epoch: 2, use: 0, hasFiles: true, isInSync: true });
-    expect(left()).toEqual([]);
-    node.host('h2').liveness = 'dead';
-    expect(left()).toEqual([
-      'no other host has storage data: its files stay in /srv/pg, and its services cannot run',
-    ]);
   });
 
   test('are listed with their age by force-active, which uses older or no data only on request', async () => {

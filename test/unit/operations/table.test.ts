@@ -126,8 +126,7 @@ test('every command that changes what runs supports a dry run', () => {
   const flagless = commands.filter(
     ({ call = '', flags = [] }) => seen.has(call) && !flags.some(({ name }) => name === 'dry-run'),
   );
-  // `leave` needs no flag, because it shows what would be lost and asks for confirmation.
-  expect(flagless.map(({ words }) => words.join(' '))).toEqual(['leave']);
+  expect(flagless.map(({ words }) => words.join(' '))).toEqual([]);
 });
 
 test('every flag and positional argument of a command is a parameter of its operation', () => {

@@ -24,7 +24,13 @@ function caller(has: Right, node = new FakeNode(['h1'])) {
   const audited: AuditEntry[] = [];
   const bus = new Bus({
     operations,
-    host: { node: () => node, runtime: () => null, blobs: () => ({}) as never, remote: () => null },
+    host: {
+      askFact: async () => null,
+      node: () => node,
+      runtime: () => null,
+      blobs: () => ({}) as never,
+      remote: () => null,
+    },
     mayAct: (_session, right) => rights.indexOf(right) <= rights.indexOf(has),
     audit: (entry) => audited.push(entry),
     clock: systemClock,

@@ -15,7 +15,7 @@ import { FakeNode, runOperation } from '../operations/fake-node.ts';
 
 const operations = allOperations({
   clock: { monotonicMs: () => 0 },
-  tools: { removeMember: () => Promise.resolve() },
+  tools: { removeMember: () => Promise.resolve(), audit: () => undefined },
 } as unknown as OperationsDeps);
 
 /** h1 to h3 are the vault hosts. */

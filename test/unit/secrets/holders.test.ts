@@ -1,5 +1,5 @@
 /** Tests what commands and alerts say about the hosts that have the vault's values. */
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { allOperations, type OperationsDeps } from '../../../daemon/operations/all-operations.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import hooks from '../../../plugins/secrets/hooks.ts';
@@ -14,56 +14,55 @@ const left = { name: 'shop', toldPeers: 1 };
 const operations = allOperations({
   clock: { monotonicMs: () => 0 },
   tools: { removeMember: () => Promise.resolve() },
-  lifecycle: { cluster: () => ({ node }), leave: () => Promise.resolve(left) },
+  lifecycle: {
+    cluster: () => ({ node }),
+    leave: () => Promise.resolve({ ...left, soleCopies: [] }),
+  },
 } as unknown as OperationsDeps);
 const run = (name: string, params = {}) => runOperation(operations, name, params, { node });
 
 const problems = () => hooks.checks!.flatMap((check) => check.find(node, 0));
 
 function publish(...facts: readonly Partial<SecretsFact>[]): void {
-  const all = facts.map((fact, i) => ({
-    owner: node.hostList[i]!.node,
-    value: {
-      v: 1,
-      isVault: true,
-      stored: 0,
-      digest: '',
-      locked: 0,
-      lacking: [],
-      missing: [],
-      ...fact,
-    },
-  }));
-  node.facts = (topic) => (topic === 'secrets' ? all : []) as never;
+  const empty = { v: 1, isVault: true, stored: 0, digest: '', locked: 0, lacking: [], missing: [] };
+  for (const [i, fact] of facts.entries())
+    node.setFact('secrets', node.hostList[i]!.name, { ...empty, ...fact });
 }
 
-test.each([
-  ['is not a vault host', { isVault: false }],
-  ['has fewer values', { stored: 1 }],
-  ['has other values', { stored: 2, lacking: ['db'] }],
-])('a vault host leaves only by force if the other host %s', async (_, other) => {
-  publish({ stored: 2 }, other);
-  await expect(run('cluster/leave')).rejects.toThrow('secrets that no other host has stored');
-  expect(await run('cluster/leave', { force: true })).toEqual(left);
-});
+describe('the last vault host with a value', () => {
+  const full = { stored: 1, digest: 'a' };
+  const addSecret = async (): Promise<void> => {
+    const given = { name: 'db', secretValue: 'hunter2' };
+    await runOperation(operations, 'secret/put', given, { node, remote: async () => [] });
+  };
+  beforeEach(addSecret);
 
-test('a vault host leaves if another has its values, or if it is the last host', async () => {
-  publish({ stored: 2 }, { stored: 2, locked: 2 });
-  expect(await run('cluster/leave')).toEqual(left);
-  node = new FakeNode(['h1']);
-  publish({ stored: 2 });
-  expect(await run('cluster/leave')).toEqual(left);
-});
+  test.each([
+    ['is not a vault host', { isVault: false }],
+    ['has other values', { stored: 1, digest: 'b', lacking: ['db'] }],
+  ])('leaves only by force if the other host %s', async (_, other) => {
+    publish(full, other);
+    await expect(run('cluster/leave')).rejects.toThrow('only copy of the values of secrets db');
+    expect(await run('cluster/leave', { force: true })).toEqual(left);
+  });
 
-test('`host remove` warns if the host has the only copy of a value', async () => {
-  const warnings = async () =>
-    (
-      (await run('host/remove', { host: 'h2', force: true, dryRun: true })) as EditAnswer
-    ).warnings?.join();
-  publish({ stored: 1 }, { stored: 2 });
-  expect(await warnings()).toContain('h2 has values of secrets that no other host has stored');
-  publish({ stored: 2 }, { stored: 2 });
-  expect(await warnings()).not.toContain('secrets');
+  test('leaves if an online host has its values, or if it is the last host', async () => {
+    publish(full, { ...full, locked: 1 });
+    expect(await run('cluster/leave')).toEqual(left);
+    node.host('h2').liveness = 'dead';
+    await expect(run('cluster/leave')).rejects.toMatchObject({ code: 'SOLE_COPY' });
+    node.hostList.splice(1);
+    expect(await run('cluster/leave')).toEqual(left);
+  });
+
+  test('is removed only by force, which names the secrets', async () => {
+    publish({ lacking: ['db'] }, full);
+    node.host('h2').liveness = 'dead';
+    const given = { host: 'h2', dryRun: true };
+    await expect(run('host/remove', given)).rejects.toMatchObject({ code: 'SOLE_COPY' });
+    const { warnings } = (await run('host/remove', { ...given, force: true })) as EditAnswer;
+    expect(warnings?.[0]).toContain('only copy of the values of secrets db');
+  });
 });
 
 test('no login is requested if the vault hosts cannot keep volatile secrets in memory', () => {

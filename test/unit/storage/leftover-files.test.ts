@@ -20,8 +20,10 @@ test('reports files under an unused storage path until they are deleted', async 
   writeFileSync(file, JSON.stringify(places));
   const grounds = new StoragePaths({ file } as StoragePathsOptions);
   await grounds.scanLeftovers();
-  expect(grounds.left()).toEqual([{ storage: 'former', path: join(directory, 'former') }]);
+  expect(grounds.leftovers().left).toMatchObject([
+    { storage: 'former', path: join(directory, 'former') },
+  ]);
   rmSync(join(directory, 'former'), { recursive: true });
   await grounds.scanLeftovers();
-  expect(grounds.left()).toEqual([]);
+  expect(grounds.leftovers()).toEqual({});
 });

@@ -1,0 +1,35 @@
+/** `trellis leave`: previews and ends this host's membership. */
+import type { HostView } from '../../../crdt/model.ts';
+import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { clusterCommands } from '../../cli/commands/cluster.ts';
+import { ownSoleCopies, refuseToLeave } from '../../member/leave-check.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { lossAuditEntries, lossWarnings } from '../data/sole-copies.ts';
+import { handle } from '../handle.ts';
+import type { Operation } from '../operation.ts';
+import type { HostTools } from '../tools.ts';
+import { clusterOf, type Lifecycle } from './lifecycle.ts';
+import { copySources } from '../data/copy-survey.ts';
+
+export function leaveOperation(lifecycle: Lifecycle, tools: HostTools | undefined): Operation {
+  return handle(clusterCommands.leave, async (context, { force, dryRun }) => {
+    const { node } = clusterOf(lifecycle);
+    const self = node.hosts().find(({ id }) => id === node.self.host);
+    const copies = await ownSoleCopies(copySources(context), { willHandOver: true });
+    if (!force && node.exclusion() === null) {
+      for (const hooks of operationHooks) hooks.beforeLeave?.(node);
+      refuseToLeave(node, copies);
+    }
+    const host = self ?? { name: 'this host' };
+    const notes = self === undefined ? [] : leaveNotes(node, self);
+    if (dryRun) return { name: node.clusterName, plan: [...lossWarnings(host, copies), ...notes] };
+    const { soleCopies, ...outcome } = await lifecycle.leave({ isForced: force }, context);
+    for (const entry of lossAuditEntries(context.caller, host, soleCopies)) tools?.audit(entry);
+    const files = soleCopies.length === 0 ? [] : [...lossWarnings(host, soleCopies), ...notes];
+    return files.length === 0 ? outcome : { ...outcome, files };
+  });
+}
+
+function leaveNotes(node: NodeApi, self: HostView): readonly string[] {
+  return operationHooks.flatMap((hooks) => hooks.previewLeave?.(node, self) ?? []);
+}

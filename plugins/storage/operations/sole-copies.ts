@@ -1,0 +1,202 @@
+/** Finds the storage data that only one host has: of current storage, of removed storage, and in quarantine. */
+import { readStorageFact, type StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import type { Storage } from '../../../crdt/objects.ts';
+import {
+  rememberedNumbers,
+  storageFactFilter,
+  storageFactOf,
+  storageTopic,
+} from '../../../daemon/exclusive/storage-facts.ts';
+import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
+import { formatSpan } from '../../../daemon/operations/data/storage-copies.ts';
+import { leaseNameOf } from '../../../daemon/plan/leases/leases.ts';
+import { reportedInstances } from '../../../daemon/plan/reported.ts';
+import { primaryIncludes, replicaOf } from '../includes-version.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { servicesOn } from '../../../daemon/operations/data/replicas.ts';
+
+type Row = StorageFact['storage'][number];
+
+interface Evidence {
+  readonly survey: CopySurvey;
+  readonly host: HostView;
+  readonly own: StorageFact;
+  /** The age of `own`, or null if the host has just responded. */
+  readonly ageMs: number | null;
+  /** The leases under which the host runs containers. */
+  readonly running: ReadonlySet<string>;
+  readonly others: readonly { readonly host: HostView; readonly fact: StorageFact }[];
+}
+
+const nothing: StorageFact = { v: 1, storage: [] };
+
+export async function soleStorageCopies(
+  host: HostView,
+  survey: CopySurvey,
+): Promise<readonly SoleCopy[]> {
+  const { value, ageMs } = await survey.own(storageTopic);
+  const own = readStorageFact(value) ?? nothing;
+  const storage = [...survey.node.envView().storage.values()].filter(
+    ({ id, role, driver, isShared }) =>
+      driver !== 'iscsi' &&
+      isShared !== true &&
+      (host.roles.includes(role) || own.storage.some((row) => row.id === id)),
+  );
+  const needsOthers = storage.length > 0 || own.left !== undefined || own.replicas !== undefined;
+  const [containers, statuses] = needsOthers
+    ? await Promise.all([survey.own('docker'), survey.others(storageTopic)])
+    : [null, []];
+  const trusted = storageFactFilter(survey.node);
+  const others = statuses.map((one) => ({
+    host: one.host,
+    fact: trusted(one.host.id, readStorageFact(one.value) ?? nothing),
+  }));
+  const running = new Set(
+    reportedInstances(containers?.value).flatMap(({ state, lease }) =>
+      state === 'running' && lease ? [lease] : [],
+    ),
+  );
+  const evidence = { survey, host, own, ageMs, running, others };
+  const copies = [
+    ...storage.flatMap((one) => {
+      const copy = currentCopy(one, evidence);
+      if (copy === null) return [];
+      return isNewestElsewhere(one, evidence)
+        ? copy
+        : { ...copy, services: servicesOn(survey.node, one) };
+    }),
+    ...leftoverCopies(evidence),
+    ...quarantinedCopies(evidence),
+  ];
+  if (ageMs === null || value === null) return copies;
+  const reported = `as ${host.name} reported ${formatSpan(ageMs)} ago`;
+  return copies.map((copy) => ({ ...copy, details: `${copy.details}, ${reported}` }));
+}
+
+function currentCopy(storage: Storage, evidence: Evidence): SoleCopy | null {
+  const { host, own, ageMs } = evidence;
+  const { id, name, path, driver } = storage;
+  const what = `storage ${name} in ${path}`;
+  const row = own.storage.find((one) => one.id === id);
+  const bringBack = `bring ${host.name} back online`;
+  if (row === undefined)
+    return isNewestElsewhere(storage, evidence)
+      ? null
+      : {
+          what,
+          details: `${host.name} has not reported it, and no other online host has its newest data`,
+          todo: ageMs === null ? 'run `trellis storage ls` to see why' : bringBack,
+        };
+  if (row.isLost === true || !(row.hasFiles ?? row.epoch > 0)) return null;
+  if (driver === 'local' || row.epoch === 0) {
+    const replicate = `replicate it with \`driver: sync\` and \`trellis apply\`, or move its files off ${host.name}`;
+    return { what, details: 'it is not replicated', todo: ageMs === null ? replicate : bringBack };
+  }
+  if (isReplicated(storage, row, evidence)) return null;
+  const content = row.state === 'active' ? 'the primary data' : 'a replica';
+  return {
+    what,
+    details: `${content} at epoch ${row.epoch}; ${describeOthers(storage, evidence)}`,
+    todo:
+      ageMs === null
+        ? `bring another host with the role ${storage.role} online, and wait until \`trellis storage ls\` shows it in sync`
+        : bringBack,
+  };
+}
+
+/** Whether another host was the last to use the storage, by the epochs and use counters that all members remember. */
+function isNewestElsewhere({ id, driver }: Storage, { survey, others }: Evidence): boolean {
+  const newest = rememberedNumbers(survey.node, driver === 'sync' ? 'epochs' : 'uses').get(id) ?? 0;
+  const isNewest = (row: Row): boolean =>
+    driver === 'sync' ? row.state === 'active' && row.epoch >= newest : (row.use ?? 0) >= newest;
+  return (
+    newest === 0 ||
+    others.some(({ fact }) => fact.storage.some((row) => row.id === id && isNewest(row)))
+  );
+}
+
+function isReplicated({ id }: Storage, row: Row, evidence: Evidence): boolean {
+  const { survey, others, running, ageMs } = evidence;
+  const version = { storage: id, epoch: row.epoch, version: row.version };
+  if (others.some(({ fact }) => primaryIncludes(fact, version))) return true;
+  const replicas = others.flatMap(({ fact }) => replicaOf(fact, version) ?? []);
+  const complete = replicas.filter((replica) => replica.version >= row.version);
+  if (row.state !== 'active') return complete.length > 0;
+  const isWritten = running.has(leaseNameOf(survey.node.env, { kind: 'storage', id }));
+  // A running service has writes that no version includes yet. Only a handover transfers those.
+  if (isWritten && ageMs === null)
+    return survey.willHandOver && replicas.some(({ isInSync }) => isInSync);
+  // A standby is not in sync if the primary may have been written to after its last report, as under a parked lease.
+  const isVersionCurrent = row.reason === null && (ageMs !== null || row.isLate !== true);
+  return isVersionCurrent && complete.some(({ isInSync }) => isInSync);
+}
+
+function describeOthers({ id }: Storage, { others }: Evidence): string {
+  const described = others.flatMap(({ host: { name }, fact }) => {
+    const row = fact.storage.find((one) => one.id === id);
+    if (row === undefined) return [];
+    if (row.state === 'active') return `${name} took over without its last writes`;
+    if (row.state === 'absent') return `${name} has no complete replica`;
+    if (row.state === 'failed') return `replication to ${name} has failed`;
+    if (row.lagMs === null) return `the replica on ${name} is of unknown age`;
+    return row.lagMs === 0
+      ? `the replica on ${name} may lack its last writes`
+      : `the replica on ${name} is ${formatSpan(row.lagMs)} behind`;
+  });
+  return described.length === 0 ? 'no other online host has a replica' : described.join(', ');
+}
+
+/** Lists the data of storage that was removed, as by `trellis down`, or whose role this host has lost. */
+function leftoverCopies({ survey, host, own, ageMs, others }: Evidence): readonly SoleCopy[] {
+  const leftovers = [
+    ...(own.left ?? []).map((one) => ({ ...one, what: `the files kept in ${one.path}` })),
+    ...(own.replicas ?? []).map((one) => ({ ...one, what: `the replica kept for ${one.path}` })),
+  ];
+  const wanted = new Map([...survey.node.envView().storage.values()].map((one) => [one.id, one]));
+  return leftovers.flatMap(({ what, storage, path, versions: [version] = [], atMs }) => {
+    const isElsewhere = ({ fact }: Evidence['others'][number]): boolean =>
+      version !== undefined && primaryIncludes(fact, { ...version, storage });
+    if (others.some(isElsewhere)) return [];
+    const role = wanted.get(storage as Storage['id'])?.role;
+    const reuse =
+      role === undefined
+        ? 'run `trellis apply` to use and replicate the data again'
+        : `run \`trellis role add ${role} --host ${host.name}\` to use the data again`;
+    const isReplica = !own.left?.some((one) => one.path === path);
+    const save = isReplica ? reuse : `${reuse}, or move the files out of ${path}`;
+    return {
+      what,
+      details: atMs === undefined ? 'no longer in use' : `unused for ${ageOf(atMs, survey)}`,
+      todo: ageMs === null ? save : `bring ${host.name} back online`,
+    };
+  });
+}
+
+function quarantinedCopies({ survey, host, own, ageMs }: Evidence): readonly SoleCopy[] {
+  return (own.asides ?? []).map(({ path, name, atMs }) => ({
+    what: `the quarantined data ${name} of ${path}`,
+    details: `quarantined ${ageOf(atMs, survey)} ago`,
+    todo:
+      ageMs === null
+        ? `restore it, or delete it with \`trellis storage discard ${path} ${name} --host ${host.name}\``
+        : `bring ${host.name} back online`,
+  }));
+}
+
+function ageOf(atMs: number, { wallMs }: CopySurvey): string {
+  return formatSpan(Math.max(0, wallMs - atMs));
+}
+
+/** Tells the operator of a leaving host how its files stay readable without Trellis. */
+export function mountNotes(node: NodeApi, self: HostView): readonly string[] {
+  const rows = storageFactOf(node, self)?.storage ?? [];
+  return [...node.envView().storage.values()]
+    .filter(({ id }) =>
+      rows.some((row) => row.id === id && row.state === 'active' && row.method === 'snapshots'),
+    )
+    .map(
+      ({ name, path }) =>
+        `unless another host takes over, the files of ${name} stay readable in ${path}, which /etc/fstab mounts from btrfs; keep the x-trellis lines in /etc/fstab and any btrfs image file that they refer to`,
+    );
+}
