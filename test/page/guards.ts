@@ -101,6 +101,7 @@ export class PageGuards {
       pid: 4711,
       version,
       chosen: this.#chosen,
+      storesCopySets: true,
       voters,
       hasQuorum: this.#hasMajority(self),
       silentMs: 0,
