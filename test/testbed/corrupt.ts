@@ -7,8 +7,8 @@ export function changeByteInPlace(file: string): string {
 /** Changes the first byte of `text` in the image file of the file system that is mounted at `point`. */
 export function changeByteInImage(image: string, point: string, text: string): string {
   return `sync -f '${point}' &&
-    offsets=$(tr '\\0' '\\n' <'${image}' | LC_ALL=C grep -obaF '${text}' | cut -d: -f1) && [ -n "$offsets" ] &&
-    for at in $offsets; do printf X | dd of='${image}' bs=1 seek=$at conv=notrunc,fsync status=none; done`;
+    at=$(tr '\\0' '\\n' <'${image}' | LC_ALL=C grep -m1 -obaF '${text}' | cut -d: -f1) && [ -n "$at" ] &&
+    printf X | dd of='${image}' bs=1 seek=$at conv=notrunc,fsync status=none`;
 }
 
 export function changeByteInPool(pool: string, text: string): string {

@@ -20,7 +20,6 @@ import { missingDirectoryMessage } from '../../../crdt/storage-path.ts';
 import { Quarantine, previousReplicaName, isQuarantineName } from './quarantine.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { bootId, hasEntries, exists, makeMovable, orNull, workDirectory } from './files.ts';
-import { writeDurably } from '../../shared/atomic-file.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { hasReplacedRoot, rootsOf, withoutRoot, type Roots } from './roots.ts';
 import type { Basis } from './rsync/copy.ts';

@@ -57,14 +57,15 @@ export const quarantineReadOperations: readonly Operation[] = [
 /** Runs `read` if this host has the quarantined data, and otherwise forwards the call to the host that has it. */
 async function onItsHost<Answer>(
   context: OperationContext,
-  command: string,
+  command: 'files' | 'cat',
   given: Given,
   read: (directory: string, host: string) => Promise<Answer>,
 ): Promise<Answer> {
   const { host, directory } = findReadable(context, given);
   if (host.id !== nodeOf(context, given).self.host) {
     const call = { group: 'storage', command, params: { ...given, here: true } };
-    return (await runOn(context, host, call, context.io ?? undefined).catch((error: unknown) => {
+    const io = command === 'cat' ? (context.io ?? undefined) : undefined;
+    return (await runOn(context, host, call, io).catch((error: unknown) => {
       throw explainOldRelease(error, host.name, directory);
     })) as Answer;
   }

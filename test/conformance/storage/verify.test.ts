@@ -111,6 +111,7 @@ describe.each(['snapshots', 'rsync'] as const)('verification with %s', (method) 
     await b.restart();
     await rig.hold(a, 1);
     expect(b.running?.fitness(storageId).isFit).toBe(false);
+    await until(() => expect(a.confirmed?.copies).toEqual([]));
 
     rig.onOpen = () => (a.isServing = true);
     await until(() => expect(b.row()?.verification?.verifiedAtMs).toBeDefined(), 30_000);

@@ -103,6 +103,29 @@ describe('a finding', () => {
   });
 });
 
+test('storage clone creates a valid project on a local storage, after its data was copied', async () => {
+  const asides = [{ storage: id, path: '/srv/shop', name: 'aside-2', atMs: 1, bytes: 1 }];
+  reportStorage('h1', {}, { asides });
+  const servicesAtEachCall: number[] = [];
+  const remote = () => Promise.resolve(servicesAtEachCall.push(node.envView().services.size));
+  const given = { name: 'shop', aside: 'aside-2' };
+  const clone = () =>
+    runOperation(storageOperations({} as HostTools), 'storage/clone', given, {
+      node,
+      leases,
+      remote,
+    });
+  await clone();
+  const { services, storage } = node.envView();
+  expect(servicesAtEachCall).toEqual([2, 2]);
+  expect(storage.get('shop-scratch')).toMatchObject({ driver: 'local', source: 'shop-scratch' });
+  expect(services.get('shop-scratch-pg')).toMatchObject({
+    follows: 'shop-scratch',
+    internal: true,
+  });
+  await expect(clone()).rejects.toThrow('already in use');
+});
+
 test('a scratch project has no jobs, published ports or labels, and only an internal network', () => {
   const { services, storage } = node.envView();
   const [copy, ...others] = scratchServices([...services.values()], storage.get('shop')!, 'lost');

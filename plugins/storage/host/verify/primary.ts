@@ -25,8 +25,11 @@ export async function serveManifest(
     writeManifest(directory, (chunk) => stream.send(bytesPart(chunk)), signal);
   if (replicator instanceof SnapshotReplicator) {
     const view = await alone(() => replicator.openView(request.snapshot));
-    const result = await send(view).finally(() => deleteSubvolumes([view]));
-    return await stream.send(jsonPart({ ...result, version: request.version }));
+    try {
+      return await stream.send(jsonPart({ ...(await send(view)), version: request.version }));
+    } finally {
+      await deleteSubvolumes([view]);
+    }
   }
   const result = await send(layout.path);
   await alone(() => replicator.poll(true));

@@ -179,7 +179,9 @@ export class Verifier {
     const { role, epoch, version } = status.state;
     if (role !== 'copy') throw new Error('this host no longer has a replica');
     const before = new Set((await layout.asides.list()).map(({ name }) => name));
-    await replicator.setReplicaAside(`differing-${epoch}-${version}`);
+    await replicator.setReplicaAside(`differing-${epoch}-${version}`).catch((error: unknown) => {
+      throw new Error(`the replica differs, but cannot be quarantined: ${reasonOf(error)}`);
+    });
     if (replicator instanceof SnapshotReplicator) await replicator.distrustSnapshots();
     const added = (await layout.asides.list()).find(({ name }) => !before.has(name));
     const files = differing.slice(0, namedFilesMax).map((file) => file.slice(0, fileCharsMax));
