@@ -24,7 +24,7 @@ import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { hasReplacedRoot, rootsOf, withoutRoot, type Roots } from './roots.ts';
 import type { Basis } from './rsync/copy.ts';
 import { scanTree } from './rsync/scan.ts';
-import { writeStateFile } from './state-file.ts';
+import { reserveSpare, writeStateFile } from './state-file.ts';
 import {
   copied,
   freshState,
@@ -117,6 +117,8 @@ export class Layout {
   async open(lost: Lost = { elsewhere: 0 }): Promise<StorageState> {
     const found = withKnownVersion(await this.#read(), null);
     await mkdir(this.#work, { recursive: true, mode: 0o700 });
+    // A primary from an earlier release has no spare file, and may not write its state before the disk is full.
+    if (found.role === 'active') await reserveSpare(this.#stateFile, JSON.stringify(found));
     if ((await Subvolumes.find(this.path)) !== null) return found;
     const state = found.role === 'adopting' ? await this.#finishAdoption(found) : found;
     if (state.epoch >= lost.elsewhere) await this.#assertThere(state, lost.copied);

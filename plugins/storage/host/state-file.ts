@@ -9,7 +9,7 @@ import { writeDurably } from '../../shared/atomic-file.ts';
 import { diskFullCodes, exists, orNull } from './files.ts';
 
 export async function writeStateFile(path: string, text: string): Promise<void> {
-  const spare = `${path}.spare`;
+  const spare = spareOf(path);
   try {
     await writeDurably(path, text);
   } catch (error) {
@@ -17,8 +17,17 @@ export async function writeStateFile(path: string, text: string): Promise<void> 
     if (!isDiskFull || !(await exists(spare))) throw error;
     return await writeThroughSpare(path, spare, text);
   }
-  // If there is no space for the spare file now, the next write creates it.
+  await reserveSpare(path, text);
+}
+
+/** Creates the spare file if it is missing. If there is no space for it now, the next write creates it. */
+export async function reserveSpare(path: string, text: string): Promise<void> {
+  const spare = spareOf(path);
   if (!(await exists(spare))) await orNull(writeDurably(spare, text), diskFullCodes);
+}
+
+function spareOf(path: string): string {
+  return `${path}.spare`;
 }
 
 async function writeThroughSpare(path: string, spare: string, text: string): Promise<void> {

@@ -77,6 +77,11 @@ test('a primary with rsync replicates a busy file and hands over on a full disk'
   await rig.begin(a);
   put(a, 'mark', '100000');
   await until(() => expect(copied()).toBe('100000'));
+  // As after an upgrade from a release that kept no spare file.
+  await a.running?.stop();
+  sh('rm "$1/state.json.spare"', workOf(a));
+  await a.restart();
+  await rig.hold(a, 1);
   fill(diskOf(a));
   let count = 100_000;
   const writer = setInterval(() => a.isPaused || overwrite('mark', `${++count}`), 2);

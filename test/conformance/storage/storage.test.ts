@@ -428,7 +428,7 @@ describe('a host whose storage was removed', () => {
     await a.drop();
     a.aheadMs = 8 * 86_400_000;
     await a.drop();
-    expect(readdirSync(workOf(a))).toEqual(['state.json']);
+    expect(readdirSync(workOf(a))).toEqual(['state.json', 'state.json.spare']);
     expect(get(a, 'row')).toBe('1');
   });
 
@@ -437,7 +437,7 @@ describe('a host whose storage was removed', () => {
     await b.drop([{ ...other, path: b.path }]);
     expect(readdirSync(workOf(b))).toEqual([expect.stringMatching(/^aside-copy-/)]);
     await a.drop([{ ...other, path: a.path }]);
-    expect(readdirSync(workOf(a))).toEqual(['state.json']);
+    expect(readdirSync(workOf(a))).toEqual(['state.json', 'state.json.spare']);
     expect(get(a, 'row')).toBe('1');
   });
 
