@@ -1,5 +1,18 @@
 /** The responses of the `repository` and `backup` commands. Times are in ISO 8601 format. */
 
+/** The data in a backup. */
+export interface BackupData {
+  /** Differs between storages that had the same name at different times. */
+  readonly storageId: string;
+  /** The epoch and version that replication assigned. Both are 0 for storage that is not replicated. */
+  readonly epoch: number;
+  readonly version: number;
+  /** The backup has every write up to this time. */
+  readonly at: string;
+  /** For storage of which each host has its own files, the first digits of that host's ID. Otherwise ''. */
+  readonly host: string;
+}
+
 export interface BackupRow {
   /** The first 8 digits of the restic snapshot's ID. */
   readonly id: string;
@@ -14,6 +27,8 @@ export interface BackupRow {
   readonly isOwn: boolean;
   /** The owner and mode of the storage's directory, as UID:GID:MODE, or null if they were not recorded. */
   readonly root: string | null;
+  /** Omitted for backups of the cluster, and for those of earlier releases. */
+  readonly data?: BackupData;
 }
 
 export interface BackupList {
@@ -30,6 +45,8 @@ export interface BackupResult {
   readonly host: string;
   /** What restic read. Only `live` can change during the backup. */
   readonly source: 'snapshot' | 'replica' | 'copy' | 'live';
+  /** Omitted by hosts on earlier releases. */
+  readonly data?: BackupData;
   readonly files: number;
   readonly bytes: number;
   readonly addedBytes: number;
@@ -38,12 +55,21 @@ export interface BackupResult {
   readonly warnings: readonly string[];
 }
 
+export interface ResumeResult {
+  readonly storage: string;
+  /** Set by a dry run. */
+  readonly plan?: readonly string[];
+}
+
 export interface InitResult {
   readonly host: string;
   /** False if the repository already existed. */
   readonly isNew: boolean;
   readonly warnings: readonly string[];
 }
+
+/** `absent` means that the repository has not been created yet. */
+export type PasswordTest = 'accepted' | 'rejected' | 'absent';
 
 export interface CheckResult {
   readonly repository: string;
@@ -66,6 +92,8 @@ export interface StorageStatus extends TaskStatus {
   /** Whether backups read the live directory, because the storage has no snapshots. */
   readonly isLive: boolean;
   readonly nextAt: string | null;
+  /** Set while backups wait for an operator to confirm the data. `state` is then `failed`, and `error` says why. */
+  readonly isPaused?: true;
 }
 
 export interface RepositoryRow {

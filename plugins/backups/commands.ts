@@ -1,6 +1,13 @@
 /** Commands for backup repositories and for backups of storage. */
 import { command, section, typed } from '../../daemon/cli/command.ts';
-import { changes, confirmDryRun, editFlags, mutation, reads } from '../../daemon/cli/flags.ts';
+import {
+  changes,
+  confirmDryRun,
+  dryRunFlag,
+  editFlags,
+  mutation,
+  reads,
+} from '../../daemon/cli/flags.ts';
 import { edited } from '../../daemon/cli/views/edits.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
 import type * as Answers from './answers.ts';
@@ -18,6 +25,13 @@ const storageArg = {
 } as const;
 const here = { name: 'here', kind: 'boolean', summary: 'Use only this host', only: 'api' } as const;
 const secretFlag = { kind: 'string', value: 'SECRET', complete: 'secret', max: 200 } as const;
+/** The audit log redacts parameters that have `secret` in their name. */
+const passwordParam = {
+  name: 'secret-value',
+  kind: 'string',
+  summary: 'The password',
+  only: 'api',
+} as const;
 
 const own = section('desired state', {
   'repository ls': command({
@@ -84,6 +98,32 @@ const own = section('desired state', {
     view: edited,
     confirm: confirmDryRun,
   }),
+  'repository test-password': command({
+    summary: 'Test a password, or a stored version of it, on this host; other hosts call this',
+    ...reads,
+    access: 'operator',
+    positionals: [nameArg],
+    flags: [
+      passwordParam,
+      {
+        name: 'version',
+        kind: 'string',
+        summary: 'The version of the secret',
+        pattern: [/^[0-9a-f]{32}$/, 'must be 32 hexadecimal digits'],
+        only: 'api',
+      },
+      here,
+    ],
+    answer: typed<Answers.PasswordTest>(),
+  }),
+  'repository add-key': command({
+    summary: 'Add a password to a repository from this host; other hosts call this',
+    ...mutation('admin'),
+    timeLimitMs: 3_600_000,
+    positionals: [nameArg],
+    flags: [{ ...passwordParam, isRequired: true }, here],
+    answer: typed<null>(),
+  }),
   'backup run': command({
     summary: 'Back up a storage or Compose project now',
     about:
@@ -95,6 +135,19 @@ const own = section('desired state', {
     examples: ['trellis backup run shop'],
     answer: typed<Answers.BackupResult>(),
     view: views.backupText,
+  }),
+  'backup resume': command({
+    summary: 'Resume the paused backups of a storage with its current data',
+    about:
+      'Backups pause when a storage starts with empty or outdated data, or takes the name of an earlier one. To return to the backed-up data instead, run `trellis backup restore`.',
+    ...mutation('operator'),
+    positionals: [storageArg],
+    flags: [dryRunFlag, here],
+    examples: ['trellis backup resume shop'],
+    answer: typed<Answers.ResumeResult>(),
+    view: ({ storage }) =>
+      `resumed the backups of ${storage}; to make one now, run \`trellis backup run ${storage}\``,
+    confirm: confirmDryRun,
   }),
   'backup ls': command({
     summary: 'List the backups in the repositories, including those of other clusters',

@@ -2,6 +2,7 @@
 import { definePlugin } from '../../daemon/plugin.ts';
 import { agentKey, BackupAgent } from './tasks/agent.ts';
 import { backupOperations } from './operations/backups.ts';
+import { passwordOperations } from './operations/passwords.ts';
 import { repositoryOperations } from './operations/repositories.ts';
 import { restoreOperations } from './restore/operations.ts';
 import { backupsKey } from './service.ts';
@@ -11,6 +12,7 @@ import { backgroundPlugin } from '../shared/background-plugin.ts';
 export default definePlugin({
   operations: (tools) => [
     ...repositoryOperations(tools),
+    ...passwordOperations(tools),
     ...backupOperations(tools),
     ...restoreOperations(tools),
   ],

@@ -6,7 +6,7 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { secretsOf } from './schema/kind.ts';
-import { taskStates, type TaskState } from './tasks/status.ts';
+import { pauseMessage, taskStates, type TaskState } from './tasks/status.ts';
 
 /** The retention needs the repository to itself, so it may have to wait a few hours for other backups. */
 const expireFailuresMax = 6;
@@ -44,6 +44,7 @@ export function symptomOf(state: TaskState, nowMs: number): Symptom | null {
 function check(of: 'backup' | 'repository-check', state: 'failed' | 'overdue') {
   const find = (node: NodeApi, nowMs: number): readonly Symptom[] =>
     taskStates(node, nowMs)
+      .filter((one) => one.pause === null)
       .filter((one) => one.state === state && (one.task.kind !== 'check') === (of === 'backup'))
       .flatMap((one) => symptomOf(one, nowMs) ?? []);
   // After an outage, a missed run starts within seconds.
@@ -55,6 +56,22 @@ export default defineHooks({
   checks: [
     check('backup', 'failed'),
     check('backup', 'overdue'),
+    {
+      code: 'backup-paused',
+      severity: 'warn',
+      // The reports of a new primary and of the last backup can arrive in either order.
+      holdMs: 10_000,
+      find: (node, nowMs) =>
+        taskStates(node, nowMs).flatMap(({ task, pause }) => {
+          if (task.kind !== 'backup' || pause === null) return [];
+          const { name } = task.storage;
+          return {
+            subject: name,
+            objects: objectRefs('storage', [name]),
+            ...pauseMessage(name, pause),
+          };
+        }),
+    },
     check('repository-check', 'failed'),
     check('repository-check', 'overdue'),
     {

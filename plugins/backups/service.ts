@@ -7,6 +7,9 @@ import type { Restic } from './restic/restic.ts';
 import { secretsOf, type RepositorySpec } from './schema/kind.ts';
 import { parseLocation, type Location } from './schema/location.ts';
 
+export type { PasswordTest } from './answers.ts';
+export { callWithSecrets } from './operations/forward.ts';
+
 export const backupsKey: PluginKey<Backups> = 'backup-repositories';
 
 export interface Backups {

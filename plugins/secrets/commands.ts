@@ -23,6 +23,12 @@ const volatileFlag = {
   summary: 'Create a secret that hosts keep only in memory',
 } as const;
 
+const forcePasswordFlag = {
+  name: 'force',
+  kind: 'boolean',
+  summary: "Change a backup repository's password without testing that it opens the repository",
+} as const;
+
 export default section('desired state', {
   'secret ls': command({
     summary: 'List secrets, their versions and what uses them',
@@ -49,6 +55,12 @@ export default section('desired state', {
         summary: 'Store the input unchanged, including a final line feed',
         only: 'cli',
       },
+      {
+        name: 'add-key',
+        kind: 'boolean',
+        summary: 'Add the value as a password to the backup repositories that use the secret',
+      },
+      forcePasswordFlag,
       // The audit log redacts parameters that have `secret` in their name.
       { name: 'secret-value', kind: 'string', summary: 'The value', isRequired: true, only: 'api' },
       {
@@ -110,7 +122,7 @@ export default section('desired state', {
     summary: 'Restore the previous value of a secret',
     ...changes,
     positionals: [secretName],
-    flags: rolloutFlags,
+    flags: [forcePasswordFlag, ...rolloutFlags],
     examples: ['trellis secret rollback db-password --wait'],
     answer: typed<SecretChange>(),
     view: changeText,
@@ -124,7 +136,8 @@ export default section('desired state', {
       {
         name: 'force',
         kind: 'boolean',
-        summary: "Remove a registry's credentials even if hosts pull images with them",
+        summary:
+          "Remove a registry's credentials that are in use, or a removed repository's password",
       },
       ...editFlags,
     ],

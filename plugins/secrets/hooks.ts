@@ -4,6 +4,7 @@ import { startGuardAdvice } from '../../daemon/health/alerts/log-location.ts';
 import { objectRefs } from '../../daemon/health/problem.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { prepareApply } from './operations/apply.ts';
+import { guardPasswords } from './operations/repository-passwords.ts';
 import { hostStatuses, vaultState, unknownVault, unsafeMemory } from './vault/status.ts';
 import { hasVolatileSecrets, volatileMemoryCheck } from './doctor.ts';
 import { exposureHooks } from './operations/exposure.ts';
@@ -18,6 +19,7 @@ const objectsMax = 5;
 
 export default defineHooks({
   prepareApply,
+  beforeEdit: guardPasswords,
   // `apply --prune` must not remove the DNS hook's secret either.
   validate: (context, { secrets = [] }) => {
     const node = nodeOf(context);

@@ -174,6 +174,7 @@ describe('a repository on S3', () => {
       );
     const [first, second] = [await expectRecovery(), await backUp()];
     expect(second).toMatchObject({ host: 'h2', source: 'replica', expired: 1, warnings: [] });
+    expect(second.data!.version).toBeGreaterThan(first.data!.version);
     expect(second.addedBytes).toBeLessThan(1 << 20);
     expect(await ids('offsite')).toEqual([second.id, first.id]);
     const { stdout } = await cluster.trellis(2, ['backup', 'ls']);
@@ -191,7 +192,10 @@ describe('a repository on S3', () => {
 
   test('reports a wrong password, and recovers with the right one', options, async () => {
     const before = await ids('offsite');
-    await put('password', 'not-the-password');
+    host(0).writeFile('/root/value', 'not-the-password');
+    const change = ['secret', 'put', 'password', '/root/value', '--wait'];
+    expect((await cluster.trellis(0, change)).stderr).toContain('secret put password --add-key');
+    await cluster.json(0, [...change, '--force']);
     await expectFailure(
       'backup run shop',
       'the password is wrong; set the right one with `trellis secret put password`',
@@ -203,6 +207,14 @@ describe('a repository on S3', () => {
     await cluster.json(0, ['secret', 'rollback', 'password', '--wait']);
     expect(await ids('offsite')).toEqual(before);
     await expectRecovery();
+  });
+
+  test('gets a new password with `secret put --add-key`', options, async () => {
+    host(0).writeFile('/root/value', 'the-next-password');
+    await cluster.json(0, ['secret', 'put', 'password', '/root/value', '--add-key', '--wait']);
+    await expectRecovery();
+    expect(JSON.parse(await restic(url(), 'key list --json'))).toHaveLength(2);
+    await cluster.json(0, ['secret', 'rollback', 'password', '--wait']);
   });
 
   test.each(['restic', 'daemon'])(

@@ -77,7 +77,11 @@ test('shows a failure as text, lists the backups, and asks before it restores on
   const { id } = await backUp(
     restic,
     node,
-    { storage: 'shop', directory: join(dir, 'shop') },
+    {
+      storage: 'shop',
+      directory: join(dir, 'shop'),
+      data: { storageId: 'a', epoch: 3, version: 127, atMs: nowMs, host: '' },
+    },
     options,
   );
 
@@ -87,6 +91,7 @@ test('shows a failure as text, lists the backups, and asks before it restores on
   expect(await row.locator('time').textContent()).toMatch(/^2 ?h/);
   await page.getByRole('button', { name: 'Show backups' }).click();
   await page.getByRole('table', { name: 'Backups in nas' }).getByText(id).waitFor();
+  await page.getByRole('table', { name: 'Backups in nas' }).getByText('3.127').waitFor();
   const overhang = 'document.documentElement.scrollWidth - document.documentElement.clientWidth';
   expect(await page.evaluate(overhang)).toBe(0);
   await page.getByRole('button', { name: 'Restore…' }).click();

@@ -5,6 +5,7 @@ import type { ViewContext } from '../../../daemon/cli/view.ts';
 import { edited } from '../../../daemon/cli/views/edits.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { formatBytes } from '../../shared/sizes.ts';
+import { versionText } from '../data-version.ts';
 import type {
   BackupList,
   BackupResult,
@@ -37,7 +38,7 @@ export function repositoryTable(rows: readonly RepositoryRow[], { style }: ViewC
       REPOSITORY: name,
       SCHEDULE: one.schedule,
       READS: one.isLive ? style.warn('live files') : 'snapshot',
-      STATUS: state(one),
+      STATUS: one.isPaused === true ? style.bad('paused') : state(one),
       'LAST GOOD BACKUP': time(one.lastGoodAt),
       NEXT: time(one.nextAt),
     })),
@@ -69,15 +70,18 @@ export function backupText(made: BackupResult, { style }: ViewContext): string {
   return [
     `backed up ${made.storage} to ${made.repository} as ${made.id}, from ${source} on ${made.host}`,
     `${count(made.files, 'file')}, ${formatBytes(made.bytes)}, ${formatBytes(made.addedBytes)} new; removed ${count(made.expired, 'old backup')}`,
+    ...(made.data === undefined ? [] : [`it has the writes up to ${time(made.data.at)}`]),
     ...made.warnings.map((one) => style.warn(`warning: ${one}`)),
   ].join('\n');
 }
 
 export function backupTable({ backups, unreadable }: BackupList, { style }: ViewContext): string {
-  const rows = backups.map(({ id, storage, at, repository, isOwn, cluster, env }) => ({
+  const rows = backups.map(({ id, storage, at, repository, isOwn, cluster, env, data }) => ({
     ID: id,
     STORAGE: storage ?? '(cluster)',
     TIME: time(at),
+    'DATA AS OF': time(data?.at ?? null),
+    VERSION: versionText(data),
     REPOSITORY: repository,
     'MADE BY': isOwn ? 'this cluster' : `cluster ${cluster.slice(0, 8)}, environment ${env}`,
   }));

@@ -1,4 +1,4 @@
-/** `trellis backup run`, `ls` and `check`. With `here`, an operation runs on the host that receives it. */
+/** `trellis backup run`, `resume`, `ls` and `check`. With `here`, an operation runs on the host that receives it. */
 import { listed } from '../../../crdt/listed.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
@@ -11,17 +11,18 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { until } from '../../../daemon/operations/until.ts';
 import { backupHostOf, primariesOf } from '../../storage/service.ts';
 import { agentKey, checkPercent, loadActions } from '../tasks/agent.ts';
-import type { BackupList, BackupResult, CheckResult } from '../answers.ts';
+import type { BackupList, BackupResult, CheckResult, ResumeResult } from '../answers.ts';
 import commands from '../commands.ts';
 import { callWithSecrets, optionsOf } from './forward.ts';
 import { failure } from '../restic/errors.ts';
-import { tasksOf, type Task } from '../tasks/status.ts';
+import { pauseMessage, pauseOf, tasksOf, type Task } from '../tasks/status.ts';
 
 const planWaitMs = 3_000;
 
 export function backupOperations(tools: HostTools): readonly Operation[] {
   return [
     handle(commands['backup run'], (context, given) => run(context, tools, given)),
+    handle(commands['backup resume'], (context, given) => resume(context, tools, given)),
     handle(commands['backup ls'], (context, given) => list(context, tools, given)),
     handle(commands['backup check'], async (context, { name, readData, here, env }) => {
       const task = await checkTask(context, env, name);
@@ -103,6 +104,44 @@ async function run(
   return { ...made, host: host.name, warnings };
 }
 
+async function resume(
+  context: OperationContext,
+  tools: HostTools,
+  given: ParamsOf<(typeof commands)['backup resume']>,
+): Promise<ResumeResult> {
+  const node = nodeOf(context, given);
+  const storage = findStorage(node, given.storage);
+  const { name } = storage;
+  const host = given.here ? selfHost(node) : backupHostOf(node, storage);
+  if (host === null)
+    throw failure(
+      'other',
+      `storage ${name} is not active on any online host`,
+      'see `trellis storage ls`',
+    );
+  if (host.id !== node.self.host) {
+    const params = { storage: name, dryRun: given.dryRun, here: true };
+    return (await runOn(context, host, {
+      group: 'backup',
+      command: 'resume',
+      params,
+    })) as ResumeResult;
+  }
+  const pause = pauseOf(node, storage);
+  if (pause === null)
+    throw failure('other', `the backups of ${name} are not paused`, 'see `trellis repository ls`');
+  const plan = [
+    pauseMessage(name, pause).text,
+    'resume them, so that the next backup of the current data becomes the latest',
+    pause === 'otherStorage'
+      ? 'keep the backups of the earlier storage until you remove them with `restic forget`'
+      : 'let the retention remove the earlier backups over time',
+  ];
+  if (given.dryRun) return { storage: name, plan };
+  await tools.plugin(agentKey).confirm(storage);
+  return { storage: name };
+}
+
 async function list(
   context: OperationContext,
   tools: HostTools,
@@ -118,7 +157,7 @@ async function list(
     const restic = await tools.plugin(agentKey).resticFor(task.repository);
     const all = await (await loadActions()).list(restic, node, optionsOf(context));
     const backups = all.filter((one) => storage === undefined || one.storage === storage);
-    return { backups: backups.toSorted((a, b) => b.at.localeCompare(a.at)), unreadable: [] };
+    return { backups, unreadable: [] };
   }
   const lists = await Promise.all(
     [...new Set(tasksOf(node).map((task) => task.repository.name))].map((name) =>

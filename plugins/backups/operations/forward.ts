@@ -1,10 +1,11 @@
 /** Finds a host that can use a repository, for operations that any such host can run. */
+import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import { runOn, nearestHost } from '../../../daemon/operations/find-host.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { problemOf } from '../restic/errors.ts';
+import { failure, problemOf } from '../restic/errors.ts';
 import type { ResticOptions } from '../restic/restic.ts';
 
 export function optionsOf(context: OperationContext): ResticOptions {
@@ -21,6 +22,7 @@ export async function callWithSecrets<Answer>(
   context: OperationContext,
   operation: string,
   params: object,
+  isAllowed: (host: HostView) => boolean = () => true,
 ): Promise<Answer> {
   const node = nodeOf(context);
   const [group = '', command = ''] = operation.split('/');
@@ -28,7 +30,7 @@ export async function callWithSecrets<Answer>(
   const first = nearestHost(node);
   const others = envMembers(node).filter((one) => one.liveness === 'alive' && one.id !== first.id);
   let best: unknown;
-  for (const host of [first, ...others]) {
+  for (const host of [first, ...others].filter(isAllowed)) {
     try {
       return (await runOn(context, host, call)) as Answer;
     } catch (error) {
@@ -45,5 +47,5 @@ export async function callWithSecrets<Answer>(
         best = error;
     }
   }
-  throw best;
+  throw best ?? failure('secret', 'no online host has its secrets', 'run `trellis secret vault`');
 }

@@ -77,7 +77,9 @@ export function repositoryOperations(tools: HostTools): readonly Operation[] {
       const reason = `repository ${given.name} is used by storage ${listed(users.map((one) => one.name))}`;
       if (users.length > 0) throw failure('other', reason, 'change its `backup` field first');
       const message = `remove repository ${given.name}`;
-      const actions = [`${message}; its backups are not deleted`];
+      const actions = [
+        `${message}; its backups are not deleted, and can be read only with the password in secret ${known.passwordSecret}`,
+      ];
       return editAndPlan(context, { ...given, actions }, { message, puts });
     }),
   ];
@@ -155,12 +157,13 @@ function rowsOf(node: NodeApi, nowMs: number): readonly RepositoryRow[] {
   const rows = states.flatMap((check) => {
     if (check.task.kind !== 'check') return [];
     const { name, url, hasCluster, source } = check.task.repository;
-    const storage = states.flatMap(({ task, dueMs, ...status }) => {
+    const storage = states.flatMap(({ task, dueMs, pause, ...status }) => {
       if (task.kind !== 'backup' || task.repository.name !== name) return [];
       const { schedule = defaultSchedule } = task.storage.backup!;
       const nextAt = dueMs === null ? null : new Date(dueMs).toISOString();
       const isLive = task.storage.driver === 'local';
-      return { name: task.storage.name, schedule, isLive, nextAt, ...statusOf(status) };
+      const row = { name: task.storage.name, schedule, isLive, nextAt, ...statusOf(status) };
+      return pause === null ? row : { ...row, isPaused: true as const };
     });
     storage.sort((a, b) => a.name.localeCompare(b.name));
     return { name, url, hasCluster, source, check: statusOf(check), storage };

@@ -5,7 +5,13 @@ import { defaultRetention } from '../../../crdt/kinds/backup.ts';
 import type { Retention } from '../../../crdt/objects.ts';
 import { reasonOf } from '../../../daemon/errors.ts';
 import { formatBytes } from '../../shared/sizes.ts';
-import type { BackupResult, BackupRow, InitResult } from '../answers.ts';
+import type { BackupResult, BackupRow, InitResult, PasswordTest } from '../answers.ts';
+import {
+  backupDataOf,
+  formatDataVersion,
+  parseDataVersion,
+  type DataVersion,
+} from '../data-version.ts';
 import { failure, problemOf } from './errors.ts';
 import { incompleteCode, type Restic, type ResticOptions } from './restic.ts';
 
@@ -13,6 +19,12 @@ import { incompleteCode, type Restic, type ResticOptions } from './restic.ts';
 export interface Origin {
   readonly clusterId: string;
   readonly env: string;
+}
+
+interface Snapshot {
+  readonly id: string;
+  readonly time: string;
+  readonly tags: readonly string[];
 }
 
 /** Returns the tags that all backups of a storage share, or those of the cluster's own backup if `storage` is null. */
@@ -34,7 +46,11 @@ function messageIn(line: string): Readonly<Record<string, unknown>> {
 export async function backUp(
   restic: Restic,
   origin: Origin,
-  { storage, directory }: { readonly storage: string; readonly directory: string },
+  {
+    storage,
+    directory,
+    data,
+  }: { readonly storage: string; readonly directory: string; readonly data: DataVersion },
   options: ResticOptions,
 ): Promise<Pick<BackupResult, 'id' | 'files' | 'bytes' | 'addedBytes'>> {
   let summary: Readonly<Record<string, unknown>> = {};
@@ -49,7 +65,7 @@ export async function backUp(
   const root = `root=${uid}:${gid}:${(mode & 0o7777).toString(8)}`;
   const { code, stderr } = await restic.runAllowing(
     [incompleteCode],
-    [...backupArgs(origin, storage), '--tag', root, '.'],
+    [...backupArgs(origin, storage), '--tag', `${root},data=${formatDataVersion(data)}`, '.'],
     { ...options, onLine, cwd: { path: directory, as: `${origin.env}/${storage}` } },
   );
   const id = textOr(summary['snapshot_id']).slice(0, 8);
@@ -79,24 +95,38 @@ export async function storeClusterBackup(restic: Restic, origin: Origin, options
   await restic.run(args, options);
 }
 
+interface Expiry {
+  readonly storage: string | null;
+  readonly keep?: Retention | undefined;
+  /** Whether a backup with the storage's name may be removed. By default, all may. */
+  readonly isOwn?: (backup: BackupRow) => boolean;
+}
+
 /** Removes the backups that `keep` does not cover, and returns their number. It does not wait for locks. */
 export async function expire(
   restic: Restic,
   origin: Origin,
-  {
-    storage,
-    keep = {},
-  }: { readonly storage: string | null; readonly keep?: Retention | undefined },
+  { storage, keep = {}, isOwn = () => true }: Expiry,
   options: ResticOptions,
 ): Promise<number> {
   const rules = Object.entries(Object.keys(keep).length === 0 ? defaultRetention : keep);
-  const args = ['forget', '--json', '--prune', '--group-by=', '--tag', tagsOf(origin, storage)];
-  const output = await restic.run([...args, ...rules.map(([rule, n]) => `--keep-${rule}=${n}`)], {
-    ...options,
-    lockWaitMs: 0,
-  });
+  const preview = ['forget', '--dry-run', '--no-lock', '--json', '--group-by='];
+  const output = await restic.run(
+    [
+      ...preview,
+      '--tag',
+      tagsOf(origin, storage),
+      ...rules.map(([rule, n]) => `--keep-${rule}=${n}`),
+    ],
+    options,
+  );
   const line = output.split('\n').find((one) => one.startsWith('[{')) ?? '[]';
-  return (JSON.parse(line) as { remove: unknown[] | null }[])[0]?.remove?.length ?? 0;
+  const [group] = JSON.parse(line) as { remove: readonly Snapshot[] | null }[];
+  const expired = (group?.remove ?? []).filter((one) => rowsOf(restic, origin, one).some(isOwn));
+  if (expired.length === 0) return 0;
+  const ids = expired.map(({ id }) => id);
+  await restic.run(['forget', '--prune', ...ids], { ...options, lockWaitMs: 0 });
+  return ids.length;
 }
 
 export async function check(restic: Restic, readPercent: number, options: ResticOptions) {
@@ -108,23 +138,43 @@ export async function check(restic: Restic, readPercent: number, options: Restic
   await restic.run(['check', read], { ...options, onLine });
 }
 
+/** Lists the backups, newest first. */
 export async function list(
   restic: Restic,
   origin: Origin,
   options: ResticOptions,
 ): Promise<readonly BackupRow[]> {
   const output = await restic.run(['snapshots', '--json', '--no-lock', '--tag=trellis'], options);
-  const snapshots = JSON.parse(output) as { id: string; time: string; tags: string[] }[] | null;
-  return (snapshots ?? []).flatMap(({ id, time, tags }) => {
-    // Anyone who has the password can write tags.
-    const tag = (name: string): string | null =>
-      tags.find((one) => new RegExp(`^${name}=[\\w:-]{1,64}$`).test(one))?.split('=')[1] ?? null;
-    const [storage, cluster, env] = [tag('storage'), tag('cluster') ?? '', tag('env') ?? ''];
-    if (storage === null && !tags.includes('cluster-backup')) return [];
-    const isOwn = cluster === origin.clusterId && env === origin.env;
-    const [repository, at] = [restic.repository.name, new Date(time).toISOString()];
-    return { id: id.slice(0, 8), repository, storage, at, cluster, env, isOwn, root: tag('root') };
-  });
+  const snapshots = JSON.parse(output) as readonly Snapshot[] | null;
+  const rows = (snapshots ?? []).flatMap((one) => rowsOf(restic, origin, one));
+  return rows.toSorted((a, b) => b.at.localeCompare(a.at));
+}
+
+/** Returns no row for a snapshot that is not a backup. */
+function rowsOf(
+  restic: Restic,
+  origin: Origin,
+  { id, time, tags }: Snapshot,
+): readonly BackupRow[] {
+  // Anyone who has the password can write tags.
+  const tag = (name: string): string | null =>
+    tags.find((one) => new RegExp(`^${name}=[\\w:-]{1,96}$`).test(one))?.split('=')[1] ?? null;
+  const [storage, cluster, env] = [tag('storage'), tag('cluster') ?? '', tag('env') ?? ''];
+  if (storage === null && !tags.includes('cluster-backup')) return [];
+  const isOwn = cluster === origin.clusterId && env === origin.env;
+  const [repository, at] = [restic.repository.name, new Date(time).toISOString()];
+  const row = {
+    id: id.slice(0, 8),
+    repository,
+    storage,
+    at,
+    cluster,
+    env,
+    isOwn,
+    root: tag('root'),
+  };
+  const data = parseDataVersion(tag('data') ?? '');
+  return [data === null ? row : { ...row, data: backupDataOf(data) }];
 }
 
 /** Creates a repository, or opens it if it exists. One that is full or read-only can still be restored from. */
@@ -146,4 +196,25 @@ export async function initialize(
     (error: unknown) => [`the repository can be read but not written: ${reasonOf(error)}`],
   );
   return { isNew: false, warnings };
+}
+
+export async function testPassword(restic: Restic, options: ResticOptions): Promise<PasswordTest> {
+  try {
+    await restic.run(['cat', 'config', '--no-lock'], options);
+    return 'accepted';
+  } catch (error) {
+    if (problemOf(error) === 'password') return 'rejected';
+    if (problemOf(error) === 'missing') return 'absent';
+    throw error;
+  }
+}
+
+/** Adds a password and tests it. The previous ones keep working, so that no undo or restore ends at a dead one. */
+export async function addKey(
+  restic: Restic,
+  password: string,
+  options: ResticOptions,
+): Promise<void> {
+  await restic.run(['key', 'add'], { ...options, input: Buffer.from(`${password}\n`) });
+  await restic.withPassword(password).run(['cat', 'config', '--no-lock'], options);
 }

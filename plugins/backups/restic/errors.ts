@@ -65,10 +65,10 @@ const causes = {
   },
 } satisfies Record<string, Cause>;
 
-/** `secret` means that this host lacks the value of a secret. */
-export type Problem = keyof typeof causes | 'secret' | 'other';
+/** `secret` means that this host lacks the value of a secret, and `paused` that an operator must confirm the data. */
+export type Problem = keyof typeof causes | 'secret' | 'paused' | 'other';
 
-export function problemIn(output: string): Problem {
+export function problemIn(output: string): keyof typeof causes | 'other' {
   const names = Object.keys(causes) as (keyof typeof causes)[];
   return names.find((name) => causes[name].pattern.test(output)) ?? 'other';
 }
@@ -85,7 +85,7 @@ export function failure(problem: Problem, reason: string, todo: string): Cluster
 /** `output` is restic's stderr, in which secrets have been masked. */
 export function resticError(repository: RepositorySpec, command: string, output: string) {
   const problem = problemIn(output);
-  if (problem !== 'other' && problem !== 'secret') {
+  if (problem !== 'other') {
     const { reason, todo } = causes[problem];
     return failure(problem, `repository ${repository.name} ${reason}`, todo(repository));
   }

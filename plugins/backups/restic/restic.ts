@@ -45,6 +45,15 @@ export class Restic {
     this.repository = repository;
   }
 
+  /** Returns restic for the same repository, with another password than the one in its secret. */
+  withPassword(text: string): Restic {
+    const credential: ResticHost['secrets']['credential'] = (name) =>
+      name === this.repository.passwordSecret
+        ? { name, version: '', text, isNeeded: false }
+        : this.#host.secrets.credential(name);
+    return new Restic({ ...this.#host, secrets: { credential } }, this.repository);
+  }
+
   /** Runs a restic command, such as `['restore', ID, '--target', DIR]`, and returns its stdout. */
   async run(args: readonly string[], options: ResticOptions): Promise<string> {
     return (await this.runAllowing([], args, options)).stdout;

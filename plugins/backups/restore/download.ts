@@ -10,6 +10,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { storageDataKey, type KeptData } from '../../storage/service.ts';
 import { backupsKey } from '../service.ts';
+import { agentKey } from '../tasks/agent.ts';
 import type { restoreCommands } from './commands.ts';
 import { assertReplaceable } from './target.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';
@@ -54,7 +55,9 @@ export async function download(
   };
   try {
     const replacement = { bytes, signal, fill, beforeSwap };
-    return await tools.plugin(storageDataKey).replaceData(storage.id, replacement);
+    const kept = await tools.plugin(storageDataKey).replaceData(storage.id, replacement);
+    await tools.plugin(agentKey).confirm(storage);
+    return kept;
   } catch (error) {
     if (error instanceof ClusterError) throw error;
     const reason = `cannot restore ${storage.name}: ${reasonOf(error)}`;

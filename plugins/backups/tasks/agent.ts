@@ -6,6 +6,7 @@
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { Storage } from '../../../crdt/objects.ts';
 import { pathsOverlap } from '../../../crdt/storage-path.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import { every } from '../../../daemon/every.ts';
@@ -13,13 +14,22 @@ import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { secretSource, type PluginKey } from '../../api.ts';
 import { backupHostOf, storageDataKey } from '../../storage/service.ts';
-import type { BackupResult } from '../answers.ts';
+import type { BackupResult, BackupRow } from '../answers.ts';
+import { backupDataOf } from '../data-version.ts';
+import { Baselines, isBackupOf } from './baselines.ts';
 import { TaskRecords } from './records.ts';
-import { failure } from '../restic/errors.ts';
+import { failure, problemOf } from '../restic/errors.ts';
 import type { Restic, ResticOptions } from '../restic/restic.ts';
 import { secretsOf, type RepositorySpec } from '../schema/kind.ts';
 import type { Backups } from '../service.ts';
-import { backupsTopic, taskStates, tasksOf, type Task, type TaskState } from './status.ts';
+import {
+  backupsTopic,
+  baselineKey,
+  taskStates,
+  tasksOf,
+  type Task,
+  type TaskState,
+} from './status.ts';
 
 export const agentKey: PluginKey<BackupAgent> = 'backup-agent';
 /** The share of the data that a regular check reads back. */
@@ -42,6 +52,7 @@ export class BackupAgent implements Backups {
   readonly #stopping = new AbortController();
   readonly #running = new Map<string, { task: Task; done: Promise<unknown> }>();
   readonly #records: TaskRecords;
+  readonly #baselines: Baselines;
   #startedMs = 0;
   #stopTicks: (() => void) | null = null;
   #unsubscribe = (): void => {};
@@ -55,6 +66,7 @@ export class BackupAgent implements Backups {
       stateDir: store.pluginDir(backupsTopic),
     };
     this.#records = new TaskRecords(join(this.#dirs.stateDir, 'tasks.json'), context);
+    this.#baselines = new Baselines(this.#node, this.#records);
   }
 
   start(): void {
@@ -75,7 +87,7 @@ export class BackupAgent implements Backups {
     this.#stopTicks?.();
     this.#stopping.abort(new ClusterError('CONFLICT', TaskRecords.interrupted));
     await Promise.allSettled([...this.#running.values()].map(({ done }) => done));
-    await this.#records.saved;
+    await this.#records.flush();
   }
 
   async purge(): Promise<void> {
@@ -124,13 +136,19 @@ export class BackupAgent implements Backups {
     const made = await this.#run(task, given, async (restic, options) => {
       if (pathsOverlap(storage.path, repository.url))
         throw failure('other', `${storage.path} overlaps ${repository.url}`, 'move the repository');
-      const data = this.#context.find(storageDataKey);
-      if (data === null) throw new ClusterError('DAEMON_STARTING');
-      const { backUp } = await loadActions();
-      return await data.withView(storage.id, async ({ directory, source, signal }) => {
-        const both = { ...options, signal: AbortSignal.any([signal, options.signal]) };
-        const subject = { storage: storage.name, directory };
-        return { ...(await backUp(restic, this.#node, subject, both)), source };
+      const views = this.#context.find(storageDataKey);
+      if (views === null) throw new ClusterError('DAEMON_STARTING');
+      const { backUp, list } = await loadActions();
+      const backups = await list(restic, this.#node, options);
+      const newest = backups.find((one) => one.isOwn && one.storage === storage.name);
+      this.#baselines.learn(storage, newest, this.#knownSinceMs(task));
+      return await views.withView(storage.id, async (view) => {
+        const data = this.#baselines.admit(storage, view);
+        const both = { ...options, signal: AbortSignal.any([view.signal, options.signal]) };
+        const subject = { storage: storage.name, directory: view.directory, data };
+        const summary = await backUp(restic, this.#node, subject, both);
+        this.#baselines.replace(storage, data);
+        return { ...summary, source: view.source, data: backupDataOf(data) };
       });
     });
     const result = { ...made, storage: storage.name, repository: repository.name };
@@ -144,14 +162,30 @@ export class BackupAgent implements Backups {
     );
   }
 
+  /** Accepts the current data of a storage as the data to back up. */
+  async confirm(storage: Storage): Promise<void> {
+    this.#baselines.confirm(storage, this.#context.clock.wallMs());
+    await this.#records.flush();
+  }
+
   async #expire(task: StorageTask, given: ResticOptions): Promise<number> {
-    const subject = { storage: task.storage.name, keep: task.storage.backup?.keep };
+    const { storage } = task;
+    const sinceMs = this.#knownSinceMs(task);
+    const isOwn = (backup: BackupRow): boolean => isBackupOf(backup, storage, sinceMs);
+    const subject = { storage: storage.name, keep: storage.backup?.keep, isOwn };
     const expired = await this.#run(task, given, async (restic, options) => {
       options.progress?.('removing old backups');
       return await (await loadActions()).expire(restic, this.#node, subject, options);
     });
     this.#records.keep((key) => key !== task.key);
     return expired;
+  }
+
+  /** Returns when the first host learned that the storage is backed up to this repository. */
+  #knownSinceMs({ storage }: StorageTask): number {
+    const states = taskStates(this.#node, this.#context.clock.wallMs());
+    const own = states.find(({ task }) => task.kind === 'backup' && task.storage.id === storage.id);
+    return own?.sinceMs ?? Infinity;
   }
 
   check(task: Task, percent: number, given: ResticOptions): Promise<void> {
@@ -167,7 +201,7 @@ export class BackupAgent implements Backups {
     return secretsOf(repository).every((name) => (secrets.credential(name)?.text ?? null) !== null);
   }
 
-  /** Runs a task and records its result. A run that its caller cancels has not failed. */
+  /** Runs a task and records its result. A run that its caller cancels, or that is paused, has not failed. */
   async #run<T>(
     task: Task,
     given: ResticOptions,
@@ -194,7 +228,8 @@ export class BackupAgent implements Backups {
     } catch (error) {
       log.warn('backup.task-failed', { key, reason: reasonOf(error) });
       const cause: unknown = this.#stopping.signal.reason ?? error;
-      if (given.signal.aborted && cause === error) this.#records.update(key, { progress: '' });
+      const isCanceled = given.signal.aborted && cause === error;
+      if (isCanceled || problemOf(error) === 'paused') this.#records.update(key, { progress: '' });
       else this.#records.fail(key, reasonOf(cause));
       throw error;
     } finally {
@@ -206,7 +241,9 @@ export class BackupAgent implements Backups {
     if (!this.#context.isSynced() || this.#node.committedPlan()?.isAccepted !== true) return;
     const nowMs = this.#context.clock.wallMs();
     const states = taskStates(this.#node, nowMs);
-    const keys = new Set(states.map(({ task }) => task.key));
+    // A storage can be restored before it has backup settings.
+    const baselineKeys = [...this.#node.envView().storage.values()].map(baselineKey);
+    const keys = new Set([...states.map(({ task }) => task.key), ...baselineKeys]);
     this.#records.keep((key) => keys.has(key));
     if (states.length === 0) {
       this.#stopTicks?.();
@@ -214,10 +251,12 @@ export class BackupAgent implements Backups {
     }
     const roles = this.#node.hosts().find(({ id }) => id === this.#node.self.host)?.roles ?? [];
     // Every host that could run a task remembers its last good run, which then outlives the host that made it.
-    for (const { task, goodMs, failure: last } of states) {
+    for (const state of states) {
+      const { task, goodMs, failure: last } = state;
       const canCheck = task.kind === 'check' && this.canReach(task.repository);
       const isOwn = task.kind === 'backup' && roles.includes(task.storage.role);
-      if (canCheck || isOwn || this.#records.has(task.key))
+      if (isOwn) this.#baselines.follow(state);
+      if (canCheck || isOwn || this.#records.get(task.key) !== undefined)
         this.#records.update(task.key, {
           goodMs,
           canCheck,

@@ -4,7 +4,15 @@ import type { HostContext } from '../../../daemon/plugin.ts';
 import { readJson, writeFileAtomic } from '../../shared/atomic-file.ts';
 import { backupsTopic, readRecords, type TaskRecord } from './status.ts';
 
-const blank = { goodMs: 0, failedMs: 0, failures: 0, error: '', progress: '', canCheck: false };
+const blank = {
+  goodMs: 0,
+  failedMs: 0,
+  failures: 0,
+  error: '',
+  progress: '',
+  canCheck: false,
+  baseline: '',
+};
 /** Further errors are published without their text, so that the fact stays within its size limit. */
 const errorsMax = 50;
 const progressEveryMs = 10_000;
@@ -15,8 +23,7 @@ export class TaskRecords {
     todo: 'Trellis retries automatically',
   };
 
-  /** Resolves when all changes are on disk. */
-  saved: Promise<void> = Promise.resolve();
+  #saved: Promise<void> = Promise.resolve();
   readonly #path: string;
   readonly #context: HostContext;
   #records = new Map<string, TaskRecord>();
@@ -35,8 +42,8 @@ export class TaskRecords {
     if (this.#records.size > 0) this.#changed();
   }
 
-  has(key: string): boolean {
-    return this.#records.has(key);
+  get(key: string): TaskRecord | undefined {
+    return this.#records.get(key);
   }
 
   update(key: string, changes: Partial<TaskRecord>): void {
@@ -59,6 +66,13 @@ export class TaskRecords {
     this.update(key, { failedMs: this.#context.clock.wallMs(), failures, error, progress: '' });
   }
 
+  /** Resolves when all changes are published and on disk. */
+  async flush(): Promise<void> {
+    // Let the microtask of `#changed` run first.
+    await Promise.resolve();
+    await this.#saved;
+  }
+
   keep(isWanted: (key: string) => boolean): void {
     for (const key of this.#records.keys())
       if (!isWanted(key) && this.#records.delete(key)) this.#changed();
@@ -78,7 +92,7 @@ export class TaskRecords {
       });
       const fact = { v: 1, tasks: Object.fromEntries(tasks) as object };
       this.#context.member.node.publishFact(backupsTopic, fact);
-      this.saved = this.saved
+      this.#saved = this.#saved
         .then(() => writeFileAtomic(this.#path, JSON.stringify(fact)))
         .catch((error) => this.#context.log.warn('backup.not-saved', { reason: reasonOf(error) }));
     });

@@ -12,7 +12,9 @@ import { nextRunMs } from '../../../daemon/jobs/due-run.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { zoneOffset } from '../../../daemon/time-zones.ts';
 import type { TaskStatus } from '../answers.ts';
+import { parseDataVersion, type DataVersion } from '../data-version.ts';
 import type { Repository } from '../schema/kind.ts';
+import { lineageOf, pauseReasonOf, pauseReasons, type PauseReason } from './lineage.ts';
 
 export const backupsTopic = 'backups';
 
@@ -38,6 +40,8 @@ export interface TaskRecord {
   readonly progress: string;
   /** Whether this host can check the repository. */
   readonly canCheck: boolean;
+  /** In the record with a storage's `baselineKey`, its baseline as a formatted `DataVersion`. Otherwise ''. */
+  readonly baseline: string;
 }
 
 export function readRecords(value: unknown): ReadonlyMap<string, TaskRecord> {
@@ -49,6 +53,7 @@ export function readRecords(value: unknown): ReadonlyMap<string, TaskRecord> {
     error: textOr(fields['error']).slice(0, 600),
     progress: textOr(fields['progress']).slice(0, 100),
     canCheck: fields['canCheck'] === true,
+    baseline: textOr(fields['baseline']).slice(0, 100),
   });
   const tasks = Object.entries(fieldsOf(fieldsOf(value)['tasks']));
   return new Map(tasks.map(([key, record]) => [key, read(fieldsOf(record))]));
@@ -78,7 +83,11 @@ export function tasksOf(node: NodeApi): readonly Task[] {
 export interface TaskState extends TaskStatus {
   readonly task: Task;
   readonly goodMs: number;
-  /** When the next run is due, or null if no host knows the task yet. */
+  /** When the first host learned of the task, or Infinity if none has. */
+  readonly sinceMs: number;
+  /** Why the task waits for an operator, or null. */
+  readonly pause: PauseReason | null;
+  /** When the next run is due, or null if the task is paused or no host knows it yet. */
   readonly dueMs: number | null;
   readonly failure: (TaskRecord & { readonly host: HostView }) | undefined;
   readonly running: (TaskRecord & { readonly host: HostView }) | undefined;
@@ -86,21 +95,56 @@ export interface TaskState extends TaskStatus {
   readonly checkers: readonly HostView[];
 }
 
+function reportsOf(node: NodeApi) {
+  return envMembers(node).flatMap((host) => {
+    const fact = node.fact(backupsTopic, host.node);
+    return fact === null ? [] : { host, records: recordsIn(fieldsOf(fact.value)) };
+  });
+}
+
 /** Merges the records of all hosts. */
 export function taskStates(node: NodeApi, nowMs: number): readonly TaskState[] {
   const tasks = tasksOf(node);
   if (tasks.length === 0) return [];
-  const reports = envMembers(node).flatMap((host) => {
-    const fact = node.fact(backupsTopic, host.node);
-    return fact === null ? [] : { host, records: recordsIn(fieldsOf(fact.value)) };
-  });
+  const reports = reportsOf(node);
   return tasks.map((task) => {
     const all = reports.flatMap(({ host, records }) => {
       const record = records.get(task.key);
       return record === undefined ? [] : { ...record, host };
     });
-    return stateOf(task, all, nowMs);
+    const state = stateOf(task, all, nowMs);
+    const pause = task.storage === undefined ? null : pauseOf(node, task.storage);
+    if (pause === null) return state;
+    const { text, todo } = pauseMessage(task.storage!.name, pause);
+    return { ...state, pause, state: 'failed', error: `${text}; ${todo}`, dueMs: null };
   });
+}
+
+export function baselineKey({ id }: Pick<Storage, 'id'>): string {
+  return `baseline/${id}`;
+}
+
+/** Returns the newest baseline that any host has. `own` is this host's record, which it may not have published yet. */
+export function baselineOf(node: NodeApi, storage: Storage, own?: TaskRecord): DataVersion | null {
+  const all = [own, ...reportsOf(node).map(({ records }) => records.get(baselineKey(storage)))];
+  const baselines = all.flatMap((record) => parseDataVersion(record?.baseline ?? '') ?? []);
+  return baselines.toSorted((a, b) => b.atMs - a.atMs)[0] ?? null;
+}
+
+export function pauseOf(node: NodeApi, storage: Storage): PauseReason | null {
+  const baseline = baselineOf(node, storage);
+  const current = baseline && lineageOf(node, storage);
+  return baseline && current && pauseReasonOf(storage, current, baseline);
+}
+
+export function pauseMessage(
+  name: string,
+  reason: PauseReason,
+): { readonly text: string; readonly todo: string } {
+  return {
+    text: `the backups of ${name} are paused, because ${pauseReasons[reason]}`,
+    todo: `restore the latest backup with \`trellis backup restore ${name}\`, or keep the current data with \`trellis backup resume ${name}\``,
+  };
 }
 
 export function stateOf(
@@ -133,6 +177,8 @@ export function stateOf(
     lastGoodAt: goodMs === 0 ? null : new Date(goodMs).toISOString(),
     error: failure?.error ?? null,
     goodMs,
+    sinceMs: Math.min(...records.map((one) => one.sinceMs)),
+    pause: null,
     dueMs: Number.isFinite(dueMs) ? dueMs : null,
     failure,
     running,

@@ -11,18 +11,20 @@ import { Problem } from '../../../daemon/ui/parts/problem.tsx';
 import { Reason } from '../../../daemon/ui/parts/reason.tsx';
 import type { BackupStatus } from '../../../daemon/ui/client/api-types.ts';
 import type { BackupList, BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
+import { versionText } from '../data-version.ts';
 
 const pollIntervalMs = 5_000;
 const shownMax = 200;
 const liveNote = '. Reads live files without a snapshot, so a database may be inconsistent';
 const columns = ['Name', 'Status', 'Last success', 'Details', 'Actions'];
-const backupColumns = ['Storage', 'Time', 'ID', 'Made by', 'Actions'];
+const backupColumns = ['Storage', 'Time', 'Data as of', 'Version', 'ID', 'Made by', 'Actions'];
 
 const badges = {
   ok: { tone: 'ok', label: 'OK' },
   new: { tone: 'idle', label: 'Not run yet' },
   pending: { tone: 'idle', label: 'Not run yet' },
   running: { tone: 'busy', label: 'Running' },
+  paused: { tone: 'bad', label: 'Paused' },
   overdue: { tone: 'bad', label: 'Overdue' },
   failed: { tone: 'bad', label: 'Failed' },
 } as const;
@@ -77,6 +79,16 @@ function run(title: string, call: string, params: Record<string, string>, done: 
   return { title, call, params, about, hasNoPlan: true, word: 'Start', done } as const;
 }
 
+function resume(storage: string) {
+  return {
+    title: `Resume the backups of ${storage}`,
+    call: 'backup/resume',
+    params: { storage },
+    word: 'Resume',
+    done: `Resumed the backups of ${storage}`,
+  };
+}
+
 function statusCells(
   status: Omit<TaskStatus, 'state'> & { readonly state: keyof typeof badges },
   schedule: string,
@@ -106,8 +118,15 @@ function Repository({ row: { name, url, check, storage } }: { readonly row: Repo
             key={one.name}
             cells={[
               one.name,
-              ...statusCells(one, `Schedule: ${one.schedule}${one.isLive ? liveNote : ''}`),
-              <ActionButton of={backUp(one.name)}>Back up now…</ActionButton>,
+              ...statusCells(
+                one.isPaused ? { ...one, state: 'paused' } : one,
+                `Schedule: ${one.schedule}${one.isLive ? liveNote : ''}`,
+              ),
+              one.isPaused ? (
+                <ActionButton of={resume(one.name)}>Resume…</ActionButton>
+              ) : (
+                <ActionButton of={backUp(one.name)}>Back up now…</ActionButton>
+              ),
             ]}
           />
         ))}
@@ -151,7 +170,7 @@ function List({ name, refresh }: { readonly name: string; readonly refresh: stri
 }
 
 function Backup({ backup }: { readonly backup: BackupRow }) {
-  const { id, storage, at, repository, isOwn, cluster } = backup;
+  const { id, storage, at, repository, isOwn, cluster, data } = backup;
   const restore = {
     title: `Restore ${storage} from backup ${id}`,
     call: 'backup/restore',
@@ -164,6 +183,8 @@ function Backup({ backup }: { readonly backup: BackupRow }) {
       cells={[
         storage ?? 'Configuration and secrets',
         <Clock of={at} />,
+        data === undefined ? '-' : <Clock of={data.at} />,
+        versionText(data),
         <code>{id}</code>,
         isOwn ? 'This cluster' : `Cluster ${cluster.slice(0, 8)}`,
         storage !== null && <ActionButton of={restore}>Restore…</ActionButton>,

@@ -12,13 +12,22 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { secretsFor } from '../vault/needs.ts';
 import { hostStatuses } from '../vault/status.ts';
 import { vaultHosts } from '../service.ts';
+import { repositoryPasswords } from './repository-passwords.ts';
 
-function withValues(node: NodeApi): readonly Secret[] {
-  const all = [...node.envView().secrets.values()].filter(({ version }) => version !== undefined);
-  return all.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+export interface ExposedSecret extends Secret {
+  /** Whether it is the password of a present or removed backup repository, which must not simply be replaced. */
+  readonly isPassword: boolean;
 }
 
-function readableBy(context: OperationContext, { id }: HostView): readonly Secret[] {
+function withValues(node: NodeApi): readonly ExposedSecret[] {
+  const passwords = repositoryPasswords(node);
+  return [...node.envView().secrets.values()]
+    .filter(({ version }) => version !== undefined)
+    .map((secret) => ({ ...secret, isPassword: passwords.has(secret.name) }))
+    .toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+function readableBy(context: OperationContext, { id }: HostView): readonly ExposedSecret[] {
   const node = nodeOf(context);
   const hasVault =
     vaultHosts(node, context.leases)?.some((host) => host.id === id) === true ||
@@ -35,7 +44,7 @@ function recordPointer(host: string): string {
 }
 
 /** Returns the secrets that still have a value that a removed host could read, or null if there is no record of it. */
-function recordedFor(node: NodeApi, host: string): readonly Secret[] | null {
+function recordedFor(node: NodeApi, host: string): readonly ExposedSecret[] | null {
   const record = node.reader(envDoc(node)).leaf('settings', recordPointer(host));
   if (!Array.isArray(record)) return null;
   const versions = new Set<unknown>(record);
@@ -43,7 +52,7 @@ function recordedFor(node: NodeApi, host: string): readonly Secret[] | null {
 }
 
 /** A removed host takes precedence over a new one with the same name. Throws NOT_FOUND or CONFLICT. */
-export function secretsSeenBy(context: OperationContext, host: string): readonly Secret[] {
+export function secretsSeenBy(context: OperationContext, host: string): readonly ExposedSecret[] {
   const node = nodeOf(context);
   const recorded = recordedFor(node, host);
   if (recorded !== null) return recorded;
@@ -59,11 +68,13 @@ export function secretsSeenBy(context: OperationContext, host: string): readonly
 /** Tells the operator how to change the secrets. `renewArguments` selects the generated ones. */
 export function exposureWarnings(
   reader: string,
-  secrets: readonly Secret[],
+  secrets: readonly ExposedSecret[],
   renewArguments?: string,
 ): readonly string[] {
-  const generated = secrets.flatMap(({ name, generate }) => (generate === undefined ? [] : name));
-  const others = secrets.flatMap(({ name, generate }) => (generate === undefined ? name : []));
+  const passwords = secrets.flatMap(({ name, isPassword }) => (isPassword ? name : []));
+  const plain = secrets.filter(({ isPassword }) => !isPassword);
+  const generated = plain.flatMap(({ name, generate }) => (generate === undefined ? [] : name));
+  const others = plain.flatMap(({ name, generate }) => (generate === undefined ? name : []));
   const warning = (names: readonly string[], todo: string): readonly string[] =>
     names.length === 0
       ? []
@@ -77,6 +88,12 @@ export function exposureWarnings(
   return [
     ...warning(generated, `run \`trellis secret renew ${renewArguments ?? generated.join(' ')}\``),
     ...warning(others, `revoke the old value where it was issued, and run ${put}`),
+    ...passwords.flatMap((name) =>
+      warning(
+        [name],
+        `it is the password of a backup repository; change it with \`trellis secret put ${name} --add-key\`, and then remove the old one with \`restic key remove\``,
+      ),
+    ),
   ];
 }
 

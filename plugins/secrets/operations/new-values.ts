@@ -14,6 +14,7 @@ import { createEntry, inBatches, lettersAndDigits, type Entry } from '../vault/e
 import { hostStatuses, unknownVault, vaultState } from '../vault/status.ts';
 import type { SecretChange } from './answers.ts';
 import { versionPuts } from '../../../daemon/operations/desired/file-edits.ts';
+import { approvePasswords, type PasswordOptions } from './repository-passwords.ts';
 import { vaultHosts } from '../service.ts';
 
 const requestBytesMax = 512 << 10;
@@ -54,6 +55,7 @@ export async function prepareValues(
   context: OperationContext,
   values: readonly NewValue[],
   ifUnknown: 'store' | 'skip' | 'fail',
+  passwordOptions: PasswordOptions = {},
 ): Promise<PreparedValues> {
   const isSame = await compare(context, values);
   const drafts = values.map((one) => {
@@ -67,14 +69,23 @@ export async function prepareValues(
   const changed = drafts.flatMap(({ secret, entry }) =>
     entry === null ? [] : { secret, ...entry },
   );
+  const changes = changed.map(({ secret, id, value }) => ({
+    secret,
+    next: { secretValue: Buffer.from(value).toString() },
+    puts: versionPuts(secret, id),
+  }));
+  const addKeys = await approvePasswords(context, changes, passwordOptions);
   return {
     secrets: drafts.map(({ secret: { name, version = '' }, entry }) => ({
       name,
       version: entry?.id ?? version,
       isChanged: entry !== null,
     })),
-    puts: changed.flatMap(({ secret, id }) => versionPuts(secret, id)),
-    write: () => store(context, changed),
+    puts: changes.flatMap(({ puts }) => puts),
+    write: async () => {
+      await addKeys();
+      return await store(context, changed);
+    },
   };
 }
 

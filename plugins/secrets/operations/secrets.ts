@@ -27,7 +27,12 @@ import type { SecretChange, SecretRow } from './answers.ts';
 import { decodeValue, prepareValues, type PreparedValues } from './new-values.ts';
 import { waitForHostFiles } from '../../files/service.ts';
 import { credentialError, credentialUsers, refuseCredentialsInUse } from '../credentials.ts';
-import { exposureWarnings, secretsSeenBy } from './exposure.ts';
+import { exposureWarnings, secretsSeenBy, type ExposedSecret } from './exposure.ts';
+import {
+  approvePasswords,
+  repositoryPasswords,
+  type PasswordOptions,
+} from './repository-passwords.ts';
 import { isOnline } from '../../../crdt/model.ts';
 
 const importedMax = 1_000;
@@ -63,9 +68,11 @@ export const secretOperations: readonly Operation[] = [
       throw new ClusterError('USAGE', { reason, command: 'secret renew' });
     }
     const seen = seenBy === undefined ? [] : secretsSeenBy(context, seenBy);
+    const isRenewable = ({ generate, isPassword }: ExposedSecret): boolean =>
+      generate !== undefined && !isPassword;
     const secrets = [
       ...[...new Set(names)].map((name) => findSecret(node, name)),
-      ...seen.filter(({ generate }) => generate !== undefined),
+      ...seen.filter(isRenewable),
     ];
     const manual = secrets.find(({ generate }) => generate === undefined);
     if (manual !== undefined)
@@ -78,11 +85,11 @@ export const secretOperations: readonly Operation[] = [
       values.length === 0
         ? { hash: null, changed: 0, secrets: [], ...nothingStored }
         : await change(context, given, 'renew', await prepareValues(context, values, 'store'));
-    const left = seen.filter(({ generate }) => generate === undefined);
+    const left = seen.filter((secret) => !isRenewable(secret));
     const warnings = [...(answer.warnings ?? []), ...exposureWarnings(seenBy ?? '', left)];
     return { ...answer, warnings };
   }),
-  handle(commands['secret rollback'], (context, given) => {
+  handle(commands['secret rollback'], async (context, given) => {
     const secret = findSecret(nodeOf(context, given), given.name);
     const { name, previous } = secret;
     if (previous === undefined)
@@ -90,9 +97,11 @@ export const secretOperations: readonly Operation[] = [
         reason: `secret ${name} has no previous value`,
         todo: `set a new value with \`trellis secret put ${name}\``,
       });
-    return change(context, given, 'roll back', {
+    const puts = versionPuts(secret, previous);
+    await approvePasswords(context, [{ secret, next: { version: previous }, puts }], given);
+    return await change(context, given, 'roll back', {
       secrets: [{ name, version: previous, isChanged: true }],
-      puts: versionPuts(secret, previous),
+      puts,
       write: () => Promise.resolve(nothingStored),
     });
   }),
@@ -108,6 +117,13 @@ export const secretOperations: readonly Operation[] = [
         todo: 'remove it from the files that refer to it, and apply them first',
       });
     refuseCredentialsInUse(node, names, given.force);
+    const passwords = repositoryPasswords(node);
+    const password = names.find((name) => passwords.has(name));
+    if (password !== undefined && !given.force)
+      throw new ClusterError('CONFLICT', {
+        reason: `secret ${password} is the password of the removed repository ${passwords.get(password)}, whose backups cannot be read without it`,
+        todo: 'add --force if you have a copy of the password or no longer need those backups',
+      });
     const message = `remove secret ${firstOf(names)}`.slice(0, 400);
     const actions = names.map((name) => `remove secret ${name}`);
     return editAndPlan(context, { ...given, actions }, { message, puts });
@@ -123,7 +139,7 @@ function findSecret(node: NodeApi, name: string): Secret {
 /** Sets the values of secrets, and creates those that no file has declared. */
 async function putValues(
   context: OperationContext,
-  given: Change & { readonly volatile: boolean },
+  given: Change & PasswordOptions & { readonly volatile: boolean },
   values: ReadonlyMap<string, Uint8Array>,
 ): Promise<SecretChange> {
   const node = nodeOf(context, given);
@@ -143,7 +159,7 @@ async function putValues(
     created.push({ object: 'names', pointer: pointerOf('secret', name), value: id });
     return { secret: { id, ...spec }, value };
   });
-  const prepared = await prepareValues(context, all, 'store');
+  const prepared = await prepareValues(context, all, 'store', given);
   return await change(context, given, 'set', { ...prepared, puts: [...created, ...prepared.puts] });
 }
 

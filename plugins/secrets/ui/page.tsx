@@ -38,6 +38,8 @@ export default function Secrets() {
   const all = secrets.data ?? [];
   const wanted = route.value.query.get('find') ?? '';
   const shown = all.filter((row) => matches(wanted, [row.name, row.description, ...row.usedBy]));
+  const edited = all.find(({ name }) => name === editing.value?.secret);
+  const isOfRepository = edited?.usedBy.some((user) => user.startsWith('repository ')) === true;
   const problem = secrets.problem ?? vault.problem.value;
   return (
     <>
@@ -74,7 +76,11 @@ export default function Secrets() {
       {all.length > 0 && shown.length === 0 && <p class="muted">No secrets match the filter.</p>}
       {all.length > 0 && vault.answer.value !== null && <Vault vault={vault.answer.value} />}
       {editing.value !== null && (
-        <PutDialog secret={editing.value.secret} onClose={() => (editing.value = null)} />
+        <PutDialog
+          secret={editing.value.secret}
+          isOfRepository={isOfRepository}
+          onClose={() => (editing.value = null)}
+        />
       )}
     </>
   );

@@ -1,5 +1,5 @@
 /** The dialog that sets a secret's value. It uses no drafts, so the value is forgotten when the dialog closes. */
-import { useSignal } from '@preact/signals';
+import { useSignal, type Signal } from '@preact/signals';
 import { secretBytesMax, secretNameError } from '../../../crdt/files/secrets.ts';
 import { confirmAction } from '../../../daemon/ui/actions/action.ts';
 import { Check, Field } from '../../../daemon/ui/add/field.tsx';
@@ -12,18 +12,26 @@ import { cleanValue } from '../clean-value.ts';
 interface PutProps {
   /** The secret to change, or null to create one. */
   readonly secret: string | null;
+  /** Whether a backup repository uses the secret. */
+  readonly isOfRepository?: boolean;
   readonly onClose: () => void;
 }
 
-export function PutDialog({ secret, onClose }: PutProps) {
+export function PutDialog({ secret, isOfRepository = false, onClose }: PutProps) {
   const name = useSignal(secret ?? '');
   const text = useSignal('');
   const file = useSignal<File | null>(null);
   const isVolatile = useSignal(false);
   const isExact = useSignal(false);
+  const addsKey = useSignal(false);
   const problem = useSignal<string | null>(null);
   const preview = async (): Promise<void> => {
-    const entry = { name: name.value.trim(), isVolatile: isVolatile.value, isExact: isExact.value };
+    const options = {
+      isVolatile: isVolatile.value,
+      isExact: isExact.value,
+      addsKey: addsKey.value,
+    };
+    const entry = { name: name.value.trim(), ...options };
     problem.value = await confirmPut(entry, file.value ?? new Blob([text.value]));
     if (problem.value === null) onClose();
   };
@@ -31,26 +39,7 @@ export function PutDialog({ secret, onClose }: PutProps) {
     <Dialog title={secret === null ? 'Add secret' : `Set ${secret}`} onClose={onClose}>
       <form onSubmit={submitting(preview)}>
         {secret === null && <Field label="Name" text={name} placeholder="db-password" />}
-        <label>
-          Value
-          {/* A password field would silently drop the line breaks of a pasted key. */}
-          <textarea
-            rows={3}
-            style={{ '-webkit-text-security': 'disc' }}
-            spellcheck={false}
-            autocapitalize="none"
-            autocomplete="off"
-            disabled={file.value !== null}
-            onInput={(event) => (text.value = event.currentTarget.value)}
-          />
-        </label>
-        <label>
-          Or read it from a file
-          <input
-            type="file"
-            onChange={(event) => (file.value = event.currentTarget.files?.[0] ?? null)}
-          />
-        </label>
+        <ValueFields text={text} file={file} />
         <Check
           word="Store the input unchanged, including a final line feed"
           isOn={isExact.value}
@@ -61,6 +50,13 @@ export function PutDialog({ secret, onClose }: PutProps) {
             word="Volatile: hosts keep it only in memory"
             isOn={isVolatile.value}
             onChange={(isOn) => (isVolatile.value = isOn)}
+          />
+        )}
+        {isOfRepository && (
+          <Check
+            word="If this is a repository's password, add the new one to the repository"
+            isOn={addsKey.value}
+            onChange={(isOn) => (addsKey.value = isOn)}
           />
         )}
         <p class="muted">The value cannot be displayed after it is stored.</p>
@@ -75,15 +71,49 @@ export function PutDialog({ secret, onClose }: PutProps) {
   );
 }
 
+function ValueFields({
+  text,
+  file,
+}: {
+  readonly text: Signal<string>;
+  readonly file: Signal<File | null>;
+}) {
+  return (
+    <>
+      <label>
+        Value
+        {/* A password field would silently drop the line breaks of a pasted key. */}
+        <textarea
+          rows={3}
+          style={{ '-webkit-text-security': 'disc' }}
+          spellcheck={false}
+          autocapitalize="none"
+          autocomplete="off"
+          disabled={file.value !== null}
+          onInput={(event) => (text.value = event.currentTarget.value)}
+        />
+      </label>
+      <label>
+        Or read it from a file
+        <input
+          type="file"
+          onChange={(event) => (file.value = event.currentTarget.files?.[0] ?? null)}
+        />
+      </label>
+    </>
+  );
+}
+
 interface Entry {
   readonly name: string;
   readonly isVolatile: boolean;
   readonly isExact: boolean;
+  readonly addsKey: boolean;
 }
 
 /** Opens the preview of a new value. Returns why the input is invalid, or null. */
 async function confirmPut(entry: Entry, input: Blob): Promise<string | null> {
-  const { name, isVolatile, isExact } = entry;
+  const { name, isVolatile, isExact, addsKey } = entry;
   const fault = secretNameError(name);
   if (fault !== null) return `the name ${fault}`;
   if (input.size > secretBytesMax)
@@ -98,7 +128,13 @@ async function confirmPut(entry: Entry, input: Blob): Promise<string | null> {
   confirmAction({
     title: `Set ${name}`,
     call: 'secret/put',
-    params: { name, secretValue: base64(value), encoding: 'base64', volatile: isVolatile },
+    params: {
+      name,
+      secretValue: base64(value),
+      encoding: 'base64',
+      volatile: isVolatile,
+      ...(addsKey && { addKey: true }),
+    },
     about: [
       ...changes.map((change) => `Trellis ${change}.`),
       ...(isPadded ? ['The value starts or ends with a space, which is kept.'] : []),

@@ -73,11 +73,12 @@ describe.each(['Debian', 'conda-forge'] as const)('with restic from %s', { timeo
 
   test('a local process that has the PID in such a lock gets no signal', async () => {
     const bystander = spawn('cat');
+    const exited = once(bystander, 'exit');
     onTestFinished(() => void bystander.kill());
     await namesakeBackup(bystander.pid!);
     await expect(prune('h1')).rejects.toThrow('is locked');
     bystander.stdin.end();
-    expect([bystander.signalCode, await once(bystander, 'exit')]).toEqual([null, [0, null]]);
+    expect(await exited).toEqual([0, null]);
   });
 
   test("a live lock survives another host's unlock, also that of an earlier release", async () => {

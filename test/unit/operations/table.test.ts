@@ -52,6 +52,8 @@ const internal = new Set([
   'machine/report',
   'operator/redeem',
   'project/ground',
+  'repository/add-key',
+  'repository/test-password',
   'secret/compare',
   'secret/store',
   'storage/look',
