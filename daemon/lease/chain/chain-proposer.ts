@@ -204,7 +204,7 @@ export class ChainProposer {
   }
 
   #propose(attempt: Attempt, now: Instant): ProposerActions {
-    const earlier = highestAccepted([...attempt.promises.values()]);
+    const earlier = isAbandoned(attempt) ? null : highestAccepted([...attempt.promises.values()]);
     if (earlier !== null && attempt.goal.kind === 'force') {
       this.#generationSeen = attempt.ref.generation;
       return this.#fail(attempt, now);
@@ -299,6 +299,15 @@ function hasAnswered(attempt: Attempt, host: HostId): boolean {
   if (attempt.refusals.has(host)) return true;
   if (attempt.phase === 'reach') return attempt.reached.has(host);
   return attempt.phase === 'prepare' ? attempt.promises.has(host) : attempt.accepts.has(host);
+}
+
+/**
+ * Whether one of two voters has accepted nothing, so that no configuration can have been chosen. One that the other
+ * voter accepted must not be proposed again, because the first may since have stored a newer set of copies on its own.
+ */
+function isAbandoned({ goal, electorate, promises }: Attempt): boolean {
+  if (goal.kind === 'force' || electorate.length !== 2) return false;
+  return [...promises.values()].some(({ accepted }) => accepted === null);
 }
 
 function highestAccepted(promises: readonly ChainPromise[]): VoterConfig | null {

@@ -249,13 +249,18 @@ export class ChainVoter {
   /**
    * Abandons a pending change of a two-voter configuration if no host is pursuing it any more, so that one voter is
    * again enough to renew leases. This is safe because this voter has accepted nothing, and would repeat the full wait
-   * before accepting.
+   * before accepting. It also raises its promise, because a proposal that is based on the earlier one would lack the sets
+   * of current copies that this voter stores on its own from now on.
    */
   tick(now: Instant): DurableRecord[] {
     if (!this.#mayDropIntent() || now.monoMs < this.#askedAtMs + intentIdleMs) return [];
     const n = this.#intentN ?? 0;
     this.#intentN = null;
-    return [{ kind: 'intent', n, isOn: false }];
+    const { slot } = this.#state;
+    const dropped: DurableRecord = { kind: 'intent', n, isOn: false };
+    if (slot?.n !== n || slot.promised === null) return [dropped];
+    const promised = { ...slot.promised, counter: slot.promised.counter + 1 };
+    return [this.#keep({ ...slot, promised }, false), dropped];
   }
 
   #mayDropIntent(): boolean {

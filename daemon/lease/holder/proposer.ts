@@ -270,8 +270,7 @@ export class Proposer {
       attempt.other = victim;
       return this.#fail('busy', turn);
     }
-    const isStale = this.needsCurrentCopy && this.copiesSeen?.hosts.includes(turn.self) === false;
-    if (isStale && !attempt.isForced) return this.#fail('stale', turn);
+    if (this.#isStale(attempt, turn)) return this.#fail('stale', turn);
     attempt.isAccepting = true;
     // A majority has agreed, so extend the timeout. Only the voters' disk writes remain, and a new attempt would just
     // cause more writes.
@@ -283,6 +282,12 @@ export class Proposer {
     attempt.waits.length = 0;
     sendAttempt(this.name, attempt, turn);
     return null;
+  }
+
+  /** Whether the set of current copies keeps this host from acquiring the lease. */
+  #isStale({ purpose, isForced }: Attempt, turn: EventContext): boolean {
+    if (purpose !== 'acquire' || isForced || !this.needsCurrentCopy) return false;
+    return this.copiesSeen?.hosts.includes(turn.self) === false;
   }
 
   /** Whether a forced takeover must not displace this owner, because it is neither the host declared dead nor this host. */
@@ -298,6 +303,7 @@ export class Proposer {
     if (bit === 0) return null;
     attempt.accepted |= bit;
     if (message.isFull) attempt.isFull = true;
+    this.copiesSeen = newerSet(this.copiesSeen, message.copies ?? null);
     const count = attempt.electorate.voters.length;
     const needed =
       attempt.purpose === 'renew'
@@ -307,6 +313,8 @@ export class Proposer {
     if (turn.authorityMs >= attempt.untilMs) return this.#fail('late', turn);
     const isExtending = attempt.purpose === 'renew' || attempt.purpose === 'park';
     if (isExtending && !this.tenure.isHeld(turn)) return this.#fail('late', turn);
+    // A voter still takes sets from the previous holder between its promise and its acceptance.
+    if (this.#isStale(attempt, turn)) return this.#fail('stale', turn);
     if (bitCount(attempt.accepted) >= majorityOf(count))
       this.tenure.noteFull(attempt.electorate.ref);
     return this.#grant(attempt);

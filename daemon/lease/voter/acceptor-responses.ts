@@ -151,6 +151,7 @@ export class AcceptorResponses {
       ballot,
       purpose,
       isFull,
+      ...(purpose === 'acquire' && lease.copies !== null && { copies: lease.copies }),
     };
     this.send(lease, to, accepted, turn);
   }

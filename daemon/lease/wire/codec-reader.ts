@@ -85,7 +85,8 @@ export class MessageReader {
         const header = this.#header(from);
         const word = from.word(2 * purposes.length - 1);
         const isFull = (word & 1) === 1;
-        return { kind: 'accepted', ...header, purpose: purposes[word >> 1]!, isFull };
+        const rest = !from.isAtEnd && { copies: readCopies(from) };
+        return { kind: 'accepted', ...header, purpose: purposes[word >> 1]!, isFull, ...rest };
       }
       case kinds.reject:
         return {

@@ -67,6 +67,7 @@ export class MessageWriter {
       case 'accepted':
         this.#header(message);
         to.number(2 * purposes.indexOf(message.purpose) + bits(message.isFull));
+        if (message.copies !== undefined) this.#copies(message.copies);
         return;
       case 'reject':
         this.#header(message);

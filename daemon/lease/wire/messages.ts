@@ -90,6 +90,8 @@ export interface Accepted extends LeaseHeader {
    * instead of one.
    */
   readonly isFull: boolean;
+  /** As in `PromiseReply`, but only in response to an acquisition. */
+  readonly copies?: CopySet;
 }
 
 export interface Reject extends LeaseHeader {
