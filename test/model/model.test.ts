@@ -17,7 +17,7 @@ for (const run of modelRuns.filter(({ isQuick }) => isQuick)) {
 test('lists each variant once, and has safe, mutant and reachability runs for every model', () => {
   const names = modelRuns.map(({ model, variant }) => `${model} ${variant}`);
   expect(new Set(names).size).toBe(names.length);
-  for (const model of ['acquire', 'renew', 'chain'])
+  for (const model of ['acquire', 'renew', 'chain', 'copies'])
     for (const expects of ['safe', 'caught', 'reached'])
       expect(modelRuns.some((run) => run.model === model && run.expects === expects)).toBe(true);
 });

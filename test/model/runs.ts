@@ -4,7 +4,7 @@
  */
 
 export interface ModelRun {
-  readonly model: 'acquire' | 'renew' | 'chain';
+  readonly model: 'acquire' | 'renew' | 'chain' | 'copies';
   /** The name of the run, unique within its model. */
   readonly variant: string;
   /** Preprocessor definitions that set the model size and select the rule to break. */
@@ -26,6 +26,11 @@ const oneRestartEach = ['K=3', 'ACCEPTOR_RESTARTS=1', 'PROPOSER_RESTARTS=1'];
  * share no majority.
  */
 const smallChain = ['NA=2', 'FIRST=1', 'STEPS=2', 'K=2'];
+
+/** The voters change from {0,1} to {0,1,2}, whose majority need not include the one voter that stored a set. */
+const growingPair = ['FIRST=3', 'PATH1=7'];
+const shrinkingToPair = ['FIRST=7', 'PATH1=3'];
+const replacedVoter = ['FIRST=1', 'PATH1=3', 'PATH2=2'];
 
 export const modelRuns: readonly ModelRun[] = [
   safe('acquire', 'rules, 2 attempts', ['K=2'], 'quick'),
@@ -128,6 +133,41 @@ export const modelRuns: readonly ModelRun[] = [
   caught('chain', 'two voters at once', [...smallChain, 'TWO_AT_ONCE'], 'quick'),
   caught('chain', 'no floor', [...smallChain, 'NO_FLOOR'], 'quick'),
   caught('chain', 'old configuration served', [...smallChain, 'NO_CONFIG_CHECK'], 'quick'),
+
+  safe('copies', 'rules, 1 voter restart', ['RESTARTS=1'], 'quick'),
+  safe('copies', 'rules, 3 sets', ['SETS=3']),
+  safe('copies', 'rules, 2 attempts', ['K=2']),
+  safe('copies', 'pair, 2 attempts, 1 restart', ['FIRST=3', 'K=2', 'RESTARTS=1'], 'quick'),
+  safe('copies', '{0,1}, {0,1,2}', [...growingPair, 'SETS=1'], 'quick'),
+  safe('copies', '{0,1}, {0,1,2}, 2 sets', growingPair),
+  safe('copies', '{0,1,2}, {0,1}', [...shrinkingToPair, 'SETS=1'], 'quick'),
+  safe('copies', '{0}, {0,1}, {1}', [...replacedVoter, 'SETS=1'], 'quick'),
+  safe('copies', '{0}, {0,1}, {1}, 2 sets', replacedVoter),
+  safe('copies', '{0,1}, {0,1,2}, {1,2}', [...growingPair, 'PATH2=6', 'SETS=1']),
+  reached('copies', ['REACH=1'], 'failover happens'),
+  reached('copies', ['REACH=2', ...replacedVoter], 'release to new voters happens'),
+  reached('copies', ['REACH=3', 'FIRST=3', 'K=2'], 'return after a park happens'),
+  caught('copies', 'candidate ignores the set', ['NO_CHECK'], 'quick'),
+  caught('copies', 'only promises are checked', ['PROMISES_ONLY', 'SETS=1'], 'quick'),
+  caught('copies', 'candidate stamps the set', ['RESTAMP', 'K=2', 'SETS=1'], 'quick'),
+  caught('copies', 'set from any host', ['ANY_SENDER'], 'quick'),
+  caught('copies', 'older set replaces newer', ['OLDER_SET'], 'quick'),
+  caught('copies', 'confirmed before on disk', ['CONFIRM_EARLY', 'RESTARTS=1'], 'quick'),
+  caught('copies', 'one voter of three', ['ONE_VOTER'], 'quick'),
+  caught('copies', 'pair ignores a change', ['IGNORE_INTENT', ...growingPair, 'SETS=1'], 'quick'),
+  caught('copies', 'new pair needs one', ['PAIR_AT_ONCE', ...shrinkingToPair, 'SETS=1'], 'quick'),
+  caught('copies', 'abandoned change resumes', ['OLD_PROPOSAL', ...growingPair, 'SETS=1'], 'quick'),
+  caught('copies', 'no freeze', ['NO_FREEZE'], 'quick'),
+  caught('copies', 'thaw before stored', ['THAW_WHEN_SENT'], 'quick'),
+  caught('copies', 'unstored addition ignored', ['LISTED_WHEN_STORED'], 'quick'),
+  caught('copies', 'unconfirmed standby added', ['ADD_UNCONFIRMED'], 'quick'),
+  caught('copies', 'park before stored', ['PARK_UNSTORED'], 'quick'),
+  caught('copies', 'park with a standby', ['PARK_WITH_STANDBY'], 'quick'),
+  caught('copies', 'release before stored', ['RELEASE_UNSTORED'], 'quick'),
+  caught('copies', 'release without last write', ['RELEASE_UNFLUSHED'], 'quick'),
+  caught('copies', 'release with inherited set', ['RELEASE_INHERITED'], 'quick'),
+  caught('copies', 'set not passed on', ['NOT_PASSED_ON', ...replacedVoter], 'quick'),
+  caught('copies', 'inherited set stays', ['KEEP_INHERITED'], 'quick'),
 ];
 
 function safe(
@@ -154,10 +194,14 @@ function caught(
   };
 }
 
-function reached(model: ModelRun['model'], defines: readonly string[]): ModelRun {
+function reached(
+  model: ModelRun['model'],
+  defines: readonly string[],
+  variant = 'change of owner happens',
+): ModelRun {
   return {
     model,
-    variant: 'change of owner happens',
+    variant,
     defines,
     expects: 'reached',
     isQuick: true,

@@ -83,7 +83,8 @@ function readReport(run: ModelRun, report: string): ModelResult {
   // The verifier (pan) reports only in text that it ran out of memory, hit the depth limit or stopped early.
   const isCut = /not completed|too small|out of memory|aborting|interrupted/i.test(report);
   const isComplete = errors === 0 && !isCut;
-  const expectsViolation = run.expects !== 'safe';
+  const violation = errors === 0 ? null : describeAssertion(broken);
+  const isFound = broken !== null && (violation === 'reached') === (run.expects === 'reached');
   return {
     run,
     states: number(/^\s*([\d.e+]+) states, stored/m),
@@ -91,15 +92,17 @@ function readReport(run: ModelRun, report: string): ModelResult {
     depth: number(/depth reached (\d+)/),
     memoryMb: Math.round(number(/([\d.]+)\s+total actual memory usage/)),
     seconds: number(/elapsed time ([\d.e-]+) seconds/),
-    violation: errors === 0 ? null : describeAssertion(broken),
+    violation,
     isComplete,
-    isAsExpected: expectsViolation ? errors > 0 && broken !== null : errors === 0 && !isCut,
+    isAsExpected: run.expects === 'safe' ? isComplete : isFound,
   };
 }
 
-/** Maps an assertion from lease.pml, as Spin prints it, to a readable name. */
+/** Maps an assertion from a model, as Spin prints it, to a readable name. */
 function describeAssertion(assertion: string | null): string {
   if (assertion === null) return 'error of another kind';
+  if (assertion.includes('lacks')) return 'a write is lost';
+  if (assertion.includes('ending')) return 'reached';
   if (assertion.includes('&&')) return 'two holders';
   if (assertion.includes('>newest')) return 'epoch does not rise';
   if (assertion.includes('newest<')) return 'reached';
