@@ -90,6 +90,7 @@ export function desiredOf(
       fenceCommand: lease.spec.fence === 'command' ? ['fence'] : [],
       lockDelayMs: lease.spec.lockDelayMs,
       onDaemonDown: lease.spec.onDaemonDown,
+      ...(lease.spec.copyLagMsMax !== undefined && { copyLagMsMax: lease.spec.copyLagMsMax }),
     })),
     chosen,
     isFounder: index === 0,

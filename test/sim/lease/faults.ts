@@ -191,6 +191,10 @@ export class Faults {
       case 'fsync-stall':
         world.stallDisk(host, random.pick([200, 1_500, 10_000]) * random.next());
         return;
+      case 'disk-full':
+        // The guard repeats a failed write until there is space, so to the core it is a very slow write.
+        if (random.chance(0.3)) world.stallDisk(this.#anyHost(), random.between(5_000, 25_000));
+        return;
       case 'daemon-kill':
         world.daemons[host]?.kill();
         world.scheduler.after(this.#forMs() * 3, () => world.daemons[host]?.start());

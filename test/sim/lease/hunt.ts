@@ -7,10 +7,7 @@ import { mutants } from './mutants.ts';
 import { runLeaseSeed } from './run-lease-seed.ts';
 import { scripts } from './scenarios/scripts.ts';
 import { storageMutants } from '../storage/mutants.ts';
-import { runSeed } from '../run-seed.ts';
 import { rolloutMutants } from '../turns/mutants.ts';
-import { rolloutScripts } from '../turns/scripts.ts';
-import { rolloutTarget } from '../turns/rollout-target.ts';
 import { runStorageSeed } from '../storage/run-storage-seed.ts';
 
 const name = process.argv[2];
@@ -23,7 +20,9 @@ let steps = 0;
 let found = { law: '', how: '', detail: '' };
 const { hunt } = mutant;
 if (hunt.script !== undefined) {
-  const script = (isOfTurns ? rolloutScripts : scripts)[hunt.script];
+  const script = (isOfTurns ? (await import('../turns/scripts.ts')).rolloutScripts : scripts)[
+    hunt.script
+  ];
   if (script === undefined) throw new Error(`no script ${hunt.script}`);
   try {
     script();
@@ -39,7 +38,7 @@ if (hunt.script !== undefined) {
     const outcome = isOfStorage
       ? runStorageSeed(seed)
       : isOfTurns
-        ? runTurns(seed)
+        ? await runTurns(seed)
         : runLeaseSeed(seed, { ...(hunt.options && { options: hunt.options }) });
     steps += outcome.steps;
     if (outcome.law === null || !mutant.falls.includes(outcome.law)) continue;
@@ -50,7 +49,10 @@ if (hunt.script !== undefined) {
 const isCaught = mutant.falls.includes(found.law);
 console.log(JSON.stringify({ name, isCaught, ...found, steps, ms: 0 }));
 
-function runTurns(seed: number) {
+/** Loads the rollout simulator only when it is needed, because it imports most of the daemon. */
+async function runTurns(seed: number) {
+  const { runSeed } = await import('../run-seed.ts');
+  const { rolloutTarget } = await import('../turns/rollout-target.ts');
   const { failure, steps = 0 } = runSeed(rolloutTarget, seed);
   return { failure, steps, law: rolloutInvariantIn(failure ?? '') };
 }

@@ -245,9 +245,7 @@ export class Machine {
 
 function keyOf(record: DurableRecord): string {
   if (record.kind === 'dropped') return `epoch ${record.name}`;
-  return record.kind === 'epoch' || record.kind === 'parked'
-    ? `${record.kind} ${record.name}`
-    : record.kind;
+  return 'name' in record ? `${record.kind} ${record.name}` : record.kind;
 }
 
 /** Returns a 32-character host ID that consists of 'a', 'b', ... followed by zeros. */

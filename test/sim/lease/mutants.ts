@@ -7,6 +7,7 @@
  * and `count` is the number of seeds to try after those. `script` names a scripted scenario for bugs that a random
  * search rarely finds.
  */
+import { copyMutants } from './copy-mutants.ts';
 import { calmLinks, serviceLease } from './options.ts';
 import type { LeaseWorldOptions } from './options.ts';
 
@@ -320,23 +321,16 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'pair-ignores-full',
     breaks: '2.13: full majorities once a voter is about to leave',
-    file: proposer,
-    edits: [
-      {
-        find: '      !attempt.isFull &&\n',
-        replace: '',
-      },
-    ],
+    file: tenure,
+    edits: [{ find: ' && !isFull', replace: '' }],
     falls: safety,
     hunt: { count: 200, options: { ...changing, voterCount: 2, hostCount: 3 } },
   },
   {
     name: 'pair-renews-at-once',
     breaks: '2.13: one voter renews only after both have granted',
-    file: proposer,
-    edits: [
-      { find: '      this.tenure.isFullUnder(attempt.electorate.ref);', replace: '      true;' },
-    ],
+    file: tenure,
+    edits: [{ find: ' && this.isFullUnder(ref) ? 1', replace: ' ? 1' }],
     falls: safety,
     hunt: { script: 'growFromOne' },
   },
@@ -346,8 +340,8 @@ export const mutants: readonly Mutant[] = [
     file: proposer,
     edits: [
       {
-        find: "      attempt.purpose === 'renew' &&\n      !attempt.isFull &&\n      this.tenure.isFullUnder(attempt.electorate.ref);",
-        replace: '      !attempt.isFull;',
+        find: '    const needed =\n',
+        replace: '    const needed = count === 2 && !attempt.isFull ? 1 :\n',
       },
     ],
     falls: safety,
@@ -727,4 +721,5 @@ export const mutants: readonly Mutant[] = [
     falls: ['Y10'],
     hunt: { count: 40, options: { acts: ['tick'], actEveryMs: 300 } },
   },
+  ...copyMutants,
 ];

@@ -55,16 +55,7 @@ export function runMutants(only: readonly string[] | null, print: (line: string)
 }
 
 function copySources(directory: string): void {
-  for (const part of [
-    'daemon',
-    'crdt',
-    'plugins/api.ts',
-    'plugins/storage',
-    'test/sim',
-    'test/property',
-    'test/cluster-kit.ts',
-    'package.json',
-  ])
+  for (const part of ['bootstrap', 'crdt', 'daemon', 'plugins', 'test', 'package.json'])
     cpSync(join(root, part), join(directory, part), { recursive: true });
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
 }

@@ -23,7 +23,8 @@ export const leaseFaults = [
   'crash-at-effect',
   'log-damage',
 ] as const;
-export type LeaseFault = (typeof leaseFaults)[number];
+/** Only runs with a set of current copies have full disks. */
+export type LeaseFault = (typeof leaseFaults)[number] | 'disk-full';
 
 export const operatorActions = [
   'switch',
@@ -52,6 +53,8 @@ export interface LeaseSpec {
   readonly lockDelayMs: number;
   readonly onDaemonDown: 'stay' | 'move';
   readonly fence: 'none' | 'panic' | 'command';
+  /** If set, the lease protects a replicated storage and has a set of current copies. */
+  readonly copyLagMsMax?: number;
 }
 
 export interface LeaseWorldOptions {
@@ -93,6 +96,8 @@ export interface LeaseWorldOptions {
   readonly forMs: number;
   /** The maximum number of concurrent lease attempts, as in `CoreStart`. */
   readonly attemptsMax: number;
+  /** Probability that the replication to a standby stalls, per quarter of a second. */
+  readonly replicationStalls: number;
 }
 
 export const calmLinks: LinkOptions = {
@@ -113,6 +118,12 @@ export const serviceLease: LeaseSpec = {
   lockDelayMs: 0,
   onDaemonDown: 'stay',
   fence: 'none',
+};
+
+export const replicatedLease: LeaseSpec = {
+  ...serviceLease,
+  name: 'storage/e/b',
+  copyLagMsMax: 3_000,
 };
 
 /** Options without any faults. Scripted scenarios start from these. */
@@ -145,6 +156,7 @@ export const calm: LeaseWorldOptions = {
   resumeOrder: 'messages-first',
   forMs: 10_000,
   attemptsMax: 32,
+  replicationStalls: 0,
 };
 
 /** Generates random options and adjusts them to be consistent with the `fixed` ones. */
@@ -152,7 +164,7 @@ export function generateOptions(
   random: SimRandom,
   fixed: Partial<LeaseWorldOptions> = {},
 ): LeaseWorldOptions {
-  const options = { ...drawOptions(random), ...fixed };
+  const options = { ...withCopySets(drawOptions(random), random), ...fixed };
   const { hostCount, witness, acts } = options;
   const isHost = (index: number): boolean => index < hostCount && index !== options.witness;
   return {
@@ -218,6 +230,19 @@ function drawOptions(random: SimRandom): LeaseWorldOptions {
     forMs: random.pick([20_000, 40_000, 80_000]),
     // Generated last, so that the earlier random values stay the same for existing seeds.
     attemptsMax: random.pick([1, 1, 32]),
+    replicationStalls: random.pick([0, 0.005, 0.03]),
+  };
+}
+
+/** Gives most storage leases a set of current copies. No set can protect a workload that runs without its lease. */
+function withCopySets(options: LeaseWorldOptions, random: SimRandom): LeaseWorldOptions {
+  const storage = options.leases.find(({ name }) => name === replicatedLease.name);
+  if (storage === undefined || storage.onLoss === 'keep' || random.chance(0.2)) return options;
+  const replicated = { ...storage, copyLagMsMax: random.pick([2_500, 4_000, 10_000]) };
+  return {
+    ...options,
+    leases: options.leases.map((lease) => (lease === storage ? replicated : lease)),
+    faults: random.chance(0.4) ? [...options.faults, 'disk-full'] : options.faults,
   };
 }
 

@@ -4,6 +4,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { majorityOf } from '../../../daemon/lease/model.ts';
+import { checkQuietDisks, describeCopies, forceOutdatedCopies } from './checkers/copy-liveness.ts';
 import { compareRefs } from '../../../daemon/lease/chain/voter-config.ts';
 import { SimRandom } from '../sim-random.ts';
 import { Violation } from './checkers/checks.ts';
@@ -61,6 +62,7 @@ export function runLeaseSeed(
     world.run({ forMs: options.forMs });
     faults.stopAll();
     convergedMs = converge(world);
+    checkQuietDisks(world);
   } catch (error) {
     law = error instanceof Violation ? error.law : 'crash';
     failure = error instanceof Error ? (error.stack ?? error.message) : String(error);
@@ -108,6 +110,7 @@ export function converge(world: LeaseWorld): number {
     if ((world.nowMs - startMs) % 3_000 < 250) restoreVoters(world);
     // Simulate an operator retrying workloads that failed to start.
     if ((world.nowMs - startMs) % 15_000 < 250) tryAgain(world);
+    if ((world.nowMs - startMs) % 15_000 >= 14_750) forceOutdatedCopies(world);
   }
   throw new Violation('L1', `not converged within ${withinMs} ms: ${pending}`);
 }
@@ -182,6 +185,8 @@ export function describePending(world: LeaseWorld): string | null {
     const running = world.machines.filter(({ gates }) => gates.get(spec.name)?.isRunning === true);
     if (running.length !== 1 || running[0]?.index !== holders[0])
       return `${spec.name} runs on [${running.map((m) => `h${m.index}`).join()}], held by h${holders[0]}`;
+    const pending = world.storages.has(spec.name) ? describeCopies(world, spec.name) : null;
+    if (pending !== null) return pending;
   }
   return null;
 }

@@ -3,6 +3,7 @@
  * the workload after `open`, and sometimes responds to handovers. Its container engine is slow: a container may start
  * up to 30 s after the request, regardless of the lease's state by then.
  */
+import type { HostId } from '../../../crdt/ids.ts';
 import type { GuardCommand, GuardDesired, GuardNotice } from '../../../daemon/lease/guard-api.ts';
 import type { SimRandom } from '../sim-random.ts';
 import type { Machine, SimGate } from './machine.ts';
@@ -140,14 +141,14 @@ export class SimDaemon {
         });
         return;
       case 'stop':
-        this.#stop(notice.name, notice.id);
+        this.#stop(notice);
         return;
       case 'settle':
         this.#answer({
           kind: 'settled',
           name: notice.name,
           id: notice.id,
-          isSettled: this.#random.chance(0.95),
+          isSettled: this.#random.chance(0.95) && this.#fetch(notice.name, notice.from),
           why: '',
         });
         return;
@@ -159,14 +160,20 @@ export class SimDaemon {
     }
   }
 
-  #answer(command: GuardCommand): void {
+  /** Sends a response after a delay, or never. `atLast` returns fields that are determined only then. */
+  #answer(command: GuardCommand, atLast: () => object = () => ({})): void {
     if (!this.#world.isKind && !this.#random.chance(this.#world.options.daemonAnswers)) return;
     this.#later(this.#random.between(1, this.#random.chance(0.1) ? 4_000 : 200), () =>
-      this.#world.command(this.#machine.index, command),
+      this.#world.command(this.#machine.index, { ...command, ...atLast() }),
     );
   }
 
-  #stop(name: string, id: string): void {
+  #fetch(name: string, from: HostId): boolean {
+    const storage = this.#world.storages.get(name);
+    return storage?.fetch(this.#world.indexOf(from), this.#machine.index) ?? true;
+  }
+
+  #stop({ name, id, to }: Extract<GuardNotice, { kind: 'stop' }>): void {
     this.#stopping.add(name);
     const gate = this.#machine.gate(name);
     const attempt = (left: number): void => {
@@ -176,13 +183,13 @@ export class SimDaemon {
         return;
       }
       if (!gate.isFrozen) gate.process = null;
-      this.#answer({
-        kind: 'stopped',
-        name,
-        id,
-        isStopped: gate.process === null,
-        why: gate.process === null ? '' : 'the engine hangs',
-      });
+      const isStopped = gate.process === null;
+      // The target of a handover fetches the last write itself.
+      const storage = isStopped && to === this.#machine.id ? this.#world.storages.get(name) : null;
+      this.#answer(
+        { kind: 'stopped', name, id, isStopped, why: isStopped ? '' : 'the engine hangs' },
+        () => (storage ? { copies: storage.flush(this.#machine.index) } : {}),
+      );
     };
     if (!this.#world.isKind && this.#random.chance(0.05)) return;
     this.#later(this.#random.between(2, 300), () => attempt(30));

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { testSize } from '../../run/test-size.ts';
+import { copyRuns } from './copy-mutants.ts';
 import { mutants } from './mutants.ts';
 import { applyMutant } from './mutate.ts';
 import { runLeaseSeed } from './run-lease-seed.ts';
@@ -13,6 +14,8 @@ const known = readFileSync(new URL('seeds.txt', import.meta.url), 'utf8')
 
 /** The total number of events to simulate with new seeds in one test run. */
 const stepsMax = testSize({ quick: 300_000, full: 600_000, soak: 2_000_000 });
+/** The number of seeds for each kind of run with a replicated storage. */
+const copySeeds = testSize({ quick: 5, full: 20, soak: 200 });
 
 describe('leases under random faults', () => {
   test('passes all seeds that failed in the past', { timeout: 300_000 }, () => {
@@ -36,6 +39,20 @@ describe('leases under random faults', () => {
           `npm run sim -- --target lease --seed ${seeds} --log full`,
         ).toBeNull();
       }
+    },
+  );
+
+  test.each(Object.entries(copyRuns))(
+    'loses no write that the set of current copies protects (%s)',
+    { timeout: 300_000 },
+    (_, options) => {
+      let takeovers = 0;
+      for (let seed = 1; seed <= copySeeds; seed++) {
+        const { failure, counters } = runLeaseSeed(seed, { options });
+        expect(failure, `seed ${seed}`).toBeNull();
+        takeovers += counters['takeovers'] ?? 0;
+      }
+      expect(takeovers).toBeGreaterThan(0);
     },
   );
 

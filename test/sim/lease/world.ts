@@ -31,6 +31,7 @@ import { LeaseNetwork } from './network.ts';
 import type { LeaseWorldOptions } from './options.ts';
 import { SimDaemon } from './sim-daemon.ts';
 import { SimGuard } from './sim-guard.ts';
+import { SimStorage } from './sim-storage.ts';
 import { initialDesiredState, type DesiredState } from './desired-state.ts';
 
 export interface WorldStart {
@@ -67,6 +68,8 @@ export class LeaseWorld {
   readonly machines: Machine[] = [];
   readonly guards: SimGuard[] = [];
   readonly daemons: SimDaemon[] = [];
+  /** The data of each lease that has a set of current copies. */
+  readonly storages = new Map<string, SimStorage>();
   readonly checks: Checks;
   readonly makeCore: CoreFactory;
   readonly print: ((line: string) => void) | null;
@@ -121,6 +124,9 @@ export class LeaseWorld {
       this.#pendingWrites.push([]);
       this.#asleepWork.push([]);
     }
+    for (const { name, copyLagMsMax } of options.leases)
+      if (copyLagMsMax !== undefined)
+        this.storages.set(name, new SimStorage(this, name, copyLagMsMax));
     this.checks.begin();
     for (const guard of this.guards) guard.start(true);
     for (const daemon of this.daemons) daemon.start();

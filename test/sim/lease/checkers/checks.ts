@@ -1,6 +1,6 @@
 /**
  * Checks the lease invariants (I1 to I21) after every simulation step. A violation names its invariant and stops the
- * run.
+ * run. The invariant for replicated storage (C1) is in `lost-writes.ts`.
  *
  * **Fault model**: the conditions under which each invariant is claimed to hold.
  * - Messages may be lost, duplicated, reordered, delayed without bound or delivered to a later incarnation. Clock rates
@@ -190,6 +190,9 @@ export class Checks {
     parks: 0,
     ticks: 0,
     fences: 0,
+    /** Acquisitions of a replicated storage by another host without force. */
+    takeovers: 0,
+    lostWrites: 0,
   };
 
   constructor(world: LeaseWorld) {
@@ -649,7 +652,8 @@ export class Checks {
         if (own?.record?.host === machine.id) own.record = null;
         continue;
       }
-      const { untilMs } = agent.proposer;
+      const { untilMs, epoch } = agent.proposer;
+      this.#world.storages.get(agent.name)?.onHeld(epoch, agent.isParked);
       if (agent.isParked) {
         if (tracker.parkedBy !== machine.index && !tracker.isUnparking[machine.index]) {
           tracker.parkedBy = machine.index;
@@ -810,6 +814,7 @@ export class Checks {
       );
     tracker.activations.push({ epoch, host, session, atMs: this.#world.nowMs });
     this.counters.activations++;
+    this.#world.storages.get(name)?.onAcquired(host, epoch, under.generation);
   }
 
   #raise(list: number[], n: number, epoch: number): number[] {
@@ -971,6 +976,8 @@ export class Checks {
   // ---- Voter configurations ----
 
   onDurable(machine: Machine, record: DurableRecord): void {
+    const storage = 'name' in record ? this.#world.storages.get(record.name) : undefined;
+    if (storage !== undefined) storage.diskWrites++;
     if (record.kind !== 'chosen') return;
     this.#learnConfig(record.chosen);
     const { generation } = record.chosen.config;
@@ -1050,6 +1057,7 @@ export class Checks {
       const tracker = this.#tracker(command.name);
       tracker.parkedBy = null;
       tracker.forced = true;
+      this.#world.storages.get(command.name)?.onForce(machine.index);
       tracker.forcedMs[machine.index] = this.#world.nowMs;
     }
     if (command.kind === 'force-voters') this.#isForcing = true;
@@ -1071,7 +1079,10 @@ export class Checks {
     if (command.kind === 'switch') this.counters.handovers++;
   }
 
-  onNotice(_machine: Machine, _notice: GuardNotice): void {}
+  onNotice(machine: Machine, notice: GuardNotice): void {
+    if (notice.kind === 'event' && notice.name !== null)
+      this.#world.storages.get(notice.name)?.onEvent(machine.index, notice.event);
+  }
 }
 
 interface ObservedVoterLease {

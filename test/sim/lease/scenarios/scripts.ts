@@ -10,6 +10,7 @@ import { Violation } from '../checkers/checks.ts';
 import { hostIdOf } from '../machine.ts';
 import { calm, serviceLease, type LeaseWorldOptions } from '../options.ts';
 import { LeaseWorld } from '../world.ts';
+import { copyScripts } from './copy-scripts.ts';
 
 const name = serviceLease.name;
 
@@ -1091,4 +1092,5 @@ export const scripts: Readonly<Record<string, () => void>> = {
   sleepingHolder,
   forgeries,
   oscillatingProbes,
+  ...copyScripts,
 };
