@@ -13,6 +13,7 @@ import type { NodeApi } from './node-api.ts';
 import type { LoadHistory } from './load/load-history.ts';
 import type { DoctorAnswer } from './health/doctor/doctor-answers.ts';
 import type { Hash } from '../crdt/ids.ts';
+import type { AskFact } from './member/current-facts.ts';
 
 export interface DaemonPlugin {
   /** Implements the commands in the plugin's `commands.ts`. */
@@ -45,6 +46,8 @@ export interface HostContext {
   /** `verify` checks a stored blob against its hash, and removes it if it is damaged. */
   readonly blobs: Blobs & { verify(hash: Hash): Promise<boolean> };
   readonly machine: MachineControl;
+  /** Asks a host for its current status. Use it instead of gossip before you delete data. */
+  readonly askFact: AskFact;
   readonly load: LoadHistory;
   readonly runDir: string;
   /** Path of the hosts file to maintain, or null to leave it unmodified. */

@@ -119,6 +119,7 @@ export class MemberLifecycle {
       member,
       store,
       machine: options.machine,
+      askFact: this.askFact,
       blobs: this.blobs,
       leases,
       clock,

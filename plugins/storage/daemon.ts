@@ -10,7 +10,6 @@ import { copySetPorts, heldAgoBy, pauseBy, storagePorts } from './operations/con
 import { storageOperations } from './operations/storage.ts';
 import { readStorageFact } from '../../crdt/facts/storage-fact.ts';
 import { storageTopic } from '../../daemon/exclusive/storage-facts.ts';
-import { factAsker } from '../../daemon/member/current-facts.ts';
 import { askOtherHosts } from '../../daemon/operations/data/copy-survey.ts';
 
 export default definePlugin({
@@ -22,7 +21,7 @@ export default definePlugin({
     const ports = storagePorts(member, {
       reserved: [host.store.stateDir, host.runDir],
       askOthers: async () => {
-        const sources = { node, askFact: factAsker(member, host.log) };
+        const sources = { node, askFact: host.askFact };
         const statuses = await askOtherHosts(sources, { id: node.self.host }, storageTopic);
         return statuses.flatMap(({ value }) => readStorageFact(value) ?? []);
       },

@@ -85,10 +85,10 @@ describe('a role with a provider', { timeout: 900_000 }, () => {
       patiently,
     );
     await apply(file(0, 1));
-    await shows(/"stuck","reason":"writer-1 has written data/);
+    await shows(/"stuck","reason":"it has the only copy of the volume \S+ of writer-1/);
     const { name } = (await cluster.capacity()).roles[0]!.machines[0]!;
     expect(await output('host', 'remove', name, '--drain', '--yes')).toContain(
-      'data that no other host has',
+      'has the only copy of the volume',
     );
     const without = file(0, 1).replace(/web: .*/, 'web: {}');
     expect((await cluster.apply(0, without, ['--yes'])).stdout).toContain(`rents ${name}`);
@@ -101,7 +101,7 @@ describe('a role with a provider', { timeout: 900_000 }, () => {
       patiently,
     );
     expect(cluster.machines()).toHaveLength(1);
-    await cluster.json(0, ['host', 'remove', name, '--yes']);
+    await cluster.json(0, ['host', 'remove', name, '--force', '--yes']);
     await shows(/"machines":\[\],"problem":null/);
     expect(cluster.machines()).toEqual([]);
     await apply(without);

@@ -40,7 +40,7 @@ it('a removed host that returns stops its services, keeps its storage and report
   const isDead = async (): Promise<boolean> =>
     (await cluster.hosts(0)).some(({ name, state }) => name === 'h2' && state === 'dead');
   await eventually(isDead, { withinMs: 60_000, what: 'h2 is dead' });
-  await cluster.json(0, ['host', 'remove', 'h2', '--yes']);
+  await cluster.json(0, ['host', 'remove', 'h2', '--force', '--yes']);
 
   await two.boot();
   await two.startEngine();

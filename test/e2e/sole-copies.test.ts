@@ -2,6 +2,7 @@
  * Tests that no command takes the last copy of a project's data away. The project runs on h1 with a standby on h2, and
  * h3 only votes. The tests share the cluster and run in order.
  */
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { repoDir } from '../../bootstrap/local-cluster/local-host.ts';
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
@@ -84,12 +85,24 @@ test(
 );
 
 test(
-  'after `down`, `apply` starts from the replica if the files of the primary are gone',
+  'after `down`, `apply` waits for the replica if the files of the primary are gone',
   long,
   async () => {
     await cluster.json(0, ['down', 'shop', '--yes']);
     await host(0).mustExec(`find ${path} -mindepth 1 -delete`);
-    await apply();
+    await expect(apply()).rejects.toThrow('`trellis lease force-active shop --host h2`');
+    expect(host(0).exists(`${data}/log`)).toBe(false);
+    await cluster.json(0, [
+      'lease',
+      'force-active',
+      'shop',
+      '--host',
+      'h2',
+      '--yes',
+      '--confirm',
+      'shop',
+    ]);
+    await untilLogEnds(1, 'started\n');
     expect(host(1).readFile(`${data}/order`)).toBe('1\n');
     await untilReplicated(0);
     await cluster.json(0, ['lease', 'switch', 'shop', '--to', 'h1', '--yes']);
@@ -107,8 +120,27 @@ test('the data that `down` kept stops `host remove --drain` and uninstalling', l
   const { code, stderr } = await host(0).exec(
     `sh ${repoDir}/bootstrap/install.sh uninstall </dev/null`,
   );
-  expect({ code, stderr }).toMatchObject({ code: 3, stderr: expect.stringContaining('SOLE_COPY') });
+  expect({ code, stderr }).toMatchObject({
+    code: 3,
+    stderr: expect.stringContaining('h1 has the only copy of'),
+  });
   expect(await cluster.json(0, ['info'])).toMatchObject({ isMember: true });
+});
+
+test('that data also stops a purge of the Debian package', long, async () => {
+  const source = (name: string): string => readFileSync(`${repoDir}/bootstrap/${name}`, 'utf8');
+  const installer = source('install-common.sh') + source('install-service.sh');
+  host(0).writeFile(
+    '/root/postrm',
+    source('debian/postrm.sh').replace('@INSTALLER@', () => installer),
+  );
+  await host(0).mustExec(`sh ${repoDir}/bootstrap/debian/prerm.sh remove`);
+  const { code, stderr } = await host(0).exec('sh /root/postrm purge');
+  expect({ code, stderr }).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining(`the files kept in ${path}`),
+  });
+  expect(host(0).exists('/var/lib/trellis/cluster.json')).toBe(true);
 });
 
 test('`--force` names the data, and records its loss', long, async () => {

@@ -235,7 +235,7 @@ describe('a host whose guard has died', () => {
 describe('uninstalling', () => {
   test('leaves nothing but user data, and the host can be installed again', long, async () => {
     const host = cluster.host(2);
-    const uninstall = 'sh /usr/local/lib/trellis/install.sh uninstall';
+    const uninstall = 'sh /usr/local/lib/trellis/install.sh uninstall --force';
     const { code, stderr } = await host.exec(uninstall, { timeoutMs: 150_000 });
     // A notice about storage that no other host has is not an error.
     expect([code, stderr]).toEqual([

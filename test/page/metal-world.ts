@@ -4,9 +4,9 @@ import { recordPut } from '../../plugins/metal/records.ts';
 import { sampleReport, sampleVersion } from '../unit/metal/samples.ts';
 import { PageWorld } from './world.ts';
 
-export async function metalWorld(): Promise<PageWorld> {
+export async function metalWorld(hostCount = 2): Promise<PageWorld> {
   const atMs = Date.now();
-  const world = await PageWorld.make('shop', { hostCount: 2, roles: ['web'], startWallMs: atMs });
+  const world = await PageWorld.make('shop', { hostCount, roles: ['web'], startWallMs: atMs });
   const { node, daemon } = world.host(0);
   world.services.set(metalKey, {
     member: daemon.access,

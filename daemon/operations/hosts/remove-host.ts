@@ -40,25 +40,7 @@ export async function removeHost(
 ): Promise<HostRemovedAnswer> {
   const node = nodeOf(context, given);
   const host = findHost(node, given.host);
-  if (host.id === node.self.host) {
-    throw new ClusterError('CONFLICT', {
-      reason: `cannot remove ${host.name} because it is the local host`,
-      todo: 'run `trellis leave` on it',
-    });
-  }
-  const isAlive = host.liveness === 'alive' || host.liveness === 'suspect';
-  if (given.drain && !isAlive)
-    throw new ClusterError('CONFLICT', {
-      reason: `${host.name} is offline, so it cannot be drained`,
-      todo: 'bring it back online, or omit --drain',
-    });
-  if (given.drain) assertCanDepart(host);
-  else if (isAlive && !given.force) {
-    throw new ClusterError('CONFLICT', {
-      reason: `${host.name} is ${host.liveness}`,
-      todo: 'use --drain, or run `trellis leave` on it, or use --force',
-    });
-  }
+  assertRemovable(node, host, given);
   const world = leaseWorld(context, given);
   // A host that leaves hands its vote over first.
   const lost = given.drain ? null : lostMajority(world, host.id);
@@ -112,6 +94,28 @@ export async function removeHost(
     planned: edited.planned ? { ...edited.planned, warnings } : null,
   };
   return given.dryRun ? answer : { ...answer, removed: host.name };
+}
+
+function assertRemovable(node: NodeApi, host: HostView, given: Given): void {
+  if (host.id === node.self.host) {
+    throw new ClusterError('CONFLICT', {
+      reason: `cannot remove ${host.name} because it is the local host`,
+      todo: 'run `trellis leave` on it',
+    });
+  }
+  const isAlive = host.liveness === 'alive' || host.liveness === 'suspect';
+  if (given.drain && !isAlive)
+    throw new ClusterError('CONFLICT', {
+      reason: `${host.name} is offline, so it cannot be drained`,
+      todo: 'bring it back online, or omit --drain',
+    });
+  if (given.drain) assertCanDepart(host);
+  else if (isAlive && !given.force) {
+    throw new ClusterError('CONFLICT', {
+      reason: `${host.name} is ${host.liveness}`,
+      todo: 'use --drain, or run `trellis leave` on it, or use --force',
+    });
+  }
 }
 
 /** Returns the leases that the host has reserved, and that therefore do not fail over. */

@@ -64,17 +64,12 @@ function Confirmation({ action }: { readonly action: Action }) {
     if (isReady) next.current?.focus();
   }, [isReady]);
   const isTyped = action.typed === undefined || typed.value.trim() === action.typed;
-  const withDataLoss = problem.value?.code === 'SOLE_COPY' ? action.withDataLoss : undefined;
   const known = cluster();
   const place = known?.environments === undefined ? '' : ` (${known.env})`;
   return (
     <Dialog title={labeled.title + place} isWide onClose={() => (current.value = null)}>
       <form onSubmit={(event) => void make(event)}>
-        {action.about?.map((line) => (
-          <p key={line}>
-            <MessageText text={line} />
-          </p>
-        ))}
+        <About action={action} />
         {preview.value !== null && <Preview action={labeled} answer={preview.value} />}
         {preview.value === null && !isUnseen && <p class="muted">Computing the plan…</p>}
         <Problem text={problem.value?.message ?? null} />
@@ -84,11 +79,7 @@ function Confirmation({ action }: { readonly action: Action }) {
           <button type="button" onClick={() => (current.value = null)}>
             {progress.value === null ? 'Cancel' : 'Continue in background'}
           </button>
-          {withDataLoss !== undefined && (
-            <button type="button" onClick={() => (current.value = withDataLoss)}>
-              Review the data loss…
-            </button>
-          )}
+          {problem.value?.code === 'SOLE_COPY' && <DataLossButton action={action} />}
           <button
             type="submit"
             class="main"
@@ -100,6 +91,27 @@ function Confirmation({ action }: { readonly action: Action }) {
         </div>
       </form>
     </Dialog>
+  );
+}
+
+function About({ action: { about = [] } }: { readonly action: Action }) {
+  return (
+    <>
+      {about.map((line) => (
+        <p key={line}>
+          <MessageText text={line} />
+        </p>
+      ))}
+    </>
+  );
+}
+
+function DataLossButton({ action: { withDataLoss } }: { readonly action: Action }) {
+  if (withDataLoss === undefined) return null;
+  return (
+    <button type="button" onClick={() => (current.value = withDataLoss)}>
+      Review the data loss…
+    </button>
   );
 }
 

@@ -11,7 +11,6 @@ import { referencedBlobs } from '../../docker/images/manifest.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import type { Hash } from '../../../crdt/ids.ts';
-import { factAsker } from '../../../daemon/member/current-facts.ts';
 import { formatCopy, soleCopies } from '../../../daemon/operations/data/sole-copies.ts';
 
 export class Release {
@@ -27,6 +26,9 @@ export class Release {
     const {
       machine,
       blobs,
+      askFact,
+      clock,
+      log,
       member: { node, ownFact },
     } = this.#context;
     this.#hasServed ||= instancesOf(node, self).instances.some(({ state }) => state === 'running');
@@ -37,9 +39,9 @@ export class Release {
         ),
       ),
     );
-    const { member, clock, log } = this.#context;
-    const sources = { node, clock, askFact: factAsker(member, log) };
-    const data = (await soleCopies(sources, self, { willHandOver: true })).map(formatCopy);
+    const data = (await soleCopies({ node, askFact, clock }, self, { willHandOver: true })).map(
+      formatCopy,
+    );
     const isLeaving = isAsked && data.length === 0;
     ownFact.setDraining('release', isLeaving);
     const isReady = (): boolean =>

@@ -23,6 +23,7 @@ import { readersOf, type Readers } from './readers.ts';
 import { HostSecretSource } from './source.ts';
 import {
   digestOf,
+  readSecretsFact,
   hostStatuses,
   namesMax,
   secretsTopic,
@@ -291,18 +292,18 @@ export class SecretStore implements Vault {
     const [node, memory, files] = [this.#node, this.#memory, this.#files];
     const inUse = versionsInUse(node);
     const { digest, stored } = this.#fact();
-    const statuses = hostStatuses(node);
     const enough = [digest, digestOf([...inUse.keys()])];
-    const hasAll = ({ id }: HostView): boolean =>
-      statuses.some(
-        (one) =>
-          one.host.id === id &&
-          isOnline(one.host) &&
-          enough.includes(one.digest) &&
-          one.locked === 0,
-      );
-    // A former vault host keeps its files until all current ones have the same values, or all that are in use.
-    if (!isVault && stored > 0 && vault.every(hasAll)) files.clear();
+    const hasAll = async (host: HostView): Promise<boolean> => {
+      const reply = await this.#context.askFact(host, secretsTopic);
+      const fact = reply?.isLeaving === false ? readSecretsFact(reply.value) : undefined;
+      return fact !== undefined && enough.includes(fact.digest) && fact.locked === 0;
+    };
+    // A former vault host keeps its files until all current ones confirm that they have the same values, or all that
+    // are in use. A value that it has stored while it was asking is in neither answer.
+    if (!isVault && stored > 0) {
+      const confirmed = await Promise.all(vault.map(hasAll));
+      if (confirmed.every(Boolean) && this.#fact().digest === digest) files.clear();
+    }
     const onDisk = files.versions();
     const own = entriesFor(node, node.self.host);
     const nowMs = this.#context.clock.monotonicMs();

@@ -126,6 +126,7 @@ class Storage implements RunningStorage {
   }
 
   begin(): void {
+    void this.#serialized(() => this.#scanLeftovers());
     const requests = new CopyRequests((id) => {
       const [desired, managed] = [this.#desired.get(id), this.#managed.get(id)];
       return desired === undefined || managed === undefined ? null : { desired, managed };

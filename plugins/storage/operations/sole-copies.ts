@@ -15,6 +15,7 @@ import { reportedInstances } from '../../../daemon/plan/reported.ts';
 import { primaryIncludes, replicaOf } from '../includes-version.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { servicesOn } from '../../../daemon/operations/data/replicas.ts';
+import { withCopySets } from '../../../daemon/exclusive/copy-sets.ts';
 
 type Row = StorageFact['storage'][number];
 
@@ -48,10 +49,10 @@ export async function soleStorageCopies(
     ? await Promise.all([survey.own('docker'), survey.others(storageTopic)])
     : [null, []];
   const trusted = storageFactFilter(survey.node);
-  const others = statuses.map((one) => ({
-    host: one.host,
-    fact: trusted(one.host.id, readStorageFact(one.value) ?? nothing),
-  }));
+  const others = statuses.map((one) => {
+    const fact = trusted(one.host.id, readStorageFact(one.value) ?? nothing);
+    return { host: one.host, fact: withCopySets(survey.node, one.host.id, fact) };
+  });
   const running = new Set(
     reportedInstances(containers?.value).flatMap(({ state, lease }) =>
       state === 'running' && lease ? [lease] : [],

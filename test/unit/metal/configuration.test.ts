@@ -1,5 +1,5 @@
 /** Tests the validation and the privileges of `netboot` and `systems`, and what follows from the records. */
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { MachineList } from '../../../plugins/metal/answers.ts';
 import hooks from '../../../plugins/metal/hooks.ts';
 import { admissionOf } from '../../../plugins/metal/netboot/machines.ts';
@@ -8,6 +8,8 @@ import { bootBeforeUpdate, latestSystemUpdate } from '../../../plugins/metal/ser
 import { metalWorld } from '../../page/metal-world.ts';
 import type { PageWorld } from '../../page/world.ts';
 import { runLine } from '../cli/simulated-cli.ts';
+import { selfHost } from '../../../daemon/operations/find-host.ts';
+import { interfacesOf } from '../../../plugins/metal/netboot/machines.ts';
 
 let world: PageWorld;
 const apply = (text: string, operator = 'anna') =>
@@ -107,4 +109,26 @@ test('a system in use is reported when it is old, and cannot be removed', async 
     ),
   ).toEqual([0, 1]);
   await expect(world.call('system/rm', { name: 'default' })).rejects.toThrow('runs on h2');
+});
+
+test('does not install over a dead member that has the only copy of some data', async () => {
+  const fresh = await metalWorld(3);
+  onTestFinished(() => fresh.stop());
+  const { node } = fresh.host(1);
+  // The waiting machine is h2, booted from the network.
+  const { node: provisioner } = fresh.host(0);
+  const seen = JSON.stringify(provisioner.fact('metal', provisioner.self.node)?.value);
+  const mac = interfacesOf(node, selfHost(node))[0]!.mac!;
+  provisioner.publishFact('metal', JSON.parse(seen.replaceAll('52:54:00:00:00:09', mac)));
+  node.publishFact('storage', { v: 1, storage: [], left: [{ storage: 'a', path: '/srv/old' }] });
+  fresh.pass(3_000);
+  fresh.sim.crash(1, 'power');
+  fresh.pass(30_000);
+  const [machine] = (await fresh.call<MachineList>('hw/ls')).machines;
+  await expect(
+    fresh.call('hw/install', { ids: [machine!.id], dryRun: true }),
+  ).rejects.toMatchObject({
+    code: 'SOLE_COPY',
+    details: { force: 'trellis host remove h2 --force' },
+  });
 });

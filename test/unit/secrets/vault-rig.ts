@@ -203,6 +203,8 @@ export class VaultRig {
         },
       },
       log: silentLog,
+      askFact: async ({ node }: { node: string }) =>
+        this.#handlers.has(node) ? { value: this.#facts.get(node), isLeaving: false } : null,
       find: () => boots,
       requestReconcile: () => undefined,
       isSynced: () => true,

@@ -165,6 +165,19 @@ describe('the vault', { timeout: 120_000 }, () => {
     await until(() => expect(vaultFiles('h3')).toEqual([]));
   });
 
+  test('stays on a former vault host while a current one does not respond', async () => {
+    await rig.put('db', 'one', 'db');
+    await areStored(vault, 1);
+    // Gossip still shows h2 as online, with the value.
+    await rig.powerCut('h2');
+    rig.host('h2').liveness = 'alive';
+    rig.voters = ['h1', 'h2', 'h4'];
+    await areStored(['h4'], 1);
+    const rounds = rig.timers.fired + 30;
+    await until(() => expect(rig.timers.fired).toBeGreaterThan(rounds));
+    expect(vaultFiles('h3')).not.toEqual([]);
+  });
+
   test('keeps 1,000 values in a few files, and opens them after a reboot', async () => {
     const entries = Array.from({ length: 1_000 }, (_, i) =>
       createEntry(`s${i}`, randomBytes(i % 10 === 0 ? 65_536 : 32), randomBytes(32)),
