@@ -26,7 +26,7 @@ export class SimCrypto implements Crypto {
 
 const keyLabel = new TextEncoder().encode('simulated key');
 
-function signature(publicKey: Uint8Array, bytes: Uint8Array): Uint8Array {
+export function signature(publicKey: Uint8Array, bytes: Uint8Array): Uint8Array {
   return digest('sha512', joined(publicKey, bytes));
 }
 

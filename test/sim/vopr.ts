@@ -7,14 +7,21 @@
  *   npm run sim -- --target trellis --seed 123              show one seed's options and trace
  *   npm run sim -- --target trellis --seed 123 --log full   also print every log line
  *   npm run sim -- --target lease --steps 100000000         run until this many events
+ *   npm run sim -- --replay FILE                            run the explorer's sequences in a file
  *   npm run sim -- --mutants                                check that every mutant is caught
  */
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { isMainThread, parentPort, Worker } from 'node:worker_threads';
+import { formatFailure } from '../explorer/explore.ts';
+import { hostCountOf } from '../explorer/setup.ts';
+import { formatSequence, parseSequences } from '../explorer/steps.ts';
 import { runMutants } from './lease/mutate.ts';
-import { runAny, targetNames } from './run-any.ts';
+import { SimulatorThread, type Job as ExplorerJob } from './machines/thread.ts';
+import { runAny, targetNames as protocolTargets } from './run-any.ts';
 import type { Outcome } from './run-seed.ts';
 
 interface Job {
@@ -22,6 +29,8 @@ interface Job {
   readonly seed: number;
 }
 
+const explorer = 'explorer';
+const targetNames = [...protocolTargets, explorer];
 const usage = `npm run sim -- [FLAGS]: Simulate clusters under random faults and check that they converge afterward
 
   --seeds N        Run N seeds of each target (default 2000)
@@ -30,14 +39,14 @@ const usage = `npm run sim -- [FLAGS]: Simulate clusters under random faults and
   --from N         Start at seed N (default: derived from the current time)
   --target NAME    Run only one target: ${targetNames.join(' or ')}
   --seed X         Run a single seed; add --log full to print every log line
+  --replay FILE    Run the explorer's sequences in FILE; --log steps prints the commands' output
+  --failures N     Stop after N failures (default 10)
   --workers N      Use N threads (default: one per core)
   --mutants        Check that every mutant is caught; select some with --only NAME,NAME
 
 A failure prints the seed, the commit and the command that reproduces it.
 `;
 const progressEveryMs = 10_000;
-/** A run stops after this many failures, since they usually come from the same bug. */
-const failuresMax = 10;
 
 if (isMainThread) await main();
 else serve();
@@ -50,6 +59,8 @@ async function main(): Promise<void> {
       from: { type: 'string' },
       seed: { type: 'string' },
       target: { type: 'string' },
+      replay: { type: 'string' },
+      failures: { type: 'string', default: '10' },
       log: { type: 'string' },
       workers: { type: 'string' },
       steps: { type: 'string' },
@@ -68,12 +79,21 @@ async function main(): Promise<void> {
     process.exitCode = areCaught ? 0 : 1;
     return;
   }
+  if (values.replay !== undefined || (values.target === explorer && values.seed !== undefined)) {
+    const runs =
+      values.replay === undefined
+        ? [count('--seed', values.seed)]
+        : parseSequences(readFileSync(values.replay, 'utf8'));
+    process.exitCode = (await exploreEach(runs, values.log)) ? 0 : 1;
+    return;
+  }
   const names = values.target === undefined ? targetNames : [values.target];
   for (const name of names)
     if (!targetNames.includes(name))
       throw new Error(`no simulated target ${name}; there are: ${targetNames.join(', ')}`);
   if (values.seed !== undefined) {
     process.exitCode = names
+      .filter((name) => name !== explorer)
       .map((name) => runOne(name, count('--seed', values.seed), values.log))
       .includes(false)
       ? 1
@@ -91,6 +111,7 @@ async function main(): Promise<void> {
     steps: values.steps === undefined ? Number.POSITIVE_INFINITY : count('--steps', values.steps),
     from: count('--from', values.from ?? String(Math.floor(Date.now() / 1000))),
     untilMs: hours === null ? Number.POSITIVE_INFINITY : performance.now() + hours * 3_600_000,
+    failuresMax: count('--failures', values.failures),
     workers: count('--workers', values.workers ?? String(availableParallelism())),
   });
 }
@@ -114,12 +135,43 @@ function runOne(name: string, seed: number, log: string | undefined): boolean {
   return outcome.failure === null;
 }
 
+/** Runs seeds or sequences of the explorer one at a time, and returns whether all passed. */
+async function exploreEach(runs: readonly ExplorerJob['run'][], log?: string): Promise<boolean> {
+  await using thread = new SimulatorThread();
+  let havePassed = true;
+  for (const run of runs) {
+    const result = await thread.run({ run, ...((log === 'full' || log === 'steps') && { log }) });
+    const passed = `# passed, trace ${result.traceHash}\n${formatSequence(result.sequence)}`;
+    console.log(`${result.violation === null ? passed : formatFailure('FAILED', result)}\n`);
+    havePassed &&= result.violation === null;
+  }
+  return havePassed;
+}
+
+async function exploreSeed(thread: SimulatorThread, seed: number): Promise<Outcome> {
+  const result = await thread.run({ run: seed });
+  const { sequence, simulatedMs, traceHash, events } = result;
+  return {
+    seed,
+    target: explorer,
+    nodeCount: hostCountOf(sequence.setup) - 1,
+    simulatedMs,
+    traceHash,
+    convergedMs: 0,
+    failure: result.violation === null ? null : formatFailure(`seed ${seed}`, result),
+    lines: [],
+    swarm: sequence.setup,
+    steps: events,
+  };
+}
+
 async function runMany(options: {
   names: readonly string[];
   seeds: number;
   steps: number;
   from: number;
   untilMs: number;
+  failuresMax: number;
   workers: number;
 }): Promise<number> {
   const startedMs = performance.now();
@@ -132,7 +184,10 @@ async function runMany(options: {
   const failures: Outcome[] = [];
   let reportedMs = startedMs;
   let steps = 0;
-  const jobs = makeJobs(options, () => failures.length >= failuresMax || steps >= options.steps);
+  const jobs = makeJobs(
+    options,
+    () => failures.length >= options.failuresMax || steps >= options.steps,
+  );
   await Promise.all(
     Array.from({ length: options.workers }, () =>
       work(jobs, (outcome) => {
@@ -182,25 +237,20 @@ function* makeJobs(
   }
 }
 
-/** Runs jobs on one worker thread until none are left. */
+/** Runs jobs one at a time until none are left. The explorer needs a thread of its own. */
 async function work(jobs: Iterator<Job>, onOutcome: (outcome: Outcome) => void): Promise<void> {
-  const worker = new Worker(new URL(import.meta.url));
-  try {
-    await new Promise<void>((resolve, reject) => {
-      const next = (): void => {
-        const job = jobs.next();
-        if (job.done === true) resolve();
-        else worker.postMessage(job.value);
-      };
-      worker.on('message', (outcome: Outcome) => {
-        onOutcome(outcome);
-        next();
-      });
-      worker.on('error', reject);
-      next();
-    });
-  } finally {
-    await worker.terminate();
+  await using threads = new AsyncDisposableStack();
+  let worker: Worker | undefined;
+  let machines: SimulatorThread | undefined;
+  for (let job = jobs.next(); job.done !== true; job = jobs.next()) {
+    if (job.value.target === explorer) {
+      machines ??= threads.use(new SimulatorThread());
+      onOutcome(await exploreSeed(machines, job.value.seed));
+    } else {
+      worker ??= threads.use(new Worker(new URL(import.meta.url)));
+      worker.postMessage(job.value);
+      onOutcome(((await once(worker, 'message')) as [Outcome])[0]);
+    }
   }
 }
 
@@ -216,7 +266,9 @@ function describe(outcome: Outcome): string {
     outcome.failure ?? '',
     ...outcome.lines.map((line) => `  ${line}`),
     `reproduce: npm run sim -- --target ${outcome.target} --seed ${outcome.seed} --log full`,
-    `then add '${outcome.target} ${outcome.seed}' to ${outcome.target === 'lease' ? 'test/sim/lease/seeds.txt' : 'test/sim/seeds.txt'}`,
+    outcome.target === explorer
+      ? 'then add the sequence to test/explorer/sequences.txt'
+      : `then add '${outcome.target} ${outcome.seed}' to ${outcome.target === 'lease' ? 'test/sim/lease/seeds.txt' : 'test/sim/seeds.txt'}`,
   ].join('\n');
 }
 

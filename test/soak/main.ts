@@ -1,163 +1,92 @@
-/** `npm run soak`: applies random faults to a complete deployment under load. See README.md. */
+/** `npm run soak`: runs the explorer on real hosts. See README.md. */
 import assert from 'node:assert/strict';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { eventually, measureFor } from '../await.ts';
-import { SimRandom } from '../sim/sim-random.ts';
-import { WriteLoad } from '../testbed/write-load.ts';
-import { Deployment, patiently, production, staging } from './deployment.ts';
-import type { SoakHost } from './host.ts';
-import { Schedule, type Kind } from './schedule.ts';
-import { firstOverlap, trendsOf, type Trend, type Usage } from './verdicts.ts';
+import { explore, formatFailure } from '../explorer/explore.ts';
+import { Generator } from '../explorer/generator.ts';
+import { hostCountOf, type Setup } from '../explorer/setup.ts';
+import { parseSequences, sourceOf, type StepSource } from '../explorer/steps.ts';
+import { RealCluster } from './real-cluster.ts';
 
-/** A replica may take over if it is at most this far behind; see reference/storage.md. */
-const lostMsMax = 10_000;
+const usage = `npm run soak -- [FLAGS]: Run generated commands and faults on real hosts, and check that no write is lost
+
+  --minutes N    Begin new seeds for N minutes (default 60; 120 with --endurance)
+  --seed S       Start at seed S (default: derived from the current time)
+  --replay FILE  Run the sequences in FILE instead
+  --endurance    Keep one deployment under load instead, and check its resource usage
+`;
 const logDir = 'dist/soak';
-type Samples = ReadonlyMap<SoakHost, Usage[]>;
 
 const { values: options } = parseArgs({
   options: {
-    minutes: { type: 'string', default: '120' },
-    seed: { type: 'string', default: String(Date.now()) },
+    minutes: { type: 'string' },
+    seed: { type: 'string', default: String(Math.floor(Date.now() / 1_000)) },
+    replay: { type: 'string' },
+    endurance: { type: 'boolean' },
+    help: { type: 'boolean', short: 'h' },
   },
 });
-assert(Number(options.minutes) > 0, '--minutes must be a positive number');
-const random = new SimRandom(options.seed);
-const schedule = new Schedule(random, [...production, staging]);
+const minutes = Number(options.minutes ?? (options.endurance === true ? 120 : 60));
+assert(minutes > 0, '--minutes must be a positive number');
+assert(Number.isSafeInteger(Number(options.seed)), '--seed must be a whole number');
 
-function say(text: string): void {
-  console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
+const totals = { sequences: 0, steps: 0, acknowledged: 0, lost: 0 };
+const failures: string[] = [];
+
+function stamped(text: string): string {
+  return `${new Date().toISOString().slice(11, 23)} ${text}`;
 }
 
-async function inject(
-  deployment: Deployment,
-  load: WriteLoad,
-  kind: Kind,
-  victim: SoakHost,
-): Promise<void> {
-  const { cluster } = deployment;
-  const hold = (): Promise<void> => measureFor(random.between(5_000, 40_000));
-  const survive = async (): Promise<void> => {
-    await hold();
-    await load.waitForWrites(1);
-    await deployment.untilServing(deployment.entry);
+/** Runs one sequence on new hosts. Its output is always saved, and the hosts' logs if it fails. */
+async function runOne(name: string, setup: Setup, source: StepSource): Promise<void> {
+  const dir = `${logDir}/${name}`;
+  rmSync(dir, { recursive: true, force: true });
+  mkdirSync(dir, { recursive: true });
+  const print = (line: string): void => {
+    appendFileSync(`${dir}/output.log`, `${stamped(line)}\n`);
+    if (line.startsWith('> ')) console.log(stamped(line));
   };
-  switch (kind) {
-    case 'power cut':
-      await victim.powerCut();
-      await survive();
-      return victim.boot();
-    case 'partition':
-      await cluster.bed.switch.partition([
-        [victim.index],
-        [...production, staging].filter((index) => index !== victim.index),
-      ]);
-      await survive();
-      return cluster.bed.switch.healAll();
-    case 'full disk':
-      await victim.fillDisk();
-      await survive();
-      return victim.freeDisk();
-    case 'rollout':
-      return deployment.rollOut();
-    case 'upgrade':
-      return deployment.upgrade();
+  console.log(stamped(`${name}: cluster ${setup.layout}`));
+  let failure: string | null = null;
+  try {
+    await using cluster = await RealCluster.create(hostCountOf(setup));
+    const result = await explore(cluster, setup, source, print).finally(() =>
+      cluster.saveLogs(dir),
+    );
+    totals.steps += result.sequence.steps.length;
+    totals.acknowledged += result.writes.acknowledged;
+    totals.lost += result.writes.lost;
+    if (result.violation !== null) failure = formatFailure(name, result);
+  } catch (error) {
+    failure = `# ${name}: the test itself failed: ${String(error).replaceAll('\n', '\n# ')}`;
   }
-}
-
-/** Runs one event, waits for the cluster to recover without help, and returns the new primary. */
-async function runEvent(
-  deployment: Deployment,
-  load: WriteLoad,
-  kind: Kind,
-  primary: number,
-): Promise<number> {
-  const victim = deployment.hosts[schedule.victim(kind, primary)]!;
-  const isPlanned = kind === 'rollout' || kind === 'upgrade';
-  deployment.entry = random.pick(production.filter((index) => index !== victim.index));
-  const roles = `the primary is h${primary + 1}; new connections use h${deployment.entry + 1}`;
-  say(`${kind}${isPlanned ? '' : ` on ${victim.name}`}; ${roles}`);
-  const startMs = Date.now();
-  await inject(deployment, load, kind, victim);
-  const next = await deployment.untilRecovered();
-  await load.waitForWrites(1);
-
-  const beats = deployment.hosts.flatMap((host) => host.takeHeartbeats());
-  assert(
-    beats.some(({ host }) => host === `h${next + 1}`),
-    'the primary sent no heartbeat',
-  );
-  assert.equal(firstOverlap(beats), undefined, 'the project ran on two hosts at once');
-  const gapMs = load.longestGapMs(startMs);
-  const lost = await load.takeLost(next);
-  const lostMs = (lost.at(-1)?.acknowledgedMs ?? 0) - (lost[0]?.acknowledgedMs ?? 0);
-  say(`  longest pause ${gapMs} ms; lost ${lost.length} writes, which span ${lostMs} ms`);
-  assert(
-    lost.length === 0 || (!isPlanned && victim.index === primary),
-    'a healthy primary lost writes',
-  );
-  assert(
-    lostMs <= lostMsMax &&
-      lost.every(({ acknowledgedMs }) => acknowledgedMs >= startMs - lostMsMax),
-    'lost more than the last writes before the failover',
-  );
-  await deployment.bank.checkIntegrity();
-  await deployment.bank.compactHistory();
-  await deployment.compareReplicas();
-  await deployment.discardQuarantined();
-  return next;
-}
-
-function allTrends(samples: Samples): readonly (Trend & { readonly host: string })[] {
-  return [...samples].flatMap(([host, usage]) =>
-    trendsOf(usage).map((trend) => ({ host: host.name, ...trend })),
-  );
-}
-
-async function soak(deployment: Deployment, load: WriteLoad, samples: Samples): Promise<void> {
-  let primary = await deployment.untilRecovered();
-  for (const kind of schedule.events(Date.now() + Number(options.minutes) * 60_000)) {
-    primary = await runEvent(deployment, load, kind, primary);
-    for (const [host, usage] of samples) usage.push(await host.usage());
-  }
-  assert.match(await deployment.trellis('backup ls'), /bank/, 'no scheduled backup was made');
-  // A scheduled backup may be holding the repository's lock. After a power cut, that lock expires in 30 minutes.
-  const untilUnlocked = { ...patiently, withinMs: 35 * 60_000 };
-  say(await eventually(() => deployment.trellis('backup run bank'), patiently));
-  say(await eventually(() => deployment.trellis('backup check offsite'), untilUnlocked));
-  assert.deepEqual(
-    allTrends(samples).filter(({ isLevel }) => !isLevel),
-    [],
-    'resource usage is still growing',
-  );
-  say(`passed, with ${load.writes.length} writes verified`);
-}
-
-async function saveLogs(host: SoakHost): Promise<void> {
-  const { stdout } = await host.exec(
-    'trellis status; trellis findings; journalctl -o short-precise -n 20000',
-  );
-  writeFileSync(`${logDir}/${host.name}.log`, stdout);
+  totals.sequences++;
+  console.log(stamped(failure === null ? `${name} passed` : `${name} FAILED\n${failure}`));
+  if (failure === null) return;
+  failures.push(failure);
+  writeFileSync(`${dir}/sequence.txt`, `${failure}\n`);
 }
 
 async function main(): Promise<void> {
-  say(`setting up; seed ${options.seed}`);
-  await using cleanup = new AsyncDisposableStack();
-  const deployment = await Deployment.create(cleanup);
-  const load = new WriteLoad(deployment.bank);
-  const samples: Samples = new Map(deployment.hosts.map((host) => [host, []]));
-  try {
-    await soak(deployment, load, samples);
-  } finally {
-    console.table(allTrends(samples));
-    mkdirSync(logDir, { recursive: true });
-    for (const [{ name }, usage] of samples)
-      writeFileSync(`${logDir}/${name}-usage.json`, JSON.stringify(usage, null, 2));
-    await Promise.all(deployment.hosts.filter(({ isOn }) => isOn).map(saveLogs));
-    say(`the hosts' logs and usage samples are in ${logDir}`);
-    deployment.bank.disconnect();
-    await load.stop();
+  if (options.replay === undefined) {
+    const untilMs = Date.now() + minutes * 60_000;
+    for (let seed = Number(options.seed); Date.now() < untilMs; seed++) {
+      const generator = new Generator(seed);
+      await runOne(`seed-${seed}`, generator.setup, (state) => generator.next(state));
+    }
+  } else {
+    for (const [index, one] of parseSequences(readFileSync(options.replay, 'utf8')).entries())
+      await runOne(`replay-${index + 1}`, one.setup, sourceOf(one));
   }
+  for (const failure of failures) console.log(`\n${failure}`);
+  const { sequences, steps, acknowledged, lost } = totals;
+  console.log(
+    `\n${sequences - failures.length} passed, ${failures.length} failed; ${steps} steps; ${acknowledged} writes, of which ${lost} were lost by a crash or with consent; the logs are in ${logDir}`,
+  );
+  process.exitCode = failures.length === 0 ? 0 : 1;
 }
 
-await main();
+if (options.help === true) process.stdout.write(usage);
+else if (options.endurance === true)
+  await (await import('./endurance.ts')).endure(minutes, options.seed);
+else await main();

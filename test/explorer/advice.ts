@@ -1,0 +1,22 @@
+/** Finds the commands that findings and errors suggest. */
+import { definitionOf } from './run-command.ts';
+
+/** Returns the suggested commands that change something and need no value from the operator, ready to run. */
+export function suggestedCommands(text: string): readonly string[] {
+  const lines = [...text.matchAll(/`trellis ([^`]+)`/g)].map(([, line = '']) => line);
+  return lines.filter(isComplete).map(confirmed);
+}
+
+function isComplete(line: string): boolean {
+  const definition = definitionOf(line);
+  const isMutation =
+    definition !== undefined && 'isMutation' in definition && definition.isMutation;
+  return isMutation === true && !/\b[A-Z]{2,}\b| [A-Z]( |$)/.test(line);
+}
+
+/** Answers the prompts of a command. `lease force-active` asks for the name a second time. */
+function confirmed(line: string): string {
+  const name = /^lease force-active (?:storage )?([^-\s]\S*)/.exec(line)?.[1];
+  const again = name === undefined || line.includes('--confirm ') ? '' : ` --confirm ${name}`;
+  return `${line.replace('force-active storage ', 'force-active ').replace(' --yes', '')} --yes${again}`;
+}

@@ -1,0 +1,86 @@
+/** A client outside the cluster. It probes one project's database through every host, writes to it, and checks each reply. */
+import type { Cluster } from './cluster.ts';
+import type { Project } from './projects.ts';
+import { Violation, type State } from './state.ts';
+import { Writes } from './writes.ts';
+
+const probeEveryMs = 250;
+const writeEveryMs = 2_000;
+
+export class Client {
+  readonly project: Project;
+  readonly writes: Writes;
+  /** The first failed check. */
+  violation: Violation | null = null;
+  /** The last time at which the database did not respond, or had moved. */
+  interruptedMs = 0;
+  isServed = false;
+  readonly #cluster: Cluster;
+  readonly #state: State;
+  #count = 0;
+  #hadTwoWriters = false;
+  #isStopped = false;
+  #running: Promise<void> = Promise.resolve();
+
+  constructor(cluster: Cluster, state: State, project: Project) {
+    this.#cluster = cluster;
+    this.#state = state;
+    this.project = project;
+    this.writes = new Writes(project.name);
+  }
+
+  start(): void {
+    const run = async (): Promise<void> => {
+      let writtenMs = this.#cluster.nowMs();
+      while (!this.#isStopped) {
+        const isDue = this.#cluster.nowMs() - writtenMs >= writeEveryMs;
+        if (await this.probe(isDue && this.#state.isWriting)) writtenMs = this.#cluster.nowMs();
+        await this.#cluster.wait(probeEveryMs);
+      }
+    };
+    this.#running = run();
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#running;
+  }
+
+  /** Sends a request through every member that is on. Returns whether a write was acknowledged. */
+  async probe(isWrite: boolean): Promise<boolean> {
+    const { acknowledged } = this.writes.counts;
+    const members = this.#state.members(this.#state.envOf(this.project)).filter(({ isOn }) => isOn);
+    const found = await Promise.all(members.map(({ name }) => this.#request(name, isWrite)));
+    const hosts = [...new Set(found.filter((host) => host !== null))];
+    // Real requests take time, so a handover can fall between two of the same round.
+    if (hosts.length > 1 && this.#hadTwoWriters)
+      this.violation ??= new Violation(
+        'Writes',
+        `${this.project.name} runs on ${hosts.join(' and ')}`,
+      );
+    this.#hadTwoWriters = hosts.length > 1;
+    const [host] = hosts;
+    this.isServed = host !== undefined;
+    if (host === undefined || host !== this.#state.primaries.get(this.project))
+      this.interruptedMs = this.#cluster.nowMs();
+    if (host !== undefined) this.#state.primaries.set(this.project, host);
+    return this.writes.counts.acknowledged > acknowledged;
+  }
+
+  /** Returns the host that responded, or null. */
+  async #request(through: string, isWrite: boolean): Promise<string | null> {
+    const id = isWrite ? `${this.project.name}-${++this.#count}` : null;
+    const sentMs = this.#cluster.nowMs();
+    const reply = await this.#cluster.request(through, this.project, id);
+    if (reply === null) return null;
+    try {
+      this.writes.checkReply(reply, sentMs);
+    } catch (error) {
+      if (!(error instanceof Violation)) throw error;
+      this.violation ??= error;
+    }
+    if (id !== null && reply.writes.includes(id))
+      this.writes.acknowledge({ id, host: reply.host, atMs: this.#cluster.nowMs() });
+    return reply.host;
+  }
+}

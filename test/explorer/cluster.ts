@@ -1,0 +1,48 @@
+/** What the explorer needs from simulated or real hosts. Hosts are named h1, h2 and so on, and begin powered off. */
+import type { Project } from './projects.ts';
+import type { HostAction } from './steps.ts';
+
+/** A command that takes longer is killed, as an operator would interrupt it. */
+export const commandMsMax = 150_000;
+/** A file here keeps the storage plugin from starting, because it needs a directory. */
+export const brokenPluginPath = '/var/lib/trellis/plugins/storage/bin';
+export const membershipPath = '/var/lib/trellis/cluster.json';
+
+export interface CommandResult {
+  readonly code: number;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+export interface Reply {
+  /** The host whose instance responded. */
+  readonly host: string;
+  /** All writes in the data that the instance reads. A write is acknowledged if its own reply contains it. */
+  readonly writes: readonly string[];
+}
+
+export interface Disk {
+  readonly isMember: boolean;
+  /** The writes in all copies on the disk, including replicas and quarantined data. */
+  readonly writes: readonly string[];
+}
+
+export interface Cluster {
+  /** Whether `jump` works. Real test hosts share the clock of their machine. */
+  readonly canJump: boolean;
+  nowMs(): number;
+  wait(delayMs: number): Promise<void>;
+  trellis(host: string, args: readonly string[], input?: string): Promise<CommandResult>;
+  writeFile(host: string, path: string, text: string): void;
+  act(host: string, action: HostAction): Promise<void>;
+  /** Cuts these hosts off from the others, but not from the client. An empty list heals the network. */
+  isolate(hosts: readonly string[]): Promise<void>;
+  /** Sets the wall clocks of all hosts forward. */
+  jump(byMs: number): void;
+  /** Sends a write, or only reads if it is null, to a project's database through a host. Null if nothing responds. */
+  request(host: string, project: Project, write: string | null): Promise<Reply | null>;
+  /** Reads a host's disk, even while the host is off. */
+  readDisk(host: string): Promise<Disk>;
+  /** Describes the Trellis processes that have crashed. */
+  crashes(): readonly string[];
+}

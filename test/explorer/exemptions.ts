@@ -1,0 +1,89 @@
+/** The commands that change something but that the explorer does not generate, with the reason for each. */
+
+export const exemptions: readonly (readonly [reason: string, commands: readonly string[]])[] = [
+  ['The setup and the step `join` run it', ['init', 'invite', 'join', 'login', 'env create']],
+  [
+    'It changes logins, permissions or approvals, and neither placement nor data',
+    [
+      'invite revoke',
+      'ui',
+      'logout',
+      'display *',
+      'operator *',
+      'link *',
+      'plan approve',
+      'plan withdraw',
+    ],
+  ],
+  ['It only acknowledges or notifies', ['alert ack', 'host ack', 'channel *', 'check *']],
+  [
+    'It configures the network or the operating system, which simulated hosts lack',
+    [
+      'site *',
+      'lb *',
+      'cert *',
+      'firewall *',
+      'address *',
+      'account *',
+      'host static-ip',
+      'host reconnect',
+    ],
+  ],
+  ['It runs an arbitrary program', ['exec', 'shell', 'service exec', 'task *', 'job run']],
+  [
+    'It installs, rents or copies machines, or replaces the release',
+    [
+      'hw *',
+      'system *',
+      'mirror *',
+      'capacity *',
+      'host reid',
+      'prepare-image',
+      'upgrade',
+      'upgrade *',
+    ],
+  ],
+  [
+    'It edits the configuration, and restarts services as `service update` does',
+    [
+      'config *',
+      'file *',
+      'secret *',
+      'image *',
+      'conflicts pick',
+      'package import',
+      'promote',
+      'change *',
+      'undo',
+    ],
+  ],
+  [
+    'It needs a backup repository, which the explorer has none of yet',
+    ['repository *', 'backup *', 'storage rm'],
+  ],
+  ['It needs iSCSI, which simulated hosts lack', ['pool *', 'storage grow', 'storage repair']],
+  [
+    'It needs btrfs or a second disk, which simulated hosts lack',
+    ['storage snapshot', 'storage rollback', 'storage convert', 'storage move'],
+  ],
+  [
+    'It applies only to services or storage without a lease, and every generated project has one',
+    [
+      'service scale',
+      'service move',
+      'service split',
+      'plan make-room',
+      'volume rm',
+      'storage init',
+    ],
+  ],
+  ['It removes what `down` and `role rm` remove', ['service rm', 'role create', 'role delete']],
+  [
+    'It changes the names or the set of environments that steps refer to',
+    ['host rename', 'env chain', 'env rm'],
+  ],
+  [
+    'It is safe only if some hosts never return, and the Recovery check boots every member',
+    ['env force-voters'],
+  ],
+];

@@ -1,0 +1,173 @@
+/** Runs one sequence on a cluster and checks it. Read this file first. */
+import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
+import type { Cluster } from './cluster.ts';
+import { act, isolate, powerOff } from './faults.ts';
+import { outputOf } from './operator.ts';
+import { checkRecovery } from './recovery.ts';
+import { mayRun, runCommand } from './run-command.ts';
+import { Run } from './run.ts';
+import { hostsOf, type Setup } from './setup.ts';
+import { Violation } from './state.ts';
+import {
+  formatSequence,
+  formatStep,
+  type CommandStep,
+  type Sequence,
+  type Step,
+  type StepSource,
+} from './steps.ts';
+
+export interface Exploration {
+  /** The steps that ran. A step that did not apply, such as a command on a host that is off, is left out. */
+  readonly sequence: Sequence;
+  readonly violation: { readonly check: Violation['check']; readonly message: string } | null;
+  /** The number of acknowledged writes, and of those that were lost under a loss record. */
+  readonly writes: { readonly acknowledged: number; readonly lost: number };
+}
+
+/** How long a fault or a command can take to interrupt a service. */
+const [faultEffectMs, commandEffectMs] = [14_000, 3_000];
+/** How long a background command runs before the next step. */
+const headStartMs = 150;
+
+export async function explore(
+  cluster: Cluster,
+  setup: Setup,
+  source: StepSource,
+  print: (line: string) => void,
+): Promise<Exploration> {
+  const run = new Run(cluster, setup, print);
+  const steps: Step[] = [];
+  let violation: Exploration['violation'] = null;
+  try {
+    await deploy(run);
+    for (let step = source(run.state); step !== null; step = source(run.state)) {
+      print(`> ${formatStep(step)}`);
+      steps.push(step);
+      if (run.state.isWriting) await Promise.all(run.clients.map((client) => client.probe(true)));
+      if (!(await runStep(run, step))) steps.pop();
+      run.throwIfFailed();
+      await run.checkDisks();
+    }
+    await Promise.all(run.background);
+    await checkRecovery(
+      run,
+      steps.filter((step) => step.kind === 'command'),
+    );
+  } catch (error) {
+    if (!(error instanceof Violation)) throw error;
+    violation = { check: error.check, message: error.message };
+  } finally {
+    await Promise.all(run.clients.map((client) => client.stop()));
+  }
+  const sum = (key: keyof Exploration['writes']): number =>
+    run.clients.reduce((total, { writes }) => total + writes.counts[key], 0);
+  const writes = { acknowledged: sum('acknowledged'), lost: sum('lost') };
+  return { sequence: { setup, steps }, violation, writes };
+}
+
+/** Formats a failed exploration as an entry of `sequences.txt`. */
+export function formatFailure(name: string, { violation, sequence }: Exploration): string {
+  const problem = `${name}: ${violation?.check}: ${violation?.message}`;
+  return `# ${problem.replaceAll('\n', '\n# ')}\n${formatSequence(sequence)}`;
+}
+
+/** Creates the cluster, and waits until every project has its first write on all of its hosts. */
+async function deploy(run: Run): Promise<void> {
+  const { operator, state } = run;
+  await operator.createCluster();
+  for (const client of run.clients) {
+    const { name } = client.project;
+    await operator.until(`${name} accepts a write`, () => client.probe(true));
+    const env = state.envOf(client.project);
+    for (const host of hostsOf(state.setup).filter(
+      (one) => one.env === env && one.hasRole && !one.isSpare,
+    ))
+      await operator.until(`${host.name} has a copy of ${name}`, async () =>
+        client.writes.isOnDisks((await run.cluster.readDisk(host.name)).writes),
+      );
+  }
+  // Let the hosts report their copies to each other.
+  await run.wait(1_500);
+  for (const client of run.clients) client.start();
+}
+
+/** Returns false if the step does not apply. */
+async function runStep(run: Run, step: Step): Promise<boolean> {
+  const { state, cluster } = run;
+  if (step.kind === 'command') return await runCommandStep(run, step);
+  if (step.kind === 'wait') {
+    await run.wait(step.seconds * 1_000);
+    await findQuarantined(run);
+    return true;
+  }
+  run.unsettledUntilMs = Number.POSITIVE_INFINITY;
+  try {
+    return await change();
+  } finally {
+    run.unsettledUntilMs = cluster.nowMs() + faultEffectMs;
+  }
+
+  async function change(): Promise<boolean> {
+    if (step.kind === 'host' || step.kind === 'join') {
+      const host = state.host(step.host);
+      if (host === undefined) return false;
+      return step.kind === 'host' ? await act(run, host, step.action) : await join(run, step.host);
+    }
+    if (step.kind === 'isolate')
+      await isolate(
+        run,
+        step.hosts.filter((name) => state.host(name)),
+      );
+    else if (step.kind === 'jump') cluster.jump(step.hours * 3_600_000);
+    else if (step.kind === 'power off all')
+      await powerOff(
+        run,
+        state.hosts.filter(({ isOn }) => isOn),
+      );
+    else if (step.kind === 'power on all')
+      await Promise.all(state.members().map((host) => act(run, host, 'power on')));
+    else state.isWriting = step.kind === 'resume writes';
+    return true;
+  }
+}
+
+async function runCommandStep(run: Run, step: CommandStep): Promise<boolean> {
+  const host = run.state.host(step.host);
+  if (host === undefined || !mayRun(run, host, step.line)) return false;
+  // Two members that leave at the same time could be the last two.
+  if (/^(leave|host remove)\b/.test(step.line) && run.background.size > 0) return false;
+  const done = runCommand(run, host, step.line).then(() => {
+    run.unsettledUntilMs = Math.max(run.unsettledUntilMs, run.cluster.nowMs() + commandEffectMs);
+  });
+  if (!step.isBackground) return await done.then(() => true);
+  run.background.add(done);
+  // A violation is thrown again when the sequence waits for its background commands.
+  done.then(
+    () => run.background.delete(done),
+    () => undefined,
+  );
+  await run.wait(headStartMs);
+  return true;
+}
+
+async function join(run: Run, name: string): Promise<boolean> {
+  const host = run.state.host(name)!;
+  const [through] = run.state.usable(host.env);
+  if (host.isMember || host.isRemoved || host.isDiskFull || through === undefined) return false;
+  if (!host.isOn) await run.operator.install(host);
+  await act(run, host, 'start daemon');
+  run.print(`    ${outputOf(await run.operator.join(host, through.name, true))}`);
+  return true;
+}
+
+async function findQuarantined({ state, operator, clients }: Run): Promise<void> {
+  const [host] = state.usable('prod');
+  if (host === undefined || clients.every(({ writes }) => writes.counts.lost === 0)) return;
+  const rows = (await operator.query<StorageRow[]>(host.name, 'storage ls')) ?? [];
+  state.quarantined = rows.flatMap((row) =>
+    row.hosts.flatMap((copy) =>
+      copy.asides.map(({ name }) => `${row.name} ${name} --host ${copy.host}`),
+    ),
+  );
+}

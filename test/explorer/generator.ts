@@ -1,0 +1,159 @@
+/**
+ * Generates the cluster and the steps of a seed. Each seed uses only a few kinds of steps, which makes it likely that
+ * those few meet in every order.
+ */
+import { SimRandom } from '../sim/sim-random.ts';
+import { generated } from './commands.ts';
+import { isPossible } from './faults.ts';
+import { features, type Project } from './projects.ts';
+import type { Setup } from './setup.ts';
+import type { HostState, State } from './state.ts';
+import type { HostAction, Step } from './steps.ts';
+
+/** Returns steps, or none if this kind of step does not apply now. */
+type Kind = (state: State, project: Project) => readonly Step[];
+
+const layouts = [
+  'one',
+  'two',
+  'two',
+  'witness',
+  'witness',
+  'witness',
+  'witness',
+  'three',
+  'three',
+  'three',
+  'five',
+] as const;
+const [kindsMin, stepsMin, stepsMax] = [3, 3, 8];
+const attemptsMax = 50;
+/** Pauses that end within a lease, after a failover, and beyond the lag that a replica may have. */
+const pauseSeconds = [0.5, 3, 3, 6, 14];
+
+export class Generator {
+  readonly setup: Setup;
+  readonly #random: SimRandom;
+  readonly #kinds: Kind[] = [];
+  readonly #queue: Step[] = [];
+  #left: number;
+
+  constructor(seed: number) {
+    const random = new SimRandom(`explorer/${seed}`);
+    this.#random = random;
+    const hasStaging = random.chance(0.08);
+    const names =
+      hasStaging || random.chance(0.08) ? (['shop', 'blog'] as const) : (['shop'] as const);
+    const projects = names.map((name) => ({
+      name,
+      features: features.filter(() => random.chance(0.08)),
+    }));
+    this.setup = { layout: random.pick(layouts), hasStaging, projects };
+    this.#left = stepsMin + random.index(stepsMax - stepsMin + 1);
+    while (this.#kinds.length < kindsMin)
+      for (const [share, kind] of [...this.#faults(), ...this.#commands()])
+        if (random.chance(share)) this.#kinds.push(kind);
+  }
+
+  next(state: State): Step | null {
+    const random = this.#random;
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      if (this.#queue.length > 0 || this.#left === 0) break;
+      const steps = random.pick(this.#kinds)(state, random.pick(state.setup.projects));
+      if (steps.length === 0) continue;
+      this.#left--;
+      this.#queue.push(...steps);
+      if (random.chance(0.5))
+        this.#queue.push({ kind: 'wait', seconds: random.pick(pauseSeconds) });
+    }
+    return this.#queue.shift() ?? null;
+  }
+
+  #faults(): readonly (readonly [share: number, Kind])[] {
+    const random = this.#random;
+    const pause = (): Step => ({ kind: 'wait', seconds: random.pick(pauseSeconds) });
+    return [
+      [0.6, this.#fault('power off', 'power on')],
+      [0.3, this.#fault('power off', 'power on')],
+      [0.15, this.#fault('stop daemon', 'start daemon')],
+      [0.15, this.#fault('kill daemon', 'start daemon')],
+      [0.12, this.#fault('fill disk', 'free disk')],
+      [0.12, this.#fault('break storage plugin', 'repair storage plugin')],
+      [0.25, (state, project) => [this.#partition(state, project)]],
+      [0.08, () => [{ kind: 'power off all' }, pause(), { kind: 'power on all' }]],
+      [0.08, (state, project) => this.#partialRestart(state, project)],
+      [
+        0.15,
+        ({ canJump }) => (canJump ? [{ kind: 'jump', hours: random.pick([2, 26, 200]) }] : []),
+      ],
+      [0.15, ({ isWriting }) => [{ kind: isWriting ? 'pause writes' : 'resume writes' }]],
+      [0.15, (state) => this.#join(state)],
+    ];
+  }
+
+  #commands(): readonly (readonly [share: number, Kind])[] {
+    const random = this.#random;
+    return Object.entries(generated).map(([words, command]) => {
+      const kind: Kind = (state, project) => {
+        const usable = state.usable(state.envOf(project));
+        if (usable.length === 0) return [];
+        const target = this.#target(state, project);
+        const args = command.args({
+          project: project.name,
+          host: target.name,
+          isOff: !target.isOn,
+          quarantined: state.quarantined.find((one) => one.startsWith(`${project.name} `)),
+          pick: (...values) => random.pick(values),
+        });
+        const others = usable.filter((host) => host !== target);
+        const host = command.isLocal === true || others.length === 0 ? target : random.pick(others);
+        if (args === undefined || !host.hasDaemon) return [];
+        const line = `${words} ${args} --yes`.replaceAll(/ +/g, ' ');
+        return [{ kind: 'command', host: host.name, line, isBackground: random.chance(0.1) }];
+      };
+      return [command.share, kind];
+    });
+  }
+
+  /** Chooses a member of the project's environment, and prefers its primary. */
+  #target(state: State, project: Project): HostState {
+    const members = state.members(state.envOf(project));
+    const primary = members.find(({ name }) => name === state.primaries.get(project));
+    if (primary !== undefined && this.#random.chance(0.3)) return primary;
+    return this.#random.pick(members.length > 0 ? members : state.hosts);
+  }
+
+  /** Applies a fault to a host, or heals it if the host has it already. */
+  #fault(action: HostAction, repair: HostAction): Kind {
+    return (state, project) => {
+      const host = this.#target(state, project);
+      const possible = [action, repair].find((one) => isPossible(host, one));
+      return possible === undefined ? [] : [{ kind: 'host', host: host.name, action: possible }];
+    };
+  }
+
+  #partition(state: State, project: Project): Step {
+    if (state.hosts.some(({ isIsolated }) => isIsolated) && this.#random.chance(0.6))
+      return { kind: 'isolate', hosts: [] };
+    const count = state.members().length > 3 ? this.#random.pick([1, 2]) : 1;
+    const names = Array.from({ length: count }, () => this.#target(state, project).name);
+    return { kind: 'isolate', hosts: [...new Set(names)] };
+  }
+
+  /** All hosts lose power, and one of them stays off. */
+  #partialRestart(state: State, project: Project): readonly Step[] {
+    const absent = this.#target(state, project);
+    const others = state.members().filter((host) => host !== absent);
+    const boots = others.map(({ name }): Step => ({
+      kind: 'host',
+      host: name,
+      action: 'power on',
+    }));
+    return [{ kind: 'power off all' }, ...boots];
+  }
+
+  #join({ hosts }: State): readonly Step[] {
+    const outside = hosts.filter(({ isMember, isRemoved }) => !isMember && !isRemoved);
+    return outside.length === 0 ? [] : [{ kind: 'join', host: this.#random.pick(outside).name }];
+  }
+}

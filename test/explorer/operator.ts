@@ -1,0 +1,113 @@
+/** Runs commands as an operator would: logs in when asked to, and creates and joins hosts. */
+import type { Cluster, CommandResult } from './cluster.ts';
+import { composePath, filesOf } from './projects.ts';
+import { hostsOf, role } from './setup.ts';
+import { Violation, type HostState, type State } from './state.ts';
+
+const passphrasePath = '/root/passphrase';
+const passphrase = 'vk7qa-m2xdw-9hrtz-c4bne';
+const setupMsMax = 120_000;
+
+export function outputOf({ stdout, stderr }: CommandResult): string {
+  return `${stderr}${stdout}`.trim();
+}
+
+export class Operator {
+  readonly #cluster: Cluster;
+  readonly #state: State;
+  readonly #print: (line: string) => void;
+
+  constructor(cluster: Cluster, state: State, print: (line: string) => void) {
+    this.#cluster = cluster;
+    this.#state = state;
+    this.#print = print;
+  }
+
+  /** Runs a command, and prints it with its output. */
+  async run(host: string, line: string): Promise<CommandResult> {
+    const result = await this.#run(host, line);
+    this.#print(`${host}: trellis ${line} exited with ${result.code}`);
+    for (const text of outputOf(result).split('\n')) this.#print(`    ${text}`);
+    return result;
+  }
+
+  /** Returns the JSON output of a command, or null if it reports an error. */
+  async query<T>(host: string, line: string): Promise<T | null> {
+    const { stdout } = await this.#run(host, `${line} --json`);
+    return stdout === '' || stdout.startsWith('{"error":') ? null : (JSON.parse(stdout) as T);
+  }
+
+  async createCluster(): Promise<void> {
+    const { setup } = this.#state;
+    const plans = hostsOf(setup).filter(({ isSpare }) => !isSpare);
+    await Promise.all(plans.map(({ name }) => this.install(this.#state.host(name)!)));
+    await this.#must(
+      'h1',
+      `init --name test --env prod --role ${role} --passphrase-file ${passphrasePath}`,
+    );
+    this.#state.host('h1')!.isMember = true;
+    if (setup.hasStaging) await this.#must('h1', 'env create staging --before prod --empty');
+    for (const { name, hasRole } of plans.slice(1)) {
+      const result = await this.join(this.#state.host(name)!, 'h1', hasRole);
+      if (result.code !== 0)
+        throw new Violation('Setup', `${name} cannot join: ${outputOf(result)}`);
+    }
+    const count = this.#state.members('prod').length;
+    await this.until(`the voters of ${count} hosts are chosen`, async () => {
+      return (await this.voters('h1')).length >= (count < 3 ? 1 : 3);
+    });
+    for (const project of setup.projects) {
+      const [host] = this.#state.members(this.#state.envOf(project));
+      await this.#must(
+        host!.name,
+        `apply -f ${composePath(project)} --no-push --yes --confirm-env ${host!.env}`,
+      );
+    }
+  }
+
+  /** Boots a new host and copies the operator's files to it. */
+  async install(host: HostState): Promise<void> {
+    await this.#cluster.act(host.name, 'power on');
+    Object.assign(host, { isOn: true, hasDaemon: true });
+    const files = this.#state.setup.projects.flatMap((project) => Object.entries(filesOf(project)));
+    for (const [path, text] of [...files, [passphrasePath, passphrase] as const])
+      this.#cluster.writeFile(host.name, path, text);
+  }
+
+  async join(host: HostState, through: string, hasRole: boolean): Promise<CommandResult> {
+    const flags = `--env ${host.env}${hasRole ? ` --role ${role}` : ''}`;
+    const ticket = await this.#run(through, `invite --json ${flags}`);
+    if (ticket.code !== 0) return ticket;
+    const result = await this.#cluster.trellis(host.name, ['join'], ticket.stdout);
+    host.isMember = result.code === 0;
+    return result;
+  }
+
+  async voters(host: string): Promise<readonly string[]> {
+    return (await this.query<{ voters: string[] }>(host, 'env show'))?.voters ?? [];
+  }
+
+  /** Waits for a condition of the setup. */
+  async until(what: string, isMet: () => Promise<boolean>): Promise<void> {
+    const untilMs = this.#cluster.nowMs() + setupMsMax;
+    while (!(await isMet())) {
+      if (this.#cluster.nowMs() > untilMs) throw new Violation('Setup', `timed out until ${what}`);
+      await this.#cluster.wait(1_000);
+    }
+  }
+
+  async #must(host: string, line: string): Promise<void> {
+    const result = await this.run(host, line);
+    if (result.code !== 0) throw new Violation('Setup', `${line} failed: ${outputOf(result)}`);
+  }
+
+  async #run(host: string, line: string): Promise<CommandResult> {
+    const run = (): Promise<CommandResult> =>
+      this.#cluster.trellis(host, line.split(' '), `value ${Math.round(this.#cluster.nowMs())}`);
+    const result = await run();
+    if (result.code === 0 || !outputOf(result).includes('LOGIN_REQUIRED')) return result;
+    if (this.#state.host(host)?.hasDaemon !== true) return result;
+    await this.#cluster.trellis(host, ['login', '--passphrase-file', passphrasePath]);
+    return this.#state.host(host)?.hasDaemon === true ? await run() : result;
+  }
+}

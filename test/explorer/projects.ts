@@ -1,0 +1,57 @@
+/** The Compose projects that the explorer deploys. Each has a database that appends every write to one file. */
+import { stringify } from 'yaml';
+
+export const features = ['replicas', 'dependency', 'secret', 'site', 'second-volume'] as const;
+export type Feature = (typeof features)[number];
+
+export interface Project {
+  readonly name: 'shop' | 'blog';
+  readonly features: readonly Feature[];
+}
+
+export const image = 'demo/writer:1';
+export const dataPath = '/data';
+export const logName = 'writes';
+/** A file that tells the database on which host it runs. */
+export const hostFile = '/etc/hostname';
+
+export function portOf({ name }: Project): number {
+  return name === 'shop' ? 8090 : 8091;
+}
+
+export function composePath({ name }: Pick<Project, 'name'>): string {
+  return `/root/${name}/compose.yaml`;
+}
+
+/** Returns a project's files by their paths. */
+export function filesOf(project: Project): Readonly<Record<string, string>> {
+  const { name } = project;
+  const has = (feature: Feature): boolean => project.features.includes(feature);
+  const common = { image, restart: 'unless-stopped', stop_grace_period: '3s' };
+  const db = {
+    ...common,
+    environment: { PROJECT: name },
+    ports: [`${portOf(project)}:80`],
+    volumes: [`data:${dataPath}`, `${hostFile}:/host:ro`],
+    ...(has('secret') && { secrets: ['password'] }),
+  };
+  const web = {
+    ...common,
+    ...(has('replicas') && { deploy: { replicas: 2 } }),
+    ...(has('dependency') && { depends_on: ['db'] }),
+    ...(has('second-volume') && { volumes: ['uploads:/uploads'] }),
+    ...(has('site') && { expose: [80] }),
+  };
+  const compose = {
+    services: { db, ...(project.features.some((one) => one !== 'secret') && { web }) },
+    volumes: { data: null, ...(has('second-volume') && { uploads: null }) },
+    ...(has('secret') && { secrets: { password: { file: './password' } } }),
+    'x-trellis': {
+      paths: { [hostFile]: 'local' },
+      ...(has('site') && {
+        sites: { [`:${portOf(project) + 100}`]: { service: 'web', port: 80 } },
+      }),
+    },
+  };
+  return { [composePath(project)]: stringify(compose), [`/root/${name}/password`]: 'not a secret' };
+}

@@ -1,0 +1,100 @@
+/**
+ * The Recovery check: after all faults are healed, deliberate stops are undone and the advice of findings and errors is
+ * followed, every service runs. The Writes check makes sure that it does so with its data.
+ */
+import { suggestedCommands } from './advice.ts';
+import type { Client } from './client.ts';
+import { undoOf } from './commands.ts';
+import { healAll, restartDaemon } from './faults.ts';
+import { outputOf } from './operator.ts';
+import { mayRun, runCommand } from './run-command.ts';
+import type { Run } from './run.ts';
+import { role } from './setup.ts';
+import { Violation } from './state.ts';
+import type { CommandStep } from './steps.ts';
+
+/** How long the cluster gets to recover before each round of advice. */
+const patienceMs = [20_000, 20_000, 30_000, 60_000];
+/** Hosts that have just booted need this long to hear from each other. */
+const reconnectMs = 2_000;
+
+interface Finding {
+  readonly text: string;
+  readonly todo: string;
+}
+
+export async function checkRecovery(run: Run, commands: readonly CommandStep[]): Promise<void> {
+  run.print('recovery');
+  await healAll(run);
+  run.unsettledUntilMs = Number.POSITIVE_INFINITY;
+  await run.wait(reconnectMs);
+  // A host that has yielded its leases expects to be restarted.
+  for (const host of run.state.members())
+    if (commands.some((step) => step.host === host.name && step.line.startsWith('lease yield')))
+      await restartDaemon(run, host);
+  for (const client of run.clients) await recover(run, client, commands);
+}
+
+async function recover(run: Run, client: Client, commands: readonly CommandStep[]): Promise<void> {
+  const { state, operator } = run;
+  const env = state.envOf(client.project);
+  const ran = new Set<string>();
+  const anyHost = (): string => state.usable(env)[0]?.name ?? '';
+  /** Runs a command, and returns what its error suggests. */
+  const attempt = async (line: string): Promise<readonly string[]> => {
+    const host = state.host(anyHost());
+    if (ran.has(line) || host === undefined || !mayRun(run, host, line)) return [];
+    const result = await runCommand(run, host, line);
+    await run.checkDisks();
+    if (result.code === 0) ran.add(line);
+    return result.code === 0 ? [] : suggestedCommands(outputOf(result));
+  };
+  if (anyHost() === '') return;
+  const undo = commands.filter(({ host }) => state.host(host)?.env === env).flatMap(undoOf);
+  let problem: string | null = null;
+  for (const limitMs of patienceMs) {
+    const advice: string[] = [];
+    for (const line of new Set(undo.toReversed())) advice.push(...(await attempt(line)));
+    problem = await untilRecovered(run, client, anyHost(), limitMs);
+    if (problem === null) return;
+    const hosts = await operator.query<{ roles: string[] }[]>(anyHost(), 'host ls');
+    if (hosts?.every(({ roles }) => !roles.includes(role)) === true)
+      await attempt(`role add ${role} --host ${anyHost()} --yes`);
+    const findings = (await operator.query<Finding[]>(anyHost(), 'findings')) ?? [];
+    advice.unshift(...findings.flatMap(({ text, todo }) => suggestedCommands(`${text} ${todo}`)));
+    for (const line of new Set(advice)) {
+      if (client.isServed) break;
+      for (const next of await attempt(line)) if (next !== line) await attempt(next);
+    }
+  }
+  const findings = outputOf(await operator.run(anyHost(), 'findings'));
+  throw new Violation('Recovery', `${problem}; the findings on ${anyHost()} are:\n${findings}`);
+}
+
+/** Returns null once the project runs and acknowledges a write, or else what is wrong. */
+async function untilRecovered(
+  run: Run,
+  client: Client,
+  host: string,
+  limitMs: number,
+): Promise<string | null> {
+  const { name } = client.project;
+  const untilMs = run.cluster.nowMs() + limitMs;
+  for (;;) {
+    let problem: string | null = `${name} accepts no writes`;
+    if (await client.probe(true)) {
+      type Service = { name: string; running: number; desired: number };
+      const services = (await run.operator.query<Service[]>(host, 'service ls')) ?? [];
+      const down = services.find(
+        (one) => one.name.startsWith(`${name}-`) && one.running < one.desired,
+      );
+      problem =
+        down === undefined
+          ? null
+          : `${down.name} runs ${down.running} of ${down.desired} instances`;
+    }
+    run.throwIfFailed();
+    if (problem === null || run.cluster.nowMs() >= untilMs) return problem;
+    await run.wait(1_000);
+  }
+}

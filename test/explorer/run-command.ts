@@ -1,0 +1,79 @@
+/**
+ * Runs a command with the Preview check: its dry run, or its confirmation prompt, must name every project that the
+ * command then interrupts or whose data it replaces or deletes. A destructive command is consent only if it does.
+ */
+import { commands } from '../../daemon/cli/table.ts';
+import type { CommandResult } from './cluster.ts';
+import { outputOf } from './operator.ts';
+import type { Run } from './run.ts';
+import { Violation, type HostState } from './state.ts';
+
+/** Commands with which an operator chooses to run a service on other data. */
+const replacesData = /^(lease force-active|storage (restore|rollback|init))\b|^apply .*--empty/;
+/** Commands with which an operator chooses to give up a copy. */
+const deletesData = /^storage discard\b|^(leave|host remove) .*--force\b/;
+/** The exit codes of a command that timed out or was killed, and so may still take effect. */
+const unfinishedCodes = [5, 137];
+/** How long after a command an interruption still counts as its effect. */
+const effectMs = 1_000;
+
+export function definitionOf(line: string): (typeof commands)[number] | undefined {
+  return commands.find(({ words }) => `${line} `.startsWith(`${words.join(' ')} `));
+}
+
+/** Whether a careful operator could run this command now. */
+export function mayRun({ state }: Run, host: HostState, line: string): boolean {
+  const members = state.members(host.env);
+  // The last host takes the environment with it.
+  if (/^(leave|host remove)\b/.test(line) && members.length < 2) return false;
+  // Forcing requires that the missing hosts are off, and not only unreachable.
+  const isForced = /^lease force-active\b|^(leave|host remove) .*--force\b/.test(line);
+  if (isForced && members.some(({ isOn, isIsolated }) => isOn && isIsolated)) return false;
+  return host.isMember && host.hasDaemon;
+}
+
+/** Returns what the operator sees before they decide, or null if the command has no preview. */
+async function previewOf({ operator }: Run, host: string, line: string): Promise<string | null> {
+  const definition = definitionOf(line);
+  if (definition?.flags?.some(({ name }) => name === 'dry-run') === true)
+    return outputOf(await operator.run(host, `${line} --dry-run`));
+  if (!line.startsWith('leave')) return null;
+  return outputOf(await operator.run(host, line.replace(' --yes', '')));
+}
+
+export async function runCommand(run: Run, host: HostState, line: string): Promise<CommandResult> {
+  const { cluster, state, operator } = run;
+  const clients = run.clients.filter(({ project }) => state.envOf(project) === host.env);
+  const preview = await previewOf(run, host.name, line);
+  const named = clients.filter(({ project }) => preview?.includes(project.name));
+  const startMs = cluster.nowMs();
+  const settledUntilMs = run.unsettledUntilMs;
+  const steady = clients.filter(({ isServed }) => isServed && startMs >= settledUntilMs);
+  const consents = replacesData.test(line) ? named.map(({ writes }) => writes.consent()) : [];
+
+  const result = host.hasDaemon ? await operator.run(host.name, line) : notRun;
+  const mayHaveActed =
+    result.code === 0 || unfinishedCodes.includes(result.code) || !host.hasDaemon;
+  for (const end of consents) end(mayHaveActed ? cluster.nowMs() : null);
+  const removed = state.host(/^host remove (\S+)/.exec(line)?.[1] ?? '');
+  if (result.code === 0 && removed?.isMember === true)
+    Object.assign(removed, { isMember: false, isRemoved: true });
+  const onDisks = await run.readDisks();
+  if (deletesData.test(line) && mayHaveActed)
+    for (const { writes, isServed } of named)
+      if (!isServed || removed !== undefined || !host.isMember) writes.keepOnly(onDisks);
+
+  await run.wait(effectMs);
+  const isOnlyCause = run.unsettledUntilMs === settledUntilMs && run.background.size === 0;
+  const surprised = steady.find(
+    (client) => client.interruptedMs > startMs && !named.includes(client),
+  );
+  if (preview !== null && isOnlyCause && surprised !== undefined)
+    throw new Violation(
+      'Preview',
+      `\`${line}\` interrupted ${surprised.project.name}, which its preview does not name:\n${preview}`,
+    );
+  return result;
+}
+
+const notRun: CommandResult = { code: 1, stdout: '', stderr: 'the daemon has stopped' };

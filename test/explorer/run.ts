@@ -1,0 +1,62 @@
+/** What the steps and checks of one sequence share. */
+import { Client } from './client.ts';
+import type { Cluster } from './cluster.ts';
+import { Operator } from './operator.ts';
+import type { Setup } from './setup.ts';
+import { State, Violation } from './state.ts';
+
+export class Run {
+  readonly cluster: Cluster;
+  readonly state: State;
+  readonly operator: Operator;
+  readonly clients: readonly Client[];
+  readonly print: (line: string) => void;
+  /** The commands that run in the background. */
+  readonly background = new Set<Promise<unknown>>();
+  /** Until this time, an earlier step may still interrupt a service. */
+  unsettledUntilMs = 0;
+
+  constructor(cluster: Cluster, setup: Setup, print: (line: string) => void) {
+    this.cluster = cluster;
+    this.print = print;
+    this.state = new State(setup, cluster.canJump);
+    this.operator = new Operator(cluster, this.state, print);
+    this.clients = setup.projects.map((project) => new Client(cluster, this.state, project));
+  }
+
+  /** Waits, but throws as soon as a check has failed. */
+  async wait(delayMs: number): Promise<void> {
+    const untilMs = this.cluster.nowMs() + delayMs;
+    do {
+      await this.cluster.wait(Math.min(1_000, untilMs - this.cluster.nowMs()));
+      this.throwIfFailed();
+    } while (untilMs - this.cluster.nowMs() >= 1);
+  }
+
+  throwIfFailed(): void {
+    const [crash] = this.cluster.crashes();
+    if (crash !== undefined) throw new Violation('Crash', crash);
+    for (const { violation } of this.clients) if (violation !== null) throw violation;
+  }
+
+  /** Notices hosts that have left, and returns the writes on the disks of the remaining members. */
+  async readDisks(): Promise<readonly string[]> {
+    const writes: string[] = [];
+    for (const host of this.state.hosts.filter((one) => one.isMember || one.isRemoved)) {
+      const disk = await this.cluster.readDisk(host.name);
+      if (!disk.isMember) Object.assign(host, { isMember: false, isRemoved: false });
+      if (host.isMember) writes.push(...disk.writes);
+    }
+    return writes;
+  }
+
+  /** Checks that the writes of every stopped service are on a member's disk. */
+  async checkDisks(): Promise<void> {
+    if (this.background.size > 0) return;
+    const first = await this.readDisks();
+    for (const { writes, isServed } of this.clients)
+      // Read again before failing, because a real host may have been renaming a copy.
+      if (!isServed && !writes.isOnDisks(first))
+        writes.checkDisks([...first, ...(await this.readDisks())]);
+  }
+}

@@ -1,0 +1,47 @@
+/** The cluster with which a sequence begins. */
+import type { Project } from './projects.ts';
+
+/** The number of hosts with the role `main`, and of those that only vote. */
+export const layouts = {
+  one: { data: 1, witnesses: 0 },
+  two: { data: 2, witnesses: 0 },
+  witness: { data: 2, witnesses: 1 },
+  three: { data: 3, witnesses: 0 },
+  five: { data: 5, witnesses: 0 },
+} as const;
+
+export interface Setup {
+  readonly layout: keyof typeof layouts;
+  /** Whether there is a second environment with one host. It runs the project `blog`, if there is one. */
+  readonly hasStaging: boolean;
+  readonly projects: readonly Project[];
+}
+
+export interface HostPlan {
+  readonly name: string;
+  readonly env: string;
+  readonly hasRole: boolean;
+  /** A spare host stays off until a step joins it. */
+  readonly isSpare: boolean;
+}
+
+export const role = 'main';
+
+export function hostsOf({ layout, hasStaging }: Setup): readonly HostPlan[] {
+  const { data, witnesses } = layouts[layout];
+  const host = { env: 'prod', hasRole: true, isSpare: false };
+  return [
+    ...Array.from({ length: data }, () => host),
+    ...Array.from({ length: witnesses }, () => ({ ...host, hasRole: false })),
+    { ...host, isSpare: true },
+    ...(hasStaging ? [{ ...host, env: 'staging' }] : []),
+  ].map((one, index) => ({ ...one, name: `h${index + 1}` }));
+}
+
+export function hostCountOf(setup: Setup): number {
+  return hostsOf(setup).length;
+}
+
+export function envOf({ hasStaging }: Setup, { name }: Project): string {
+  return hasStaging && name === 'blog' ? 'staging' : 'prod';
+}

@@ -1,0 +1,74 @@
+/** The explorer's own record of the hosts, which does not depend on what Trellis reports. */
+import type { Project } from './projects.ts';
+import { envOf, hostsOf, type Setup } from './setup.ts';
+
+export interface HostState {
+  readonly name: string;
+  readonly env: string;
+  isMember: boolean;
+  /** Whether the host was removed without leaving, so that it still has its old identity. */
+  isRemoved: boolean;
+  isOn: boolean;
+  hasDaemon: boolean;
+  isDiskFull: boolean;
+  isPluginBroken: boolean;
+  isIsolated: boolean;
+}
+
+export class State {
+  readonly setup: Setup;
+  readonly hosts: readonly HostState[];
+  readonly canJump: boolean;
+  /** The host on which each project's database last responded. */
+  readonly primaries = new Map<Project, string>();
+  /** The last output of `storage ls` named this quarantined data, as the arguments 'STORAGE DATA --host HOST'. */
+  quarantined: readonly string[] = [];
+  isWriting = true;
+
+  constructor(setup: Setup, canJump: boolean) {
+    this.setup = setup;
+    this.canJump = canJump;
+    this.hosts = hostsOf(setup).map(({ name, env }) => ({
+      name,
+      env,
+      isMember: false,
+      isRemoved: false,
+      isOn: false,
+      hasDaemon: false,
+      isDiskFull: false,
+      isPluginBroken: false,
+      isIsolated: false,
+    }));
+  }
+
+  host(name: string): HostState | undefined {
+    return this.hosts.find((host) => host.name === name);
+  }
+
+  members(env?: string): readonly HostState[] {
+    return this.hosts.filter((host) => host.isMember && (env === undefined || host.env === env));
+  }
+
+  /** Returns the members on which a command can run. */
+  usable(env?: string): readonly HostState[] {
+    return this.members(env).filter(({ hasDaemon }) => hasDaemon);
+  }
+
+  envOf(project: Project): string {
+    return envOf(this.setup, project);
+  }
+
+  projectsOf(env: string): readonly Project[] {
+    return this.setup.projects.filter((project) => this.envOf(project) === env);
+  }
+}
+
+/** Thrown when a check fails. */
+export class Violation extends Error {
+  readonly check: 'Setup' | 'Writes' | 'Preview' | 'Recovery' | 'Crash';
+
+  constructor(check: Violation['check'], message: string) {
+    super(message);
+    this.check = check;
+  }
+}

@@ -1,0 +1,133 @@
+/** The steps of a sequence, and their text form, which the explorer prints and `sequences.txt` stores. */
+import { features, type Feature, type Project } from './projects.ts';
+import { layouts, type Setup } from './setup.ts';
+import type { State } from './state.ts';
+
+export const hostActions = [
+  'power off',
+  'power on',
+  'stop daemon',
+  'kill daemon',
+  'start daemon',
+  'fill disk',
+  'free disk',
+  'break storage plugin',
+  'repair storage plugin',
+] as const;
+export type HostAction = (typeof hostActions)[number];
+
+export interface CommandStep {
+  readonly kind: 'command';
+  readonly host: string;
+  /** The words after `trellis`, separated by spaces. */
+  readonly line: string;
+  /** Whether the next step begins while the command runs. */
+  readonly isBackground: boolean;
+}
+
+export type Step =
+  | CommandStep
+  | { readonly kind: 'host'; readonly host: string; readonly action: HostAction }
+  | { readonly kind: 'join'; readonly host: string }
+  | { readonly kind: 'isolate'; readonly hosts: readonly string[] }
+  | { readonly kind: 'wait'; readonly seconds: number }
+  | { readonly kind: 'jump'; readonly hours: number }
+  | { readonly kind: 'pause writes' | 'resume writes' | 'power off all' | 'power on all' };
+
+export interface Sequence {
+  readonly setup: Setup;
+  readonly steps: readonly Step[];
+}
+
+/** Returns the next step, or null at the end. */
+export type StepSource = (state: State) => Step | null;
+
+export function sourceOf({ steps }: Sequence): StepSource {
+  const left = [...steps];
+  return () => left.shift() ?? null;
+}
+
+export function formatStep(step: Step): string {
+  switch (step.kind) {
+    case 'command':
+      return `${step.host}: trellis ${step.line}${step.isBackground ? ' &' : ''}`;
+    case 'host':
+      return `${step.host}: ${step.action}`;
+    case 'join':
+      return `${step.host}: join`;
+    case 'isolate':
+      return step.hosts.length === 0 ? 'heal network' : `isolate ${step.hosts.join(' ')}`;
+    case 'wait':
+      return `wait ${step.seconds}s`;
+    case 'jump':
+      return `jump ${step.hours}h`;
+    case 'pause writes':
+    case 'resume writes':
+    case 'power off all':
+    case 'power on all':
+      return step.kind;
+  }
+}
+
+export function formatSequence({ setup, steps }: Sequence): string {
+  return [
+    `cluster ${setup.layout}${setup.hasStaging ? ' staging' : ''}`,
+    ...setup.projects.map((project) => ['project', project.name, ...project.features].join(' ')),
+    ...steps.map(formatStep),
+  ].join('\n');
+}
+
+function parseStep(text: string): Step {
+  const [, host, rest = ''] = /^(h\d+): (.+)$/.exec(text) ?? [];
+  const [word, ...values] = text.split(' ');
+  const action = hostActions.find((one) => one === rest);
+  if (host !== undefined && action !== undefined) return { kind: 'host', host, action };
+  if (host !== undefined && rest === 'join') return { kind: 'join', host };
+  if (host !== undefined && rest.startsWith('trellis ')) {
+    const line = rest.replaceAll(/^trellis | &$/g, '');
+    return { kind: 'command', host, line, isBackground: rest.endsWith(' &') };
+  }
+  if (text === 'heal network') return { kind: 'isolate', hosts: [] };
+  if (word === 'isolate') return { kind: 'isolate', hosts: values };
+  if (/^wait [\d.]+s$/.test(text)) return { kind: 'wait', seconds: Number.parseFloat(values[0]!) };
+  if (/^jump \d+h$/.test(text)) return { kind: 'jump', hours: Number.parseFloat(values[0]!) };
+  const plain = ['pause writes', 'resume writes', 'power off all', 'power on all'] as const;
+  const kind = plain.find((one) => one === text);
+  if (kind === undefined) throw new Error(`invalid step: ${text}`);
+  return { kind };
+}
+
+function parseProject(text: string): Project {
+  const [, name, ...given] = text.split(' ');
+  const isFeature = (word: string): word is Feature => features.some((one) => one === word);
+  if ((name !== 'shop' && name !== 'blog') || !given.every(isFeature))
+    throw new Error(`invalid project: ${text}`);
+  return { name, features: given };
+}
+
+/** Parses what `formatSequence` prints. Lines that begin with `#` are comments. */
+export function parseSequence(text: string): Sequence {
+  const [first = '', ...lines] = text
+    .split('\n')
+    .map((line) => line.trim())
+    .filter((line) => line !== '' && !line.startsWith('#'));
+  const [, layout = '', staging] = /^cluster (\w+)( staging)?$/.exec(first) ?? [];
+  if (!Object.hasOwn(layouts, layout)) throw new Error(`invalid cluster: ${first}`);
+  const isProject = (line: string): boolean => line.startsWith('project ');
+  return {
+    setup: {
+      layout: layout as Setup['layout'],
+      hasStaging: staging !== undefined,
+      projects: lines.filter(isProject).map(parseProject),
+    },
+    steps: lines.filter((line) => !isProject(line)).map(parseStep),
+  };
+}
+
+/** Parses a file of sequences. Empty lines separate them, and a comment at the beginning of each is its title. */
+export function parseSequences(text: string): readonly (Sequence & { readonly title: string })[] {
+  return text
+    .split(/\n\s*\n/)
+    .filter((block) => /^\s*cluster /m.test(block))
+    .map((block) => ({ title: /^# (.*)/.exec(block.trim())?.[1] ?? '', ...parseSequence(block) }));
+}

@@ -1,0 +1,34 @@
+/** Runs the explorer on simulated machines: the sequences that have failed in the past, and some seeds. */
+import { readFileSync } from 'node:fs';
+import { afterAll, describe, expect, test } from 'vitest';
+import { formatFailure } from '../explorer/explore.ts';
+import { parseSequences } from '../explorer/steps.ts';
+import { testSize } from '../run/test-size.ts';
+import { SimulatorThread, type Job } from './machines/thread.ts';
+
+const thread = new SimulatorThread();
+afterAll(() => thread[Symbol.asyncDispose]());
+
+const known = parseSequences(
+  readFileSync(new URL('../explorer/sequences.txt', import.meta.url), 'utf8'),
+);
+const seeds = Array.from({ length: testSize({ quick: 20, full: 500 }) }, (_, index) => index + 1);
+
+async function expectToPass(job: Job): Promise<void> {
+  const result = await thread.run(job);
+  expect(result.violation, formatFailure('the explorer', result)).toBeNull();
+  expect(result.writes.acknowledged).toBeGreaterThan(0);
+}
+
+describe('the explorer', { timeout: 300_000 }, () => {
+  for (const { title, ...sequence } of known) test(title, () => expectToPass({ run: sequence }));
+
+  test.each(seeds)('finds no fault with seed %i', (seed) => expectToPass({ run: seed }));
+
+  test('repeats a seed exactly, also from its printed steps', async () => {
+    const first = await thread.run({ run: 5 });
+    expect((await thread.run({ run: 5 })).traceHash).toBe(first.traceHash);
+    expect((await thread.run({ run: first.sequence })).traceHash).toBe(first.traceHash);
+    expect((await thread.run({ run: 6 })).traceHash).not.toBe(first.traceHash);
+  });
+});

@@ -1,0 +1,210 @@
+/**
+ * A machine's container engine, which holds containers, networks and volumes in the form that Docker reports. A
+ * container is a process that has its mounted directories open, and it runs unless its cgroup is frozen.
+ */
+import { hash } from 'node:crypto';
+import { join } from 'node:path';
+import type { ContainerCreateOptions } from 'dockerode';
+import type { Freezer } from '../../../daemon/guard/gates/freezer.ts';
+import type { Inode } from './file-system.ts';
+import { SimProcess } from './kernel.ts';
+import type { Machine } from './machine.ts';
+
+export interface Mount {
+  readonly Type: string;
+  readonly Source: string;
+  readonly Destination: string;
+  readonly RW: boolean;
+}
+
+export interface Container {
+  readonly id: string;
+  name: string;
+  readonly options: ContainerCreateOptions;
+  readonly mounts: readonly Mount[];
+  /** The endpoint settings, by network name. */
+  readonly networks: Record<string, object>;
+  readonly createdMs: number;
+  startedMs: number;
+  finishedMs: number;
+  exitCode: number;
+  /** Whether the container was stopped on purpose, so that its restart policy does not apply. */
+  isStopped: boolean;
+  process: SimProcess | null;
+  /** The directories that were at the mounts' sources when the container started, by their targets. */
+  mounted: ReadonlyMap<string, Inode>;
+}
+
+export interface Named {
+  readonly Name: string;
+  readonly Labels?: Readonly<Record<string, string>>;
+}
+
+/** Creates an error as dockerode reports it. */
+export function engineError(statusCode: number, message: string): Error {
+  return Object.assign(new Error(message), { statusCode, json: { message } });
+}
+
+export function digestOf(text: string): string {
+  return hash('sha256', text);
+}
+
+export class ContainerEngine implements Freezer {
+  readonly closing = { name: 'cgroup.freeze', value: '1' };
+  readonly containers = new Map<string, Container>();
+  readonly networks = new Map<string, Named & { readonly Id: string }>();
+  readonly volumes = new Map<string, Named>();
+  /** The references of the pulled images, by image ID. */
+  readonly images = new Map<string, string>();
+  readonly listeners = new Set<(container: Container, action: string) => void>();
+  readonly #machine: Machine;
+  readonly #frozen = new WeakSet<Inode>();
+
+  constructor(machine: Machine) {
+    this.#machine = machine;
+  }
+
+  boot(): void {
+    for (const container of this.containers.values()) {
+      const policy = container.options.HostConfig?.RestartPolicy?.Name;
+      const isRestarted =
+        policy === 'always' || (policy === 'unless-stopped' && !container.isStopped);
+      const hasSources = container.mounts.every(({ Source }) => this.#machine.files.find(Source));
+      if (isRestarted && hasSources && container.startedMs > 0) this.start(container);
+    }
+  }
+
+  find(idOrName: string): Container {
+    const found =
+      this.containers.get(idOrName) ??
+      this.containers.values().find((one) => one.name === idOrName);
+    if (found === undefined) throw engineError(404, `No such container: ${idOrName}`);
+    return found;
+  }
+
+  create(options: ContainerCreateOptions): Container {
+    const { kernel, files } = this.#machine;
+    const name = options.name ?? '';
+    if (this.containers.values().some((one) => one.name === name))
+      throw engineError(409, `Conflict. The container name "/${name}" is already in use`);
+    if (files.isFull) throw engineError(500, 'no space left on device');
+    const container: Container = {
+      id: Buffer.from(kernel.random.bytes(32)).toString('hex'),
+      name,
+      options,
+      mounts: mountsOf(options),
+      networks: { ...options.NetworkingConfig?.EndpointsConfig },
+      createdMs: kernel.wallMs,
+      startedMs: 0,
+      finishedMs: 0,
+      exitCode: 0,
+      isStopped: false,
+      process: null,
+      mounted: new Map(),
+    };
+    this.containers.set(container.id, container);
+    this.emit(container, 'create');
+    return container;
+  }
+
+  start(container: Container): void {
+    const { kernel, files } = this.#machine;
+    if (container.process !== null) throw engineError(304, 'container already started');
+    for (const bind of container.options.HostConfig?.Binds ?? [])
+      files.makeDirectories(bind.split(':')[0]!);
+    const binds = container.mounts.filter(({ Type }) => Type === 'bind');
+    const missing = binds.find(({ Source }) => files.find(Source) === null);
+    if (missing !== undefined)
+      throw engineError(400, `bind source path does not exist: ${missing.Source}`);
+    container.mounted = new Map(binds.map((one) => [one.Destination, files.get(one.Source)]));
+    files.makeDirectories(cgroupOf(container));
+    container.process = new SimProcess(this.#machine, container.name);
+    container.process.onExit.add(() => {
+      container.process = null;
+      container.finishedMs = kernel.wallMs;
+      this.emit(container, 'die');
+    });
+    Object.assign(container, { startedMs: kernel.wallMs, exitCode: 137, isStopped: false });
+    this.emit(container, 'start');
+  }
+
+  stop(container: Container): void {
+    if (container.process === null) throw engineError(304, 'container already stopped');
+    Object.assign(container, { exitCode: 0, isStopped: true });
+    container.process.exit();
+    this.emit(container, 'stop');
+  }
+
+  remove(container: Container): void {
+    container.process?.exit();
+    this.containers.delete(container.id);
+    this.emit(container, 'destroy');
+  }
+
+  emit(container: Container, action: string): void {
+    for (const listener of this.listeners) listener(container, action);
+  }
+
+  /** Returns the containers whose programs can execute now. */
+  executing(): readonly Container[] {
+    return [...this.containers.values()].filter(
+      (one) => one.process !== null && this.isThawed(cgroupOf(one)),
+    );
+  }
+
+  // ---- The cgroup freezer ----
+
+  freeze(dir: string): void {
+    this.#frozen.add(this.#machine.files.get(dir));
+  }
+
+  thaw(dir: string): void {
+    this.#frozen.delete(this.#machine.files.get(dir));
+  }
+
+  isFrozen(dir: string): boolean {
+    return this.#frozen.has(this.#machine.files.get(dir));
+  }
+
+  isThawed(dir: string): boolean {
+    return !this.isFrozen(dir);
+  }
+
+  kill(dir: string): void {
+    for (const one of this.containers.values()) if (cgroupOf(one) === dir) one.process?.exit();
+  }
+
+  letDie(): void {
+    // As in cgroup v2, killed processes exit even while frozen.
+  }
+
+  expel(dir: string): void {
+    this.kill(dir);
+  }
+
+  cleanUpExpelled(): boolean {
+    return true;
+  }
+
+  isPopulated(dir: string): boolean {
+    return this.containers.values().some((one) => one.process !== null && cgroupOf(one) === dir);
+  }
+}
+
+function cgroupOf({ options }: Container): string {
+  return join('/sys/fs/cgroup', options.HostConfig?.CgroupParent ?? 'docker');
+}
+
+function mountsOf({ HostConfig: host }: ContainerCreateOptions): readonly Mount[] {
+  const binds = (host?.Binds ?? []).map((bind) => {
+    const [Source = '', Destination = '', flags = ''] = bind.split(':');
+    return { Type: 'bind', Source, Destination, RW: !flags.startsWith('ro') };
+  });
+  const mounts = (host?.Mounts ?? []).map(({ Type, Source, Target, ReadOnly }) => ({
+    Type,
+    Source,
+    Destination: Target,
+    RW: ReadOnly !== true,
+  }));
+  return [...binds, ...mounts];
+}

@@ -1,0 +1,69 @@
+/** A simulated Linux machine with a disk, a container engine and a network address. */
+import { bootIdFile } from '../../../crdt/facts/boot-id.ts';
+import { ContainerEngine } from './container-engine.ts';
+import { FileSystem } from './file-system.ts';
+import type { Kernel, SimProcess } from './kernel.ts';
+import type { SimServer } from './socket.ts';
+
+export const cgroupRoot = '/sys/fs/cgroup';
+
+const volatileDirectories = ['/run', '/proc', '/sys', '/tmp'];
+/** A routing table with the default gateway 10.0.0.254. */
+const routes = 'Iface\neth0 00000000 FE00000A 0003 0 0 0 00000000 0 0 0\n';
+
+export class Machine {
+  readonly kernel: Kernel;
+  readonly index: number;
+  readonly name: string;
+  readonly address: string;
+  readonly files: FileSystem;
+  readonly engine: ContainerEngine;
+  readonly processes = new Map<number, SimProcess>();
+  /** The listening sockets, by port or path. */
+  readonly listeners = new Map<string, SimServer>();
+  isOn = false;
+  bootId = '';
+  #bootedMs = 0;
+
+  constructor(kernel: Kernel) {
+    this.kernel = kernel;
+    this.index = kernel.machines.push(this) - 1;
+    this.name = `h${this.index + 1}`;
+    this.address = `10.0.0.${this.index + 1}`;
+    this.files = new FileSystem(() => kernel.wallMs);
+    this.engine = new ContainerEngine(this);
+    for (const path of ['/srv', '/root', '/var/lib/docker']) this.files.makeDirectories(path);
+    this.files.put('/etc/hostname', `${this.name}\n`);
+  }
+
+  get uptimeMs(): number {
+    return this.kernel.nowMs - this.#bootedMs;
+  }
+
+  boot(): void {
+    const { files, kernel } = this;
+    this.isOn = true;
+    this.#bootedMs = kernel.nowMs;
+    this.bootId = Buffer.from(kernel.random.bytes(16)).toString('hex');
+    for (const path of volatileDirectories) {
+      const directory = files.makeDirectories(path);
+      directory.isVolatile = true;
+      directory.entries.clear();
+    }
+    files.put(bootIdFile, `${this.bootId}\n`);
+    files.put('/proc/self/mountinfo', '1 0 8:1 / / rw - ext4 /dev/sda1 rw\n');
+    files.put('/proc/net/route', routes);
+    files.makeDirectories(cgroupRoot);
+    this.engine.boot();
+    kernel.connectivityChanged();
+  }
+
+  powerOff(): void {
+    this.isOn = false;
+    for (const process of this.processes.values()) process.exit();
+  }
+
+  process(name: string): SimProcess | undefined {
+    return this.processes.values().find((one) => one.name === name);
+  }
+}

@@ -1,0 +1,243 @@
+/** The calls of dockerode that the docker plugin makes, on the current machine's engine. Every image can be pulled. */
+import { PassThrough, Readable } from 'node:stream';
+import type { ContainerCreateOptions } from 'dockerode';
+import { digestOf, engineError, type Container, type Named } from '../container-engine.ts';
+import { current } from '../kernel.ts';
+
+type Filters = Readonly<Record<string, readonly string[] | undefined>>;
+type Query = { readonly filters?: Filters | string; readonly all?: boolean };
+
+const apiVersion = '1.45';
+const callMs = 1;
+/** How long a container takes to start or stop. */
+const changeMs = 100;
+
+function filtersOf({ filters = {} }: Query): Filters {
+  return typeof filters === 'string' ? (JSON.parse(filters) as Filters) : filters;
+}
+
+function hasLabels(labels: Named['Labels'] = {}, { label = [] }: Filters): boolean {
+  return label.every((filter) => {
+    const [key = '', value] = filter.split('=');
+    return value === undefined ? key in labels : labels[key] === value;
+  });
+}
+
+function stateOf({ process, startedMs }: Container): string {
+  return process !== null ? 'running' : startedMs === 0 ? 'created' : 'exited';
+}
+
+function networksOf({ networks, process }: Container): object {
+  const endpoints = Object.entries(networks).map(([name, settings]) => {
+    const { IPAMConfig } = settings as { IPAMConfig?: { IPv4Address?: string } };
+    const IPAddress = process === null ? '' : (IPAMConfig?.IPv4Address ?? '172.31.0.2');
+    return [name, { ...settings, IPAddress, EndpointID: process === null ? '' : name }];
+  });
+  return { Networks: Object.fromEntries(endpoints) as object };
+}
+
+function listed(container: Container): object {
+  const { id, name, options, mounts, createdMs, exitCode } = container;
+  const State = stateOf(container);
+  return {
+    Id: id,
+    Names: [`/${name}`],
+    Image: options.Image,
+    ImageID: options.Image,
+    Labels: options.Labels ?? {},
+    Created: Math.floor(createdMs / 1_000),
+    State,
+    Status: State === 'exited' ? `Exited (${exitCode})` : State,
+    Ports: [],
+    Mounts: mounts,
+    HostConfig: { NetworkMode: options.HostConfig?.NetworkMode },
+    NetworkSettings: networksOf(container),
+  };
+}
+
+function inspected(container: Container): object {
+  const { id, name, options, mounts, process, exitCode } = container;
+  return {
+    Id: id,
+    Name: `/${name}`,
+    Image: options.Image,
+    Created: new Date(container.createdMs).toISOString(),
+    Config: options,
+    HostConfig: options.HostConfig,
+    Mounts: mounts,
+    NetworkSettings: networksOf(container),
+    RestartCount: 0,
+    State: {
+      Status: stateOf(container),
+      Running: process !== null,
+      Pid: process?.pid ?? 0,
+      ExitCode: process === null ? exitCode : 0,
+      Error: '',
+      StartedAt: new Date(container.startedMs).toISOString(),
+      FinishedAt: new Date(container.finishedMs).toISOString(),
+    },
+  };
+}
+
+function imageOf(Id: string, reference: string): object {
+  const RepoDigests = [`${reference.split(/[:@]/)[0]}@${Id}`];
+  const platform = { Os: 'linux', Architecture: 'amd64' };
+  return {
+    Id,
+    RepoTags: [reference],
+    RepoDigests,
+    Config: { User: '' },
+    RootFS: { Layers: [] },
+    ...platform,
+  };
+}
+
+function imageIdOf(reference: string): string {
+  return /sha256:\w+$/.exec(reference)?.[0] ?? `sha256:${digestOf(reference)}`;
+}
+
+export default class Docker {
+  readonly #process = current();
+  readonly #engine = this.#process.machine.engine;
+
+  readonly modem = {
+    buildRequest: (): void => undefined,
+    dial: (_ping: unknown, done: (error: null, response: object) => void): void =>
+      done(null, { headers: { 'api-version': apiVersion }, resume: () => undefined }),
+  };
+
+  async version(): Promise<object> {
+    return { Version: '26.1.5', ApiVersion: apiVersion, Components: [{ Name: 'Engine' }] };
+  }
+
+  async info(): Promise<object> {
+    return { CgroupDriver: 'cgroupfs', DockerRootDir: '/var/lib/docker' };
+  }
+
+  async getEvents(query: Query): Promise<Readable> {
+    const stream = new PassThrough();
+    const listener = ({ id, name, options, exitCode }: Container, Action: string): void => {
+      if (!hasLabels(options.Labels, filtersOf(query))) return;
+      const Actor = { ID: id, Attributes: { ...options.Labels, name, exitCode: String(exitCode) } };
+      const timeNano = this.#process.kernel.wallMs * 1e6;
+      const line = `${JSON.stringify({ Type: 'container', Action, Actor, timeNano })}\n`;
+      this.#process.after(callMs, () => stream.destroyed || stream.write(line));
+    };
+    this.#engine.listeners.add(listener);
+    this.#process.onExit.add(() => this.#engine.listeners.delete(listener));
+    return stream;
+  }
+
+  listContainers(query: Query): Promise<object[]> {
+    const filters = filtersOf(query);
+    const isSelected = ({ id, name, options, process }: Container): boolean =>
+      (query.all === true || process !== null) &&
+      hasLabels(options.Labels, filters) &&
+      (filters['id']?.includes(id) ?? true) &&
+      (filters['name']?.some((pattern) => new RegExp(pattern).test(name)) ?? true);
+    return this.#call(() => [...this.#engine.containers.values()].filter(isSelected).map(listed));
+  }
+
+  createContainer(options: ContainerCreateOptions): Promise<object> {
+    return this.#call(() => this.getContainer(this.#engine.create(options).id));
+  }
+
+  getContainer(id: string): object {
+    const engine = this.#engine;
+    const on = <T>(work: (container: Container) => T, delayMs = callMs): Promise<T> =>
+      this.#call(() => work(engine.find(id)), delayMs);
+    return {
+      id,
+      inspect: () => on(inspected),
+      start: () => on((container) => engine.start(container), changeMs),
+      stop: () => on((container) => engine.stop(container), changeMs),
+      remove: () => on((container) => engine.remove(container)),
+      logs: () => on(() => Buffer.alloc(0)),
+      getArchive: () => Promise.reject(engineError(404, 'no such file')),
+      rename: ({ name }: { readonly name: string }) =>
+        on((container) => engine.emit(Object.assign(container, { name }), 'rename')),
+    };
+  }
+
+  pull(reference: string): Promise<Readable> {
+    return this.#call(() => {
+      this.#engine.images.set(imageIdOf(reference), reference);
+      return Readable.from([]);
+    });
+  }
+
+  listImages(): Promise<object[]> {
+    return this.#call(() => [...this.#engine.images].map(([id, name]) => imageOf(id, name)));
+  }
+
+  getImage(reference: string): object {
+    const id = imageIdOf(reference);
+    const inspect = (): object => {
+      const name = this.#engine.images.get(id);
+      if (name === undefined) throw engineError(404, `No such image: ${reference}`);
+      return imageOf(id, name);
+    };
+    return {
+      inspect: () => this.#call(inspect),
+      distribution: () => this.#call(() => ({ Descriptor: { digest: id } })),
+    };
+  }
+
+  listNetworks(query: Query): Promise<Named[]> {
+    return this.#list(this.#engine.networks, query);
+  }
+
+  createNetwork(options: Named): Promise<object> {
+    const Id = digestOf(options.Name);
+    return this.#call(() => this.#engine.networks.set(Id, { ...options, Id }) && { id: Id });
+  }
+
+  getNetwork(nameOrId: string): object {
+    const engine = this.#engine;
+    const id = engine.networks.has(nameOrId) ? nameOrId : digestOf(nameOrId);
+    const name = engine.networks.get(id)?.Name ?? '';
+    return {
+      ...this.#object(engine.networks, id),
+      connect: (options: { readonly Container: string; readonly EndpointConfig?: object }) =>
+        this.#call(
+          () => (engine.find(options.Container).networks[name] = options.EndpointConfig ?? {}),
+        ),
+      disconnect: (options: { readonly Container: string }) =>
+        this.#call(() => delete engine.find(options.Container).networks[name]),
+    };
+  }
+
+  async listVolumes(query: Query): Promise<object> {
+    return { Volumes: await this.#list(this.#engine.volumes, query) };
+  }
+
+  createVolume(options: Named): Promise<unknown> {
+    return this.#call(() => this.#engine.volumes.set(options.Name, options));
+  }
+
+  getVolume(name: string): object {
+    return this.#object(this.#engine.volumes, name);
+  }
+
+  #list(all: ReadonlyMap<string, Named>, query: Query): Promise<Named[]> {
+    return this.#call(() =>
+      [...all.values()].filter((one) => hasLabels(one.Labels, filtersOf(query))),
+    );
+  }
+
+  #object(all: Map<string, Named>, key: string): object {
+    const inspect = (): Named => {
+      if (!all.has(key)) throw engineError(404, `${key} not found`);
+      return all.get(key)!;
+    };
+    return {
+      inspect: () => this.#call(inspect),
+      remove: () => this.#call(() => inspect() && all.delete(key)),
+    };
+  }
+
+  async #call<T>(work: () => T, delayMs = callMs): Promise<T> {
+    await new Promise<void>((resolve) => this.#process.after(delayMs, resolve));
+    return work();
+  }
+}

@@ -1,0 +1,73 @@
+/** The client side of `node:http` and `node:https`. A request and each part of its response are single messages. */
+import { EventEmitter } from 'node:events';
+import { PassThrough } from 'node:stream';
+import { systemError } from '../kernel.ts';
+import { SimSocket } from '../socket.ts';
+
+export { Agent } from 'node:http';
+export { createServer } from './net.ts';
+
+export interface SimRequest {
+  readonly path: string;
+  readonly body: string;
+}
+
+export interface ResponsePart {
+  readonly statusCode: number;
+  readonly type: string;
+  readonly text: string;
+}
+
+interface Options {
+  readonly path?: string;
+  readonly socketPath?: string;
+  readonly signal?: AbortSignal;
+}
+
+class ClientRequest extends EventEmitter {
+  readonly #socket: SimSocket;
+  readonly #path: string;
+  #response: PassThrough | null = null;
+  #hasFailed = false;
+
+  constructor(socket: SimSocket, path: string) {
+    super();
+    this.#socket = socket;
+    this.#path = path;
+    socket.on('data', (part: ResponsePart) => this.#receive(part));
+    socket.on('error', (error: Error) => this.destroy(error));
+    socket.on('close', () => this.destroy(systemError('ECONNRESET', 'socket hang up')));
+  }
+
+  end(body = ''): void {
+    this.#socket.write({ path: this.#path, body } satisfies SimRequest);
+  }
+
+  setTimeout(delayMs: number, fire: () => void): void {
+    this.#socket.setTimeout(delayMs, fire);
+  }
+
+  destroy(error: Error): void {
+    this.#socket.destroy();
+    if (this.#response !== null) this.#response.end();
+    else if (!this.#hasFailed) this.emit('error', error);
+    this.#hasFailed = true;
+  }
+
+  #receive({ statusCode, type, text }: ResponsePart): void {
+    if (this.#response === null) {
+      const head = { statusCode, headers: { 'content-type': type } };
+      this.#response = Object.assign(new PassThrough(), head);
+      this.emit('response', this.#response);
+    }
+    this.#response.write(text);
+  }
+}
+
+export function request(target: URL | Options, options: Options = {}): ClientRequest {
+  if (!(target instanceof URL))
+    return new ClientRequest(SimSocket.connect(target.socketPath ?? ''), target.path ?? '');
+  const socket = SimSocket.connect({ host: target.hostname, port: Number(target.port) });
+  options.signal?.addEventListener('abort', () => socket.destroy());
+  return new ClientRequest(socket, target.pathname);
+}

@@ -1,0 +1,31 @@
+/** The programs that are installed on a simulated machine. Any other program is missing. */
+import type { Readable, Writable } from 'node:stream';
+import { current } from './kernel.ts';
+import { rsync } from './rsync.ts';
+
+export interface Invocation {
+  readonly args: readonly string[];
+  /** The program's file descriptors, which are created on first use. */
+  pipe(descriptor: number): Readable & Writable;
+}
+
+/** Resolves to the exit code. */
+type Program = (invocation: Invocation) => number | Promise<number>;
+
+const succeed: Program = () => 0;
+
+export const programs: Readonly<Record<string, Program>> = {
+  rsync,
+  sync: succeed,
+  // Only flushing uses `find`, to list the files that are not on disk yet.
+  find: succeed,
+  ping: () => (current().kernel.isolated.has(current().machine) ? 1 : 0),
+  '/bin/sh': shell,
+};
+
+/** Runs the guard's supervisor. The only other script is the deadman, which acts only if the guard fails. */
+async function shell({ args }: Invocation): Promise<number> {
+  if (!args.includes('--state')) return await new Promise<number>(() => undefined);
+  const { runGuard } = await import('./trellis.ts');
+  return await runGuard(args.slice(args.indexOf('--state')));
+}

@@ -1,0 +1,134 @@
+/** The explorer's view of simulated machines. */
+import { hash } from 'node:crypto';
+import {
+  brokenPluginPath,
+  commandMsMax,
+  membershipPath,
+  type Cluster,
+  type CommandResult,
+  type Disk,
+  type Reply,
+} from '../../explorer/cluster.ts';
+import { dataPath, logName, type Project } from '../../explorer/projects.ts';
+import type { HostAction } from '../../explorer/steps.ts';
+import { Kernel } from './kernel.ts';
+import { Machine } from './machine.ts';
+import { runCommand, startDaemon } from './trellis.ts';
+
+const daemonStartMs = 50;
+const daemonStopMsMax = 30_000;
+
+export class SimulatedCluster implements Cluster {
+  readonly kernel: Kernel;
+  readonly canJump = true;
+  readonly #machines = new Map<string, Machine>();
+  readonly #stopDaemon = new Map<Machine, () => void>();
+
+  constructor(hostCount: number, print: ((line: string) => void) | null) {
+    // The steps alone determine a run, so that a shrunk sequence needs no seed.
+    this.kernel = new Kernel('machines', print);
+    for (let count = 0; count < hostCount; count++) {
+      const machine = new Machine(this.kernel);
+      this.#machines.set(machine.name, machine);
+    }
+  }
+
+  /** A hash that differs between two runs if their events did. */
+  get traceHash(): string {
+    const { scheduler, random } = this.kernel;
+    return hash('sha256', `${scheduler.steps} ${scheduler.nowMs} ${random.uint32()}`).slice(0, 16);
+  }
+
+  nowMs(): number {
+    return this.kernel.nowMs;
+  }
+
+  wait(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.kernel.scheduler.after(delayMs, resolve));
+  }
+
+  trellis(host: string, args: readonly string[], input = ''): Promise<CommandResult> {
+    return runCommand(this.#machine(host), args, { input, limitMs: commandMsMax });
+  }
+
+  writeFile(host: string, path: string, text: string): void {
+    this.#machine(host).files.put(path, text);
+  }
+
+  async act(host: string, action: HostAction): Promise<void> {
+    const machine = this.#machine(host);
+    const { files } = machine;
+    switch (action) {
+      case 'power on':
+        machine.boot();
+        return await this.act(host, 'start daemon');
+      case 'power off':
+        return machine.powerOff();
+      case 'start daemon':
+        this.#stopDaemon.set(machine, startDaemon(machine));
+        return await this.wait(daemonStartMs);
+      case 'stop daemon':
+        return await this.#stopGracefully(machine);
+      case 'kill daemon':
+        return machine.process('daemon')?.exit();
+      case 'fill disk':
+      case 'free disk':
+        files.isFull = action === 'fill disk';
+        return;
+      case 'break storage plugin':
+        files.remove(brokenPluginPath);
+        return void files.put(brokenPluginPath, '');
+      case 'repair storage plugin':
+        return files.remove(brokenPluginPath);
+    }
+  }
+
+  async isolate(hosts: readonly string[]): Promise<void> {
+    this.kernel.isolated = new Set(hosts.map((host) => this.#machine(host)));
+    this.kernel.connectivityChanged();
+  }
+
+  jump(byMs: number): void {
+    this.kernel.wallOffsetMs += byMs;
+  }
+
+  async request(host: string, { name }: Project, write: string | null): Promise<Reply | null> {
+    const { engine, files } = this.#machine(host);
+    const directory = engine
+      .executing()
+      .find(({ options }) => options.Env?.includes(`PROJECT=${name}`))
+      ?.mounted.get(dataPath);
+    if (directory === undefined) return null;
+    if (write !== null && !files.isFull) files.append(directory, logName, `${write}\n`);
+    const log = directory.entries.get(logName)?.data.toString() ?? '';
+    return { host, writes: log.split('\n') };
+  }
+
+  async readDisk(host: string): Promise<Disk> {
+    const { files } = this.#machine(host);
+    const logs = [...files.below(files.get('/srv'))].filter(([path]) =>
+      path.endsWith(`/${logName}`),
+    );
+    return {
+      isMember: files.find(membershipPath) !== null,
+      writes: logs.flatMap(([, { data }]) => data.toString().split('\n')),
+    };
+  }
+
+  crashes(): readonly string[] {
+    return this.kernel.crashes;
+  }
+
+  async #stopGracefully(machine: Machine): Promise<void> {
+    this.#stopDaemon.get(machine)?.();
+    const untilMs = this.nowMs() + daemonStopMsMax;
+    while (machine.process('daemon') !== undefined && this.nowMs() < untilMs) await this.wait(50);
+    machine.process('daemon')?.exit();
+  }
+
+  #machine(host: string): Machine {
+    const machine = this.#machines.get(host);
+    if (machine === undefined) throw new Error(`there is no host ${host}`);
+    return machine;
+  }
+}

@@ -1,0 +1,39 @@
+/** Runs the explorer on simulated machines, in a thread of its own, because the simulation replaces global functions. */
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
+import type { Exploration } from '../../explorer/explore.ts';
+import type { Sequence } from '../../explorer/steps.ts';
+
+export interface Job {
+  /** A seed to explore, or a sequence to replay. */
+  readonly run: number | Sequence;
+  /** `steps` prints the steps and their output, and `full` adds the logs of all processes. */
+  readonly log?: 'steps' | 'full';
+  /** Whether a failing seed is reduced to its fewest steps. Defaults to true. */
+  readonly isShrunk?: boolean;
+}
+
+export interface JobResult extends Exploration {
+  readonly traceHash: string;
+  readonly simulatedMs: number;
+  readonly events: number;
+}
+
+export class SimulatorThread {
+  readonly #worker = new Worker(new URL('worker.ts', import.meta.url), {
+    env: {},
+    execArgv: [],
+    resourceLimits: { maxYoungGenerationSizeMb: 192 },
+  });
+
+  /** Runs one job at a time. */
+  async run(job: Job): Promise<JobResult> {
+    this.#worker.postMessage(job);
+    const [result] = (await once(this.#worker, 'message')) as [JobResult];
+    return result;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#worker.terminate();
+  }
+}

@@ -1,0 +1,140 @@
+/** Starts the daemon, the guard and the CLI as simulated processes, as their `main.ts` files do on a real host. */
+import { join } from 'node:path';
+import { runCli } from '../../../daemon/cli/run.ts';
+import { makeStyle, type Terminal } from '../../../daemon/cli/terminal.ts';
+import { Daemon } from '../../../daemon/daemon.ts';
+import { Clocks } from '../../../daemon/guard/clocks.ts';
+import { Gates } from '../../../daemon/guard/gates/gates.ts';
+import { Guard } from '../../../daemon/guard/guard.ts';
+import { readSettings, type Settings } from '../../../daemon/guard/settings.ts';
+import { GuardCore } from '../../../daemon/lease/core.ts';
+import { resolvePaths } from '../../../daemon/paths.ts';
+import type { Clock, Log } from '../../../daemon/ports.ts';
+import { version } from '../../../daemon/version.ts';
+import type { CommandResult } from '../../explorer/cluster.ts';
+import { current, SimProcess } from './kernel.ts';
+import { cgroupRoot, type Machine } from './machine.ts';
+
+const timerStepMs = 200;
+
+/** Starts the daemon, and returns a function that stops it as SIGTERM does. */
+export function startDaemon(machine: Machine): () => void {
+  const process = new SimProcess(machine, 'daemon');
+  let daemon: Daemon | undefined;
+  const fail = (error: unknown): void => {
+    logOf(process).error('daemon.failed', { error });
+    process.exit();
+  };
+  const start = async (): Promise<void> => {
+    daemon = new Daemon({
+      paths: resolvePaths({}, { state: null, isRoot: true, home: '/root' }),
+      version,
+      clock: batchingClock(process),
+      random: machine.kernel.random,
+      log: logOf(process),
+      listen: ['/ip4/0.0.0.0/tcp/7440'],
+      advertise: null,
+      api: { address: '0.0.0.0', port: 8443 },
+      guard: { listen: '0.0.0.0:7441', maySpawn: true },
+      hostsFile: null,
+      https: 'all',
+      refusesTasks: true,
+    });
+    await daemon.start();
+  };
+  process.after(0, () => void start().catch(fail));
+  return () => void process.after(0, () => void daemon?.stop().then(() => process.exit(), fail));
+}
+
+/**
+ * Fires the daemon's timers late, at the next multiple of `timerStepMs`, as on a busy host. The daemon then recomputes
+ * its state once for many changes, which makes the simulation much faster.
+ */
+function batchingClock(process: SimProcess): Clock {
+  const { kernel, machine } = process;
+  return {
+    monotonicMs: () => machine.uptimeMs,
+    wallMs: () => Math.floor(kernel.wallMs),
+    setTimer: (delayMs, fire) => {
+      const dueMs = kernel.nowMs + Math.max(0, delayMs) + 0.01;
+      const lateMs = delayMs <= 0 ? dueMs : Math.ceil(dueMs / timerStepMs) * timerStepMs;
+      const event = process.after(lateMs - kernel.nowMs, fire);
+      return { cancel: () => kernel.scheduler.cancel(event) };
+    },
+  };
+}
+
+/** Runs a guard that outlives the calling process, and resolves to its exit code. */
+export function runGuard(args: readonly string[]): Promise<number> {
+  const parent = current();
+  const { machine, kernel } = parent;
+  if (machine.process('guard') !== undefined) return Promise.resolve(0);
+  const process = new SimProcess(machine, 'guard');
+  process.after(0, () => {
+    const flags = ['--no-traffic', '--watchdog', 'none'];
+    const settings = readSettings([...args, ...flags]) as Settings;
+    const { bootId, files, engine } = machine;
+    for (const dir of [settings.stateDir, settings.runDir]) files.makeDirectories(dir);
+    // The freezer's self-test needs real processes, so record that it has passed.
+    const passed = JSON.stringify({ bootId, result: { fault: null } });
+    files.put(join(settings.runDir, 'gate-test.json'), passed);
+    const log = logOf(process);
+    const uptimeMs = (): number => machine.uptimeMs;
+    const clocks = new Clocks({ monoMs: uptimeMs, bootMs: uptimeMs, wallMs: () => kernel.wallMs });
+    const tree = { version: 'v2', root: cgroupRoot, freezer: engine, others: [] } as const;
+    const guard = new Guard({
+      settings,
+      log,
+      clocks,
+      random: kernel.random,
+      bootId,
+      gates: new Gates(tree, { log, driver: 'cgroupfs' }),
+      makeCore: (start) => new GuardCore(start, kernel.random, clocks.now()),
+      exit: () => process.exit(),
+    });
+    void guard.start();
+  });
+  return new Promise((resolve) => process.onExit.add(() => parent.after(0, () => resolve(0))));
+}
+
+/** Runs `trellis` without a terminal. If it is killed or exceeds its time limit, the exit code is 137. */
+export function runCommand(
+  machine: Machine,
+  args: readonly string[],
+  { input, limitMs }: { readonly input: string; readonly limitMs: number },
+): Promise<CommandResult> {
+  const process = new SimProcess(machine, 'cli');
+  const result = { code: 137, stdout: '', stderr: '' };
+  const noTerminal = (): Promise<string> => Promise.reject(new Error('there is no terminal'));
+  const terminal: Terminal = {
+    env: {},
+    isOutTty: false,
+    isInTty: false,
+    columns: 200,
+    style: makeStyle(false),
+    out: (text) => void (result.stdout += text),
+    write: async (stream, bytes) => void (result[stream] += Buffer.from(bytes).toString()),
+    note: (text) => void (result.stderr += `${text}\n`),
+    setInterruptMessage: () => undefined,
+    ask: noTerminal,
+    askSecret: noTerminal,
+    readInput: async () => Buffer.from(input),
+  };
+  const run = async (): Promise<void> => {
+    result.code = await runCli(args, terminal);
+    process.exit();
+  };
+  process.after(0, () => void run());
+  process.after(limitMs, () => process.exit());
+  return new Promise((resolve) =>
+    process.onExit.add(() => machine.kernel.scheduler.after(0, () => resolve(result))),
+  );
+}
+
+function logOf({ kernel, machine, name }: SimProcess): Log {
+  const withErrors = (_key: string, value: unknown): unknown =>
+    value instanceof Error ? value.stack : value;
+  const write = (event: string, values: object = {}): void =>
+    kernel.print?.(`${machine.name} ${name} ${event} ${JSON.stringify(values, withErrors)}`);
+  return { debug: () => undefined, info: write, warn: write, error: write };
+}

@@ -1,0 +1,17 @@
+/** The thread that runs the explorer on simulated machines. It replaces Node.js's I/O before it loads the product. */
+import { enableCompileCache, flushCompileCache } from 'node:module';
+import { parentPort } from 'node:worker_threads';
+import { replaceGlobals } from './globals.ts';
+import { preloadModules, replaceModules } from './module-hooks.ts';
+import type { Job } from './thread.ts';
+
+enableCompileCache();
+replaceModules();
+replaceGlobals();
+const { runJob } = await import('./run-job.ts');
+await preloadModules();
+flushCompileCache();
+
+parentPort?.on('message', (job: Job) => {
+  void runJob(job).then((result) => parentPort?.postMessage(result));
+});
