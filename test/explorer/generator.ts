@@ -37,6 +37,7 @@ export class Generator {
   readonly #kinds: Kind[] = [];
   readonly #queue: Step[] = [];
   #left: number;
+  #previous: HostState | null = null;
 
   constructor(seed: number) {
     const random = new SimRandom(`explorer/${seed}`);
@@ -115,12 +116,14 @@ export class Generator {
     });
   }
 
-  /** Chooses a member of the project's environment, and prefers its primary. */
+  /** Chooses a member of the project's environment, and prefers its primary and the host of the previous step. */
   #target(state: State, project: Project): HostState {
     const members = state.members(state.envOf(project));
     const primary = members.find(({ name }) => name === state.primaries.get(project));
-    if (primary !== undefined && this.#random.chance(0.3)) return primary;
-    return this.#random.pick(members.length > 0 ? members : state.hosts);
+    const previous = members.find((host) => host === this.#previous);
+    const any = this.#random.pick(members.length > 0 ? members : state.hosts);
+    this.#previous = this.#random.pick([primary, previous, any, any]) ?? any;
+    return this.#previous;
   }
 
   /** Applies a fault to a host, or heals it if the host has it already. */

@@ -2,9 +2,8 @@
  * Runs one seed: checks safety while injecting faults, then stops the faults, waits for convergence and lets the target
  * validate the final state.
  */
-import type { LeaseWorldOptions } from './lease/options.ts';
 import { SimRandom } from './sim-random.ts';
-import { FaultInjector, swarmOptions, type SwarmOptions } from './swarm.ts';
+import { FaultInjector, swarmOptions } from './swarm.ts';
 import type { Target } from './target.ts';
 
 export interface Outcome {
@@ -18,10 +17,7 @@ export interface Outcome {
   readonly failure: string | null;
   /** The most recent log lines if the run failed. */
   readonly lines: readonly string[];
-  readonly swarm:
-    | SwarmOptions
-    | LeaseWorldOptions
-    | { readonly hostCount: number; readonly starts: number };
+  readonly swarm: object;
   /** The number of events handled, if the target counts them. */
   readonly steps?: number;
 }

@@ -52,6 +52,7 @@ export class Machine {
     }
     files.put(bootIdFile, `${this.bootId}\n`);
     files.put('/proc/self/mountinfo', '1 0 8:1 / / rw - ext4 /dev/sda1 rw\n');
+    files.put('/proc/swaps', 'Filename\n');
     files.put('/proc/net/route', routes);
     files.makeDirectories(cgroupRoot);
     this.engine.boot();

@@ -28,6 +28,7 @@ const partial: Readonly<Record<string, string>> = {
   'bootstrap/bundle-source.ts': 'bundle-source.ts',
   'daemon/api/create-api.ts': 'api.ts',
   'daemon/crypto.ts': 'signatures.ts',
+  'daemon/guard/memory/volatile-store.ts': 'volatile-store.ts',
   'daemon/guard/mesh/secure-channel.ts': 'secure-channel.ts',
   'daemon/net/local-addresses.ts': 'local-addresses.ts',
   'daemon/trust/certificates.ts': 'certificates.ts',

@@ -57,7 +57,7 @@ function batchingClock(process: SimProcess): Clock {
     wallMs: () => Math.floor(kernel.wallMs),
     setTimer: (delayMs, fire) => {
       const dueMs = kernel.nowMs + Math.max(0, delayMs) + 0.01;
-      const lateMs = delayMs <= 0 ? dueMs : Math.ceil(dueMs / timerStepMs) * timerStepMs;
+      const lateMs = Math.ceil(dueMs / timerStepMs) * timerStepMs;
       const event = process.after(lateMs - kernel.nowMs, fire);
       return { cancel: () => kernel.scheduler.cancel(event) };
     },

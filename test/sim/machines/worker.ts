@@ -1,10 +1,14 @@
 /** The thread that runs the explorer on simulated machines. It replaces Node.js's I/O before it loads the product. */
 import { enableCompileCache, flushCompileCache } from 'node:module';
+import { setFlagsFromString } from 'node:v8';
 import { parentPort } from 'node:worker_threads';
 import { replaceGlobals } from './globals.ts';
 import { preloadModules, replaceModules } from './module-hooks.ts';
 import type { Job } from './thread.ts';
 
+// Most of the product's code runs too rarely to be optimized, so keep it compiled.
+setFlagsFromString('--always-sparkplug');
+setFlagsFromString('--no-flush-bytecode');
 enableCompileCache();
 replaceModules();
 replaceGlobals();

@@ -22,8 +22,7 @@ const repositoryPath = fileURLToPath(repository);
 const openFiles = new Map<number, OpenFile>();
 const typeBits = { file: 0o100000, directory: 0o040000, link: 0o120000 };
 const [blockBytes, diskBlocks] = [4_096, 10_000_000];
-/** Smaller buffers may share their memory with others. */
-const pooledBytesMax = Buffer.poolSize;
+const [tmpfsType, ext4Type] = [0x01021994, 0xef53];
 let nextDescriptor = 3;
 
 function files(): FileSystem {
@@ -108,10 +107,11 @@ export function lstatSync(path: Path, options?: StatOptions): object | undefined
 export const fstatSync = statSync;
 
 export function statfsSync(path: Path): object {
-  const free = files().isFull && !inodeOf(path).isVolatile ? 0 : diskBlocks / 2;
+  const { isVolatile } = inodeOf(path);
+  const free = files().isFull && !isVolatile ? 0 : diskBlocks / 2;
   const inodes = { files: diskBlocks, ffree: diskBlocks };
   return {
-    type: 0xef53,
+    type: isVolatile ? tmpfsType : ext4Type,
     bsize: blockBytes,
     blocks: diskBlocks,
     bfree: free,
@@ -130,7 +130,7 @@ export function accessSync(path: Path): void {
 
 export function readFileSync(path: Path | number, options?: Encoding): string | Buffer {
   const encoding = typeof options === 'string' ? options : options?.encoding;
-  if (isInstalled(path)) return real.readFileSync(path, encoding);
+  if (isInstalled(path)) return real.readFileSync(path, { encoding: encoding ?? null });
   const { data, kind } = inodeOf(path);
   if (kind === 'directory') throw systemError('EISDIR', 'is a directory');
   return encoding == null ? Buffer.from(data) : data.toString(encoding);
@@ -205,21 +205,11 @@ export function writeSync(
   const bytes = typeof data === 'string' ? Buffer.from(data) : data.subarray(offset, end);
   const before = file.inode.data;
   const start = file.isAppending ? before.length : (position ?? file.position);
-  files().write(file.inode, grown(before, Math.max(before.length, start + bytes.length)));
+  const size = Math.max(before.length, start + bytes.length);
+  files().write(file.inode, size === before.length ? before : Buffer.concat([before], size));
   file.inode.data.set(bytes, start);
   if (position === null) file.position = start + bytes.length;
   return bytes.length;
-}
-
-/** Extends a file's buffer with zeros. It reserves spare capacity, so that the next write need not copy a large file. */
-function grown(data: Buffer, size: number): Buffer {
-  if (size === data.length) return data;
-  if (size <= pooledBytesMax) return Buffer.concat([data], size);
-  if (data.length > pooledBytesMax && size <= data.buffer.byteLength - data.byteOffset)
-    return Buffer.from(data.buffer, data.byteOffset, size);
-  const larger = Buffer.alloc(2 * size);
-  larger.set(data);
-  return larger.subarray(0, size);
 }
 
 export function truncateSync(path: Path | number, length = 0): void {
