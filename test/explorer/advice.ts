@@ -9,9 +9,12 @@ export function suggestedCommands(text: string): readonly string[] {
 
 function isComplete(line: string): boolean {
   const definition = definitionOf(line);
-  const isMutation =
-    definition !== undefined && 'isMutation' in definition && definition.isMutation;
-  return isMutation === true && !/\b[A-Z]{2,}\b| [A-Z]( |$)/.test(line);
+  if (definition === undefined || !('isMutation' in definition && definition.isMutation))
+    return false;
+  const required = definition.positionals?.filter(({ isOptional }) => isOptional !== true) ?? [];
+  const hasArguments = line.split(' ').length >= definition.words.length + required.length;
+  const hasPlaceholder = / [A-Z]+( |$)/.test(line);
+  return hasArguments && !hasPlaceholder;
 }
 
 /** Answers the prompts of a command. `lease force-active` asks for the name a second time. */

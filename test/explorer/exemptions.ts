@@ -29,7 +29,7 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
       'host reconnect',
     ],
   ],
-  ['It runs an arbitrary program', ['exec', 'shell', 'service exec', 'task *', 'job run']],
+  ['It runs an arbitrary program', ['exec', 'shell', 'console', 'task *', 'job run']],
   [
     'It installs, rents or copies machines, or replaces the release',
     [
@@ -51,16 +51,18 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
       'secret *',
       'image *',
       'conflicts pick',
-      'package import',
+      'import',
       'promote',
       'change *',
-      'undo',
+      'history undo',
     ],
   ],
   [
     'It needs a backup repository, which the explorer has none of yet',
     ['repository *', 'backup *', 'storage rm'],
   ],
+  ['It starts a scratch project on a copy of quarantined data', ['storage clone']],
+  ['It compares files with real programs, and nothing here damages a replica', ['storage verify']],
   ['It needs iSCSI, which simulated hosts lack', ['pool *', 'storage grow', 'storage repair']],
   [
     'It needs btrfs or a second disk, which simulated hosts lack',

@@ -9,7 +9,8 @@ export interface Project {
   readonly features: readonly Feature[];
 }
 
-export const image = 'demo/writer:1';
+/** With a registry in its name, `apply` does not push the image. Every host has it or pulls it. */
+export const image = '127.0.0.1:5000/writer:1';
 export const dataPath = '/data';
 export const logName = 'writes';
 /** A file that tells the database on which host it runs. */

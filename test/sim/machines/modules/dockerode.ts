@@ -80,7 +80,7 @@ function inspected(container: Container): object {
 }
 
 function imageOf(Id: string, reference: string): object {
-  const RepoDigests = [`${reference.split(/[:@]/)[0]}@${Id}`];
+  const RepoDigests = [`${reference.replace(/(:\w+|@.*)$/, '')}@${Id}`];
   const platform = { Os: 'linux', Architecture: 'amd64' };
   return {
     Id,
