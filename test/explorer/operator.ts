@@ -58,10 +58,7 @@ export class Operator {
     });
     for (const project of setup.projects) {
       const [host] = this.#state.members(this.#state.envOf(project));
-      await this.#must(
-        host!.name,
-        `apply -f ${composePath(project)} --no-push --yes --confirm-env ${host!.env}`,
-      );
+      await this.#must(host!.name, `apply -f ${composePath(project)} --no-push --yes`);
     }
   }
 
@@ -102,8 +99,11 @@ export class Operator {
   }
 
   async #run(host: string, line: string): Promise<CommandResult> {
-    const run = (): Promise<CommandResult> =>
-      this.#cluster.trellis(host, line.split(' '), `value ${Math.round(this.#cluster.nowMs())}`);
+    const args = line.split(' ');
+    // With two environments, an edit in production needs a second confirmation.
+    if (this.#state.setup.hasStaging && args.includes('--yes'))
+      args.push('--confirm-env', this.#state.host(host)!.env);
+    const run = (): Promise<CommandResult> => this.#cluster.trellis(host, args);
     const result = await run();
     if (result.code === 0 || !outputOf(result).includes('LOGIN_REQUIRED')) return result;
     if (this.#state.host(host)?.hasDaemon !== true) return result;
