@@ -17,6 +17,7 @@ import { dataPath, image, logName, portOf, type Project } from '../explorer/proj
 import type { HostAction } from '../explorer/steps.ts';
 import { makeImage } from '../testbed/image.ts';
 import { Testbed } from '../testbed/testbed.ts';
+import '../testbed/use-build.ts';
 import type { LanRequest, LanResponse } from './lan-client.ts';
 
 /** Gives the data and the daemon's state a small disk, which a step can fill. */
