@@ -1,14 +1,15 @@
 /** What the backups plugin offers to other plugins and to `restore/`. */
 import type { HostId } from '../../crdt/ids.ts';
+import type { HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
 import type { PluginKey } from '../api.ts';
+import type { PasswordTest } from './answers.ts';
 import { parseCredentials, parsePassword } from './credentials.ts';
+import { callWithSecrets } from './operations/forward.ts';
 import type { Restic } from './restic/restic.ts';
 import { secretsOf, type RepositorySpec } from './schema/kind.ts';
 import { parseLocation, type Location } from './schema/location.ts';
-
-export type { PasswordTest } from './answers.ts';
-export { callWithSecrets } from './operations/forward.ts';
 
 export const backupsKey: PluginKey<Backups> = 'backup-repositories';
 
@@ -54,4 +55,31 @@ export function repositorySecretError(
   const { kind } = parseLocation(url) as Location;
   const parsed = secret === passwordSecret ? parsePassword(text) : parseCredentials(kind, text);
   return 'env' in parsed ? null : `repository ${name} uses secret ${secret}, so ${parsed.fault}`;
+}
+
+export interface PasswordRequest {
+  readonly repository: string;
+  /** The password, or the version under which the vault has it. */
+  readonly password: { readonly secretValue: string } | { readonly version: string };
+  /** Whether the password may be sent to a host. */
+  readonly mayRead: (host: HostView) => boolean;
+}
+
+export function testRepositoryPassword(
+  context: OperationContext,
+  { repository, password, mayRead }: PasswordRequest,
+): Promise<PasswordTest> {
+  return callWithSecrets(
+    context,
+    'repository/test-password',
+    { name: repository, ...password },
+    mayRead,
+  );
+}
+
+export function addRepositoryKey(
+  context: OperationContext,
+  { repository, password, mayRead }: PasswordRequest,
+): Promise<null> {
+  return callWithSecrets(context, 'repository/add-key', { name: repository, ...password }, mayRead);
 }

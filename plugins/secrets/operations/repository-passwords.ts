@@ -9,7 +9,12 @@ import type { NodeApi } from '../../../daemon/node-api.ts';
 import { envDoc, nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
-import { callWithSecrets, repositorySecretsOf, type PasswordTest } from '../../backups/service.ts';
+import {
+  addRepositoryKey,
+  repositorySecretsOf,
+  testRepositoryPassword,
+  type PasswordRequest,
+} from '../../backups/service.ts';
 import { withheldReason } from '../../reboots/service.ts';
 import { vaultHosts } from '../service.ts';
 
@@ -22,8 +27,7 @@ export interface PasswordOptions {
 
 export interface PasswordChange {
   readonly secret: Pick<Secret, 'name' | 'version'>;
-  /** The new value, or the version under which the vault has it. */
-  readonly next: { readonly secretValue: string } | { readonly version: string };
+  readonly next: PasswordRequest['password'];
   /** The fields that make the change. */
   readonly puts: readonly LeafPut[];
 }
@@ -64,7 +68,7 @@ export async function approvePasswords(
     const { name, version } = change.secret;
     const isTested = version !== undefined && !force;
     for (const repository of isTested ? repositoriesLockedBy(nodeOf(context), name) : []) {
-      if ((await testPassword(context, repository, change)) !== 'rejected') continue;
+      if (!(await isRejected(context, repository, change))) continue;
       if (!addKey)
         throw new ClusterError('CONFLICT', {
           reason: `secret ${name} is the password of repository ${repository}, which the new value does not open`,
@@ -76,7 +80,7 @@ export async function approvePasswords(
   }
   return async () => {
     for (const { repository, change } of missingKeys) {
-      await callRepository(context, 'repository/add-key', repository, change);
+      await addRepositoryKey(context, requestOf(context, repository, change));
       context.progress(
         `added the new password to repository ${repository}; keep a copy of it outside the cluster. The previous password works until you remove it with \`restic key remove\``,
       );
@@ -84,15 +88,16 @@ export async function approvePasswords(
   };
 }
 
-async function testPassword(
+async function isRejected(
   context: OperationContext,
   repository: string,
   change: PasswordChange,
-): Promise<PasswordTest> {
+): Promise<boolean> {
   const { name } = change.secret;
   context.progress(`testing the new value of ${name} with repository ${repository}`);
   try {
-    return await callRepository(context, 'repository/test-password', repository, change);
+    const result = await testRepositoryPassword(context, requestOf(context, repository, change));
+    return result === 'rejected';
   } catch (error) {
     const reason = `secret ${name} is the password of repository ${repository}, and the new value cannot be tested: ${reasonOf(error)}`;
     const todo = `if you have a copy of the current password, run \`trellis secret put ${name} --force\``;
@@ -101,19 +106,18 @@ async function testPassword(
 }
 
 /** Sends the new password only to hosts that would receive it anyway. */
-function callRepository<Answer>(
+function requestOf(
   context: OperationContext,
-  operation: string,
   repository: string,
   { secret, next }: PasswordChange,
-): Promise<Answer> {
+): PasswordRequest {
   const node = nodeOf(context);
   const vault = new Set(vaultHosts(node, context.leases)?.map(({ id }) => id));
   const inputs = node.committedPlan()!.inputs;
-  return callWithSecrets(context, operation, { name: repository, ...next }, ({ id }) => {
-    const mayRead = vault.has(id) || repositorySecretsOf(inputs, id).includes(secret.name);
-    return mayRead && withheldReason(node, id) === null;
-  });
+  const mayRead: PasswordRequest['mayRead'] = ({ id }) =>
+    (vault.has(id) || repositorySecretsOf(inputs, id).includes(secret.name)) &&
+    withheldReason(node, id) === null;
+  return { repository, password: next, mayRead };
 }
 
 /** Rejects any other edit that changes or removes a password, such as an undo, a rollback or a prune. */
