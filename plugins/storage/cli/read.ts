@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, rm } from 'node:fs/promises';
+import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import type { Params } from '../../../daemon/cli/client.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
@@ -38,22 +39,26 @@ async function copy(run: Run, params: Params, directory: string): Promise<number
     await rm(directory, { recursive: true, force: true });
     fail(error);
   }
-  const text = run.options.isJson ? JSON.stringify({ directory }) : `copied to ${directory}`;
-  run.terminal.out(`${text}\n`);
+  const summary = run.options.isJson ? JSON.stringify({ directory }) : `copied to ${directory}`;
+  run.terminal.out(`${summary}\n`);
   return 0;
 }
 
 async function extract(archive: AsyncIterable<Buffer>, directory: string): Promise<void> {
   // Services chose these files, so do not let them become setuid programs of this machine's users.
-  const args = ['-x', '--no-same-owner', '--no-same-permissions', '-f', '-'];
-  const tar = spawn('tar', args, { cwd: directory, stdio: ['pipe', 'ignore', 'inherit'] });
+  const asCaller = ['--no-same-owner', '--no-same-permissions'];
+  // Without `--ignore-zeros`, tar exits before the host has confirmed that the archive is complete.
+  const args = ['-x', ...asCaller, '--ignore-zeros', '-f', '-'];
+  const tar = spawn('tar', args, { cwd: directory, stdio: ['pipe', 'ignore', 'pipe'] });
+  const errors = text(tar.stderr);
   const [sent, exited] = await Promise.allSettled([
     pipeline(archive, tar.stdin),
-    once(tar, 'exit'),
+    once(tar, 'close'),
   ]);
   if (exited.status === 'rejected') throw exited.reason;
+  if (sent.status === 'rejected' && sent.reason instanceof ClusterError) throw sent.reason;
+  if (tar.exitCode !== 0) throw new Error((await errors).split('\n')[0]);
   if (sent.status === 'rejected') throw sent.reason;
-  if (tar.exitCode !== 0) throw new Error(`tar exited with code ${tar.exitCode}`);
 }
 
 async function* download({ client }: Run, params: Params): AsyncIterable<Buffer> {
