@@ -158,7 +158,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     falls: ['I8', 'I9', 'I18', 'I14'],
-    hunt: { first: [30], count: 300, options: { syncMsMax: 400 } },
+    hunt: { first: [105], count: 300, options: { syncMsMax: 400 } },
   },
   {
     name: 'anybody-may-hold',
@@ -384,7 +384,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     falls: [...safety, 'I12', 'I14'],
-    hunt: { first: [68], count: 400, options: changing },
+    hunt: { first: [31], count: 400, options: changing },
   },
   {
     name: 'many-voters-at-once',
@@ -509,7 +509,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     falls: ['I15'],
-    hunt: { count: 400 },
+    hunt: { first: [338], count: 400 },
   },
   {
     name: 'opens-without-time-left',
@@ -550,6 +550,7 @@ export const mutants: readonly Mutant[] = [
         find: "if (giving.step === 'clearing' && this.#host.isGateEmpty) {",
         replace: "if (giving.step === 'clearing') {",
       },
+      { find: 'this.#host.isGateEmpty && this.#host.copies', replace: 'this.#host.copies' },
     ],
     falls: ['I1', 'I2', 'I11'],
     hunt: { script: 'releaseOfEarlierTenure' },
@@ -615,7 +616,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     falls: [...safety, 'I7'],
-    hunt: { first: [572, 800], count: 500, options: forcing },
+    hunt: { first: [251], count: 500, options: forcing },
   },
   {
     name: 'votes-on-with-lost-middle',
