@@ -12,7 +12,7 @@ test('the removal dialog names a sole copy, and abandons it only after a second 
   world.pass(3_000);
   const { page, go } = await pageOf(browser, { world, base: await world.open() });
   await go('hosts/h2');
-  await page.getByRole('button', { name: 'More actions for h2' }).click();
+  await page.getByLabel('More actions for h2').click();
   await page.getByText('Drain and remove…').click();
   const dialog = page.getByRole('dialog');
   await dialog.getByText('has the only copy of the files kept in /srv/<b>old</b>').waitFor();
