@@ -1,10 +1,13 @@
 /** Finds the commands that findings and errors suggest. */
 import { definitionOf } from './run-command.ts';
 
+/** The sentence around these commands says on which host to run them. */
+const forOtherHost = /^(leave|join|init|invite|lease yield)\b/;
+
 /** Returns the suggested commands that change something and need no value from the operator, ready to run. */
 export function suggestedCommands(text: string): readonly string[] {
   const lines = [...text.matchAll(/`trellis ([^`]+)`/g)].map(([, line = '']) => line);
-  return lines.filter(isComplete).map(confirmed);
+  return lines.filter((line) => isComplete(line) && !forOtherHost.test(line)).map(confirmed);
 }
 
 function isComplete(line: string): boolean {

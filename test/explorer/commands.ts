@@ -8,16 +8,16 @@ export interface Choices {
   readonly project: 'shop' | 'blog';
   /** A member of the project's environment. */
   readonly host: string;
-  /** Whether that host is off. */
-  readonly isOff: boolean;
+  /** A member that is off, if there is one. */
+  readonly offHost: string | undefined;
   /** Quarantined data as 'STORAGE DATA --host HOST', if there is any. */
   readonly quarantined: string | undefined;
   pick<T>(...values: readonly T[]): T;
 }
 
 export interface GeneratedCommand {
-  /** The share of seeds that use the command. */
-  readonly share: number;
+  /** How often seeds choose the command, compared with the others of its group. */
+  readonly weight: number;
   /** Whether the command acts on the host where it is typed. */
   readonly isLocal?: true;
   /** Returns the arguments, or undefined if the command does not apply now. */
@@ -30,51 +30,62 @@ const ofHost = ({ host }: Choices): string => host;
 const ofRole = ({ host }: Choices): string => `${role} --host ${host}`;
 const ofQuarantined = ({ quarantined }: Choices): string | undefined => quarantined;
 
-export const generated: Readonly<Record<string, GeneratedCommand>> = {
-  leave: { share: 0.3, isLocal: true, args: ({ pick }) => pick('', '', '', '--force') },
+export type Group = Readonly<Record<string, GeneratedCommand>>;
+
+/** Commands that stop, pin or move a service. */
+export const serviceCommands: Group = {
+  down: { weight: 4, args: ofProject },
+  'project stop': { weight: 2, args: ofProject },
+  'project move': { weight: 2, args: ({ project, host }) => `${project} ${host}` },
+  'service stop': { weight: 1, args: ofDatabase },
+  'lease switch': { weight: 1, args: ofProject },
+  'lease release': { weight: 2, args: ofProject },
+  'lease yield': { weight: 2, isLocal: true, args: ({ pick }) => pick('', '--keep-parked') },
+  'lease park': { weight: 4, args: ofProject },
+  'lease freeze': { weight: 1, args: () => '' },
+};
+
+/** Commands that take a host away from a service. */
+export const hostCommands: Group = {
+  leave: { weight: 4, isLocal: true, args: ({ pick }) => pick('', '', '', '--force') },
   'host remove': {
-    share: 0.35,
-    args: ({ host, isOff, pick }) =>
-      `${host} ${isOff ? pick('', '', '--force') : pick('--drain', '--drain', '--force')}`,
+    weight: 6,
+    args: ({ host, offHost, pick }) =>
+      offHost === undefined
+        ? `${host} ${pick('--drain', '--drain', '--force')}`
+        : `${offHost} ${pick('', '', '--force')}`,
   },
-  'host drain': {
-    share: 0.15,
-    args: ({ host, pick }) => `${host} ${pick('', '--now', '--partly')}`,
-  },
-  'host undrain': { share: 0.04, args: ofHost },
-  'host set': { share: 0.05, args: ({ host, pick }) => `${host} witness=${pick('true', 'false')}` },
-  'env set': { share: 0.05, args: ({ pick, host }) => `voters ${pick('auto', host)}` },
-  'role add': { share: 0.1, args: ofRole },
-  'role rm': { share: 0.15, args: ofRole },
-  'role stop': { share: 0.2, args: ofRole },
-  'role start': { share: 0.05, args: ofRole },
-  apply: { share: 0.15, args: ({ project }) => `-f ${composePath({ name: project })} --no-push` },
-  down: { share: 0.2, args: ofProject },
-  'plan apply': { share: 0.03, args: () => '' },
-  'plan spread': { share: 0.03, args: () => '' },
-  'project move': { share: 0.1, args: ({ project, host }) => `${project} ${host}` },
-  'project stop': { share: 0.1, args: ofProject },
-  'project start': { share: 0.04, args: ofProject },
-  'project restart': { share: 0.05, args: ofProject },
-  'service stop': { share: 0.04, args: ofDatabase },
-  'service start': { share: 0.02, args: ofDatabase },
-  'service restart': { share: 0.04, args: ofDatabase },
+  'host drain': { weight: 2, args: ({ host, pick }) => `${host} ${pick('', '--now', '--partly')}` },
+  'host set': { weight: 1, args: ({ host, pick }) => `${host} witness=${pick('true', 'false')}` },
+  'role rm': { weight: 1, args: ofRole },
+  'role stop': { weight: 2, args: ofRole },
+};
+
+export const otherCommands: Group = {
+  apply: { weight: 4, args: ({ project }) => `-f ${composePath({ name: project })} --no-push` },
+  'env set': { weight: 1, args: ({ pick, host }) => `voters ${pick('auto', host)}` },
+  'host undrain': { weight: 1, args: ofHost },
+  'role add': { weight: 2, args: ofRole },
+  'role start': { weight: 1, args: ofRole },
+  'plan apply': { weight: 1, args: () => '' },
+  'plan spread': { weight: 1, args: () => '' },
+  'project start': { weight: 1, args: ofProject },
+  'project restart': { weight: 1, args: ofProject },
+  'service start': { weight: 1, args: ofDatabase },
+  'service restart': { weight: 1, args: ofDatabase },
   'service update': {
-    share: 0.05,
+    weight: 1,
     args: (choices) => `${ofDatabase(choices)} --set-env VERSION=${choices.pick(1, 2, 3)}`,
   },
-  'service rollback': { share: 0.03, args: ofDatabase },
-  'lease switch': { share: 0.15, args: ofProject },
-  'lease release': { share: 0.15, args: ofProject },
-  'lease yield': { share: 0.15, isLocal: true, args: ({ pick }) => pick('', '--keep-parked') },
-  'lease park': { share: 0.25, args: ofProject },
-  'lease unpark': { share: 0.05, args: ofProject },
-  'lease freeze': { share: 0.04, args: () => '' },
-  'lease unfreeze': { share: 0.02, args: () => '' },
-  'lease force-active': { share: 0.12, args: ({ project }) => `${project} --confirm ${project}` },
-  'storage restore': { share: 0.15, args: ofQuarantined },
-  'storage discard': { share: 0.15, args: ofQuarantined },
+  'service rollback': { weight: 1, args: ofDatabase },
+  'lease unpark': { weight: 1, args: ofProject },
+  'lease unfreeze': { weight: 1, args: () => '' },
+  'lease force-active': { weight: 4, args: ({ project }) => `${project} --confirm ${project}` },
+  'storage restore': { weight: 2, args: ofQuarantined },
+  'storage discard': { weight: 2, args: ofQuarantined },
 };
+
+export const generated: Group = { ...serviceCommands, ...hostCommands, ...otherCommands };
 
 /** Commands that stop something on purpose, and those that undo them. */
 const opposites: readonly (readonly [RegExp, string])[] = [

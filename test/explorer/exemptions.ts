@@ -85,7 +85,7 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
     ['host rename', 'env chain', 'env rm'],
   ],
   [
-    'It is safe only if some hosts never return, and the Recovery check boots every member',
+    'It is safe only if voters are gone permanently, and then the Recovery check runs it',
     ['env force-voters'],
   ],
 ];

@@ -1,9 +1,9 @@
 /**
- * Generates the cluster and the steps of a seed. Each seed uses only a few kinds of steps, which makes it likely that
- * those few meet in every order.
+ * Generates the cluster and the steps of a seed. Data is at risk when a fault, a command for a service and a command for
+ * a host meet. Each seed therefore chooses a few kinds of steps from each group, and uses them in rounds of random order.
  */
 import { SimRandom } from '../sim/sim-random.ts';
-import { generated } from './commands.ts';
+import { hostCommands, otherCommands, serviceCommands, type Group } from './commands.ts';
 import { isPossible } from './faults.ts';
 import { features, type Project } from './projects.ts';
 import type { Setup } from './setup.ts';
@@ -26,7 +26,7 @@ const layouts = [
   'three',
   'five',
 ] as const;
-const [kindsMin, stepsMin, stepsMax] = [3, 3, 8];
+const [stepsMin, stepsMax] = [4, 8];
 const attemptsMax = 50;
 /** Pauses that end within a lease, after a failover, and beyond the lag that a replica may have. */
 const pauseSeconds = [0.5, 3, 3, 6, 14];
@@ -34,7 +34,9 @@ const pauseSeconds = [0.5, 3, 3, 6, 14];
 export class Generator {
   readonly setup: Setup;
   readonly #random: SimRandom;
-  readonly #kinds: Kind[] = [];
+  readonly #kinds: readonly Kind[];
+  /** The kinds that the current round has not used yet. */
+  readonly #round: Kind[] = [];
   readonly #queue: Step[] = [];
   #left: number;
   #previous: HostState | null = null;
@@ -51,16 +53,23 @@ export class Generator {
     }));
     this.setup = { layout: random.pick(layouts), hasStaging, projects };
     this.#left = stepsMin + random.index(stepsMax - stepsMin + 1);
-    while (this.#kinds.length < kindsMin)
-      for (const [share, kind] of [...this.#faults(), ...this.#commands()])
-        if (random.chance(share)) this.#kinds.push(kind);
+    const [faults, hosts] = [this.#faults(), this.#commands(hostCommands)];
+    const always = [faults, hosts, this.#commands(serviceCommands)];
+    const sometimes = [faults, hosts, this.#commands(otherCommands)].filter(() =>
+      random.chance(0.4),
+    );
+    this.#kinds = [...always, ...sometimes].map((group) =>
+      random.pick(group.flatMap(([weight, kind]) => Array.from({ length: weight }, () => kind))),
+    );
   }
 
   next(state: State): Step | null {
     const random = this.#random;
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       if (this.#queue.length > 0 || this.#left === 0) break;
-      const steps = random.pick(this.#kinds)(state, random.pick(state.setup.projects));
+      if (this.#round.length === 0) this.#round.push(...this.#kinds);
+      const [kind] = this.#round.splice(random.index(this.#round.length), 1);
+      const steps = kind!(state, random.pick(state.setup.projects));
       if (steps.length === 0) continue;
       this.#left--;
       this.#queue.push(...steps);
@@ -70,31 +79,27 @@ export class Generator {
     return this.#queue.shift() ?? null;
   }
 
-  #faults(): readonly (readonly [share: number, Kind])[] {
+  #faults(): readonly (readonly [weight: number, Kind])[] {
     const random = this.#random;
     const pause = (): Step => ({ kind: 'wait', seconds: random.pick(pauseSeconds) });
     return [
-      [0.6, this.#fault('power off', 'power on')],
-      [0.3, this.#fault('power off', 'power on')],
-      [0.15, this.#fault('stop daemon', 'start daemon')],
-      [0.15, this.#fault('kill daemon', 'start daemon')],
-      [0.12, this.#fault('fill disk', 'free disk')],
-      [0.12, this.#fault('break storage plugin', 'repair storage plugin')],
-      [0.25, (state, project) => [this.#partition(state, project)]],
-      [0.08, () => [{ kind: 'power off all' }, pause(), { kind: 'power on all' }]],
-      [0.08, (state, project) => this.#partialRestart(state, project)],
-      [
-        0.15,
-        ({ canJump }) => (canJump ? [{ kind: 'jump', hours: random.pick([2, 26, 200]) }] : []),
-      ],
-      [0.15, ({ isWriting }) => [{ kind: isWriting ? 'pause writes' : 'resume writes' }]],
-      [0.15, (state) => this.#join(state)],
+      [14, this.#fault('power off', 'power on')],
+      [2, this.#fault('stop daemon', 'start daemon')],
+      [2, this.#fault('kill daemon', 'start daemon')],
+      [2, this.#fault('fill disk', 'free disk')],
+      [2, this.#fault('break storage plugin', 'repair storage plugin')],
+      [4, (state, project) => [this.#partition(state, project)]],
+      [1, () => [{ kind: 'power off all' }, pause(), { kind: 'power on all' }]],
+      [2, (state, project) => this.#partialRestart(state, project)],
+      [2, ({ canJump }) => (canJump ? [{ kind: 'jump', hours: random.pick([2, 26, 200]) }] : [])],
+      [1, ({ isWriting }) => [{ kind: isWriting ? 'pause writes' : 'resume writes' }]],
+      [2, (state) => this.#join(state)],
     ];
   }
 
-  #commands(): readonly (readonly [share: number, Kind])[] {
+  #commands(group: Group): readonly (readonly [weight: number, Kind])[] {
     const random = this.#random;
-    return Object.entries(generated).map(([words, command]) => {
+    return Object.entries(group).map(([words, command]) => {
       const kind: Kind = (state, project) => {
         const usable = state.usable(state.envOf(project));
         if (usable.length === 0) return [];
@@ -102,7 +107,7 @@ export class Generator {
         const args = command.args({
           project: project.name,
           host: target.name,
-          isOff: !target.isOn,
+          offHost: state.members(target.env).find(({ isOn }) => !isOn)?.name,
           quarantined: state.quarantined.find((one) => one.startsWith(`${project.name} `)),
           pick: (...values) => random.pick(values),
         });
@@ -112,7 +117,7 @@ export class Generator {
         const line = `${words} ${args} --yes`.replaceAll(/ +/g, ' ');
         return [{ kind: 'command', host: host.name, line, isBackground: random.chance(0.1) }];
       };
-      return [command.share, kind];
+      return [command.weight, kind];
     });
   }
 

@@ -7,7 +7,7 @@ import type { Client } from './client.ts';
 import { undoOf } from './commands.ts';
 import { healAll, restartDaemon } from './faults.ts';
 import { outputOf } from './operator.ts';
-import { mayRun, runCommand } from './run-command.ts';
+import { isDestructive, mayRun, runCommand } from './run-command.ts';
 import type { Run } from './run.ts';
 import { role } from './setup.ts';
 import { Violation } from './state.ts';
@@ -62,13 +62,32 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
       await attempt(`role add ${role} --host ${anyHost()} --yes`);
     const findings = (await operator.query<Finding[]>(anyHost(), 'findings')) ?? [];
     advice.unshift(...findings.flatMap(({ text, todo }) => suggestedCommands(`${text} ${todo}`)));
+    if (findings.some(({ todo }) => todo.includes('`trellis env force-voters')))
+      advice.unshift(...(await replaceFormerVoters(run, anyHost(), env)));
     for (const line of new Set(advice)) {
-      if (client.isServed) break;
+      if (client.isServed && isDestructive(line)) continue;
       for (const next of await attempt(line)) if (next !== line) await attempt(next);
     }
   }
   const findings = outputOf(await operator.run(anyHost(), 'findings'));
   throw new Violation('Recovery', `${problem}; the findings on ${anyHost()} are:\n${findings}`);
+}
+
+/** Completes the advice to run `env force-voters`, if hosts that are no longer members have taken their votes along. */
+async function replaceFormerVoters(
+  run: Run,
+  host: string,
+  env: string,
+): Promise<readonly string[]> {
+  const members = run.state.members(env).map(({ name }) => name);
+  const voters = await run.operator.voters(host);
+  const dead = voters.filter((name) => !members.includes(name));
+  if (dead.length === 0) return [];
+  const alive = voters.filter((name) => members.includes(name));
+  const survivors = alive.length > 0 ? alive : [host];
+  return [
+    `env force-voters --voters ${survivors.join()} --dead ${dead.join()} --yes --confirm ${env}`,
+  ];
 }
 
 /** Returns null once the project runs and acknowledges a write, or else what is wrong. */

@@ -17,6 +17,10 @@ const unfinishedCodes = [5, 137];
 /** How long after a command an interruption still counts as its effect. */
 const effectMs = 1_000;
 
+export function isDestructive(line: string): boolean {
+  return replacesData.test(line) || deletesData.test(line);
+}
+
 export function definitionOf(line: string): (typeof commands)[number] | undefined {
   return commands.find(({ words }) => `${line} `.startsWith(`${words.join(' ')} `));
 }
