@@ -4,9 +4,11 @@ import { definitionOf } from './run-command.ts';
 /** The sentence around these commands says on which host to run them. */
 const forOtherHost = /^(leave|join|init|invite|lease yield)\b/;
 
-/** Returns the suggested commands that change something and need no value from the operator, ready to run. */
-export function suggestedCommands(text: string): readonly string[] {
-  const lines = [...text.matchAll(/`trellis ([^`]+)`/g)].map(([, line = '']) => line);
+/** Returns the suggested commands that change something, ready to run. `host` is used where any host will do. */
+export function suggestedCommands(text: string, host: string): readonly string[] {
+  const lines = [...text.matchAll(/`trellis ([^`]+)`/g)].map(([, line = '']) =>
+    line.replace('--host HOST', `--host ${host}`),
+  );
   return lines.filter((line) => isComplete(line) && !forOtherHost.test(line)).map(confirmed);
 }
 

@@ -17,6 +17,8 @@ import type { CommandStep } from './steps.ts';
 const patienceMs = [20_000, 20_000, 30_000, 60_000];
 /** Hosts that have just booted need this long to hear from each other. */
 const reconnectMs = 2_000;
+/** How long the healed cluster is left alone before the operator undoes anything. A failover fits into this time. */
+const takeoverMs = 4_000;
 
 interface Finding {
   readonly text: string;
@@ -47,10 +49,11 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     const result = await runCommand(run, host, line);
     await run.checkDisks();
     if (result.code === 0) ran.add(line);
-    return result.code === 0 ? [] : suggestedCommands(outputOf(result));
+    return result.code === 0 ? [] : suggestedCommands(outputOf(result), host.name);
   };
   if (anyHost() === '') return;
   const undo = commands.filter(({ host }) => state.host(host)?.env === env).flatMap(undoOf);
+  if (undo.length > 0) await run.wait(takeoverMs);
   let problem: string | null = null;
   for (const limitMs of patienceMs) {
     const advice: string[] = [];
@@ -61,7 +64,9 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     if (hosts?.every(({ roles }) => !roles.includes(role)) === true)
       await attempt(`role add ${role} --host ${anyHost()} --yes`);
     const findings = (await operator.query<Finding[]>(anyHost(), 'findings')) ?? [];
-    advice.unshift(...findings.flatMap(({ text, todo }) => suggestedCommands(`${text} ${todo}`)));
+    advice.unshift(
+      ...findings.flatMap(({ text, todo }) => suggestedCommands(`${text} ${todo}`, anyHost())),
+    );
     if (findings.some(({ todo }) => todo.includes('`trellis env force-voters')))
       advice.unshift(...(await replaceFormerVoters(run, anyHost(), env)));
     for (const line of new Set(advice)) {

@@ -115,7 +115,7 @@ h1: trellis leave --yes`;
 test('advice consists of the suggested commands that change something and need no further value', () => {
   const text =
     'see `trellis storage ls`, then run `trellis lease force-active shop --host h2` or `trellis host remove HOST`';
-  expect(suggestedCommands(text)).toEqual([
+  expect(suggestedCommands(text, 'h1')).toEqual([
     'lease force-active shop --host h2 --yes --confirm shop',
   ]);
 });
