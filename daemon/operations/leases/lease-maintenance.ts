@@ -289,8 +289,10 @@ function declaredDeadHost(
 ): HostId | null {
   const holder = holderOf(world, name)?.host ?? null;
   if (of === undefined) return holder;
-  // The holder of a parked lease may have been removed from the cluster since.
-  const former = world.node.formerHosts().find(({ id }) => id === of);
+  // The holder of a parked lease may have been removed from the cluster, and a new host may have its name.
+  const former = world.node
+    .formerHosts()
+    .find((host) => host.id === of || (host.name === of && host.id === holder));
   const dead = of === '' ? null : (former ?? findHost(world.node, of)).id;
   if (holder === null || dead === null || holder === dead) return dead;
   const reason = `it is now held by ${hostName(world, holder)}, which was not declared dead`;
