@@ -118,22 +118,16 @@ export async function previewLeave(run: Run): Promise<ToConfirm> {
   if (info.isMember === false)
     return { lines: [...dryRunLines, 'delete the keys and cluster state of this host'] };
   const hostName = info.host?.name ?? 'this host';
-  const rows = (await run.client.call('service/ps', { host: hostName })) as {
-    instance: string;
-  }[];
   const volumes = (await run.client.call('volume/ls', { host: hostName })) as {
     name: string;
     path: string;
     instance: string;
   }[];
-  const stopped = [
-    ...rows.map((row) => `stop and remove ${row.instance}`),
-    ...volumes.map(
-      ({ name, path, instance }) =>
-        `keep the volume for ${path} of ${instance} in Docker: run \`docker volume rm ${name}\` to delete it`,
-    ),
-  ];
+  const kept = volumes.map(
+    ({ name, path, instance }) =>
+      `keep the volume for ${path} of ${instance} in Docker: run \`docker volume rm ${name}\` to delete it`,
+  );
   return {
-    lines: [...stopped, ...dryRunLines, `delete the keys and cluster state of ${hostName}`],
+    lines: [...dryRunLines, ...kept, `delete the keys and cluster state of ${hostName}`],
   };
 }

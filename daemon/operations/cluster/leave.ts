@@ -4,6 +4,7 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { ownSoleCopies, refuseToLeave } from '../../member/leave-check.ts';
 import type { NodeApi } from '../../node-api.ts';
+import { reportedInstances } from '../../plan/reported.ts';
 import { lossAuditEntries, lossWarnings } from '../data/sole-copies.ts';
 import { handle } from '../handle.ts';
 import type { Operation } from '../operation.ts';
@@ -22,12 +23,20 @@ export function leaveOperation(lifecycle: Lifecycle, tools: HostTools | undefine
     }
     const host = self ?? { name: 'this host' };
     const notes = self === undefined ? [] : leaveNotes(node, self);
-    if (dryRun) return { name: node.clusterName, plan: [...lossWarnings(host, copies), ...notes] };
+    if (dryRun) {
+      const plan = [...stoppedInstances(node), ...lossWarnings(host, copies), ...notes];
+      return { name: node.clusterName, plan };
+    }
     const { soleCopies, ...outcome } = await lifecycle.leave({ isForced: force }, context);
     for (const entry of lossAuditEntries(context.caller, host, soleCopies)) tools?.audit(entry);
     const files = soleCopies.length === 0 ? [] : [...lossWarnings(host, soleCopies), ...notes];
     return files.length === 0 ? outcome : { ...outcome, files };
   });
+}
+
+function stoppedInstances(node: NodeApi): readonly string[] {
+  const instances = reportedInstances(node.fact('docker', node.self.node)?.value);
+  return instances.map(({ instance }) => `stop and remove ${instance}`);
 }
 
 function leaveNotes(node: NodeApi, self: HostView): readonly string[] {
