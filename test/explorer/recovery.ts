@@ -49,7 +49,12 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     const result = await runCommand(run, host, line);
     await run.checkDisks();
     if (result.code === 0) ran.add(line);
-    return result.code === 0 ? [] : suggestedCommands(outputOf(result), host.name);
+    if (result.code === 0) return [];
+    const output = outputOf(result);
+    // An operator who must choose between copies knows where the service ran last.
+    const isChoice = output.includes('`--init-on HOST`');
+    const chosen = isChoice ? [`${line} --init-on ${state.primaries.get(client.project)}`] : [];
+    return [...chosen, ...suggestedCommands(output, host.name)];
   };
   if (anyHost() === '') return;
   const undo = commands.filter(({ host }) => state.host(host)?.env === env).flatMap(undoOf);
