@@ -12,7 +12,7 @@ export interface Choices {
   readonly offHost: string | undefined;
   /** Quarantined data as 'STORAGE DATA --host HOST', if there is any. */
   readonly quarantined: string | undefined;
-  pick<T>(...values: readonly T[]): T;
+  readonly pick: <T>(...values: readonly T[]) => T;
 }
 
 export interface GeneratedCommand {

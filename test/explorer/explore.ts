@@ -137,16 +137,13 @@ async function runCommandStep(run: Run, step: CommandStep): Promise<boolean> {
   if (host === undefined || !mayRun(run, host, step.line)) return false;
   // Two members that leave at the same time could be the last two.
   if (/^(leave|host remove)\b/.test(step.line) && run.background.size > 0) return false;
-  const done = runCommand(run, host, step.line).then(() => {
+  const finished = runCommand(run, host, step.line).then(() => {
     run.unsettledUntilMs = Math.max(run.unsettledUntilMs, run.cluster.nowMs() + commandEffectMs);
   });
-  if (!step.isBackground) return await done.then(() => true);
-  run.background.add(done);
+  if (!step.isBackground) return await finished.then(() => true);
+  run.background.add(finished);
   // A violation is thrown again when the sequence waits for its background commands.
-  done.then(
-    () => run.background.delete(done),
-    () => undefined,
-  );
+  void Promise.allSettled([finished.then(() => run.background.delete(finished))]);
   await run.wait(headStartMs);
   return true;
 }

@@ -104,8 +104,6 @@ export function lstatSync(path: Path, options?: StatOptions): object | undefined
   return statsOf(files().get(nameOf(path), false), options);
 }
 
-export const fstatSync = statSync;
-
 export function statfsSync(path: Path): object {
   const { isVolatile } = inodeOf(path);
   const free = files().isFull && !isVolatile ? 0 : diskBlocks / 2;
@@ -219,8 +217,17 @@ export function truncateSync(path: Path | number, length = 0): void {
   files().write(inode, after);
 }
 
-export const ftruncateSync = truncateSync;
-export const fsyncSync = accessSync;
+export function ftruncateSync(descriptor: number, length?: number): void {
+  truncateSync(descriptor, length);
+}
+
+export function fstatSync(descriptor: number, options?: StatOptions): object {
+  return statsOf(opened(descriptor).inode, options);
+}
+
+export function fsyncSync(descriptor: number): void {
+  opened(descriptor);
+}
 
 export function fdatasync(_descriptor: number, done: (error: null) => void): void {
   setTimeout(done, 1, null);
