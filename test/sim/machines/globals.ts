@@ -75,6 +75,23 @@ function replaceTimers(): void {
   });
 }
 
+const dependents = new WeakMap<AbortSignal, AbortController[]>();
+
+/** Node.js keeps the result of `AbortSignal.any` alive while it has listeners, and with it every killed process. */
+function anySignal(_: SimProcess, sources: readonly AbortSignal[]): AbortSignal {
+  const combined = new AbortController();
+  for (const source of sources) {
+    if (source.aborted) combined.abort(source.reason);
+    if (!dependents.has(source)) {
+      const own: AbortController[] = [];
+      dependents.set(source, own);
+      source.addEventListener('abort', () => own.forEach((one) => one.abort(source.reason)));
+    }
+    dependents.get(source)!.push(combined);
+  }
+  return combined.signal;
+}
+
 function replaceClocks(): void {
   replace(Date, 'now', ({ kernel }) => Math.floor(kernel.wallMs));
   globalThis.Date = new Proxy(Date, {
@@ -107,6 +124,7 @@ function replaceProcess(): void {
 
 export function replaceGlobals(): void {
   replaceTimers();
+  replace(AbortSignal, 'any', anySignal);
   replaceClocks();
   replaceProcess();
   replace(Math, 'random', ({ kernel }) => kernel.random.next());

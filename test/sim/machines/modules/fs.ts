@@ -3,7 +3,7 @@ import * as real from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { FileSystem, Inode } from '../file-system.ts';
-import { current, systemError } from '../kernel.ts';
+import { current, systemError, type SimProcess } from '../kernel.ts';
 import { repository } from '../module-hooks.ts';
 
 export { constants } from 'node:fs';
@@ -19,7 +19,7 @@ interface OpenFile {
 }
 
 const repositoryPath = fileURLToPath(repository);
-const openFiles = new Map<number, OpenFile>();
+const descriptors = new WeakMap<SimProcess, Map<number, OpenFile>>();
 const typeBits = { file: 0o100000, directory: 0o040000, link: 0o120000 };
 const [blockBytes, diskBlocks] = [4_096, 10_000_000];
 const [tmpfsType, ext4Type] = [0x01021994, 0xef53];
@@ -27,6 +27,11 @@ let nextDescriptor = 3;
 
 function files(): FileSystem {
   return current().machine.files;
+}
+
+function openFiles(): Map<number, OpenFile> {
+  if (!descriptors.has(current())) descriptors.set(current(), new Map());
+  return descriptors.get(current())!;
 }
 
 function nameOf(path: Path): string {
@@ -38,7 +43,7 @@ function isInstalled(path: Path | number): boolean {
 }
 
 function opened(descriptor: number): OpenFile {
-  const file = openFiles.get(descriptor);
+  const file = openFiles().get(descriptor);
   if (file === undefined) throw systemError('EBADF', 'bad file descriptor');
   return file;
 }
@@ -168,12 +173,12 @@ export function openSync(path: Path, flags: string | number = 'r', mode = 0o644)
     files().create(name, 'file').mode = mode;
   const inode = files().get(name);
   if (has(O_TRUNC)) files().write(inode, Buffer.alloc(0));
-  openFiles.set(nextDescriptor, { inode, isAppending: has(O_APPEND), position: 0 });
+  openFiles().set(nextDescriptor, { inode, isAppending: has(O_APPEND), position: 0 });
   return nextDescriptor++;
 }
 
 export function closeSync(descriptor: number): void {
-  openFiles.delete(descriptor);
+  openFiles().delete(descriptor);
 }
 
 export function readSync(
