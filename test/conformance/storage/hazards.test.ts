@@ -38,6 +38,39 @@ const inSync = (): Promise<unknown> =>
 const passive = (host: RigHost, active: RigHost, epoch: number): Promise<void> =>
   host.desire({ epoch: null, active: active.id, activeEpoch: epoch });
 
+describe('the report to the guard', () => {
+  const ageOfStandby = (): number =>
+    a.confirmed?.copies.find(({ host }) => host === b.id)?.ageMs ?? Infinity;
+
+  test('confirms an unreachable standby until the first write that it misses', async () => {
+    await rig.hold(a, 1);
+    put(a, 'row', '1');
+    await inSync();
+    a.isServing = false;
+    a.aheadMs = 60_000;
+    a.confirmed = null;
+    await until(() => expect(ageOfStandby()).toBeLessThan(10_000));
+    const { version = 0 } = a.row() ?? {};
+    put(a, 'row', 'never copied');
+    await until(() => expect(a.row()?.version ?? 0).toBeGreaterThan(version));
+    a.aheadMs = 120_000;
+    await until(() => expect(ageOfStandby()).toBeGreaterThan(60_000));
+  });
+
+  test.each([true, false])(
+    'decides whether a takeover is recorded as a failover (has the last write: %s)',
+    async (hasLastWrite) => {
+      await rig.hold(a, 1);
+      put(a, 'row', '1');
+      await inSync();
+      rig.cut.add(a.id);
+      b.hasLastWrite = hasLastWrite;
+      await rig.hold(b, 2);
+      expect(b.row()?.failover === undefined).toBe(hasLastWrite);
+    },
+  );
+});
+
 describe('a stale replica', () => {
   test('does not take over after a restart, even if no other host knows of newer data', async () => {
     await rig.hold(a, 1);

@@ -332,7 +332,8 @@ describe('placement policies', () => {
     expect(drained.hosts).toEqual([hostId(1), hostId(0)]);
     expect(drained.leaving).toMatchObject({ host: hostId(0), reason: 'is drained' });
     expect(candidatesOf(storage, inputs({ roles: [] }), holder).leaving?.isLasting).toBe(true);
-    expect(candidatesOf(storage, inputs({ roles: [] }, false), holder).hosts).toEqual([hostId(1)]);
+    // The replica of an offline host falls behind with the next write.
+    expect(candidatesOf(storage, inputs({ roles: [] }, false), holder).hosts).toContain(hostId(0));
     expect(candidatesOf(storage, inputs({ isDrained: true }, false), holder).hosts).toHaveLength(2);
     // The host has lost its role, but it is still needed as the source because no other host has a replica yet.
     const files = { hosts: new Set<HostId>(), why: 'has none of its files', isPassing: true };

@@ -201,6 +201,49 @@ test('a hung container engine does not block the handover of a lock', async () =
   await nextTick();
   expect(asked).toEqual([lease]);
   expect(commands).toEqual([
-    { kind: 'stopped', name: 'lock/backup', id: 'a', isStopped: true, why: '' },
+    { kind: 'stopped', name: 'lock/backup', id: 'a', isStopped: true, why: '', copies: [] },
   ]);
+});
+
+describe('the release of replicated storage', () => {
+  const cancelled = [
+    { kind: 'park', name: lease },
+    { kind: 'unpark', name: lease },
+  ];
+
+  async function release(storage: Partial<StorageControl>, stop = () => Promise.resolve()) {
+    const { workload, told: commands } = rig({});
+    let stops = 0;
+    const stopAll = (): Promise<void> => (stops++, stop());
+    workload.attach(
+      { startNow: quiet, setGates: quiet, askLater: quiet, stopAll } as never,
+      { activate: () => Promise.resolve(), ...storage } as never,
+    );
+    workload.onNotice({ kind: 'stop', name: lease, id: 'a', to: 'h1' as HostId });
+    await nextTick();
+    return { commands, stops };
+  }
+
+  test('names the standbys that have the last writes', async () => {
+    const { commands } = await release({ flush: () => Promise.resolve([host]) });
+    expect(commands).toMatchObject([{ kind: 'stopped', isStopped: true, copies: [host] }]);
+  });
+
+  test('is canceled before the services stop if no standby is in sync', async () => {
+    expect(await release({ lacksCurrentStandby: () => true })).toEqual({
+      commands: cancelled,
+      stops: 0,
+    });
+  });
+
+  test('is canceled if no standby confirms the last writes', async () => {
+    const { commands } = await release({ flush: () => Promise.reject(new Error('timed out')) });
+    expect(commands).toEqual(cancelled);
+  });
+
+  test('is canceled if a container may still be writing', async () => {
+    const stop = () => Promise.reject(new Error('the engine hangs'));
+    const { commands } = await release({ flush: () => Promise.resolve([host]) }, stop);
+    expect(commands).toEqual(cancelled);
+  });
 });

@@ -584,6 +584,19 @@ describe('parking and forcing leases', () => {
     expect(leases.commands).toEqual([{ kind: 'force-active', name: db, of: node.host('h2').id }]);
   });
 
+  test('force-active takes a parked lease whose holder only the voters know, unless that host is online', async () => {
+    const holder = node.host('h2').id;
+    leases.answer = (command) =>
+      command.kind === 'force-active' && command.of === holder
+        ? { isOk: true, epoch: 5 }
+        : { isOk: false, code: 'LEASE_BUSY', details: { name: db, reason: 'parked', holder } };
+    const force = () => run('lease/force-active', { name: 'db', confirm: 'db' });
+    await expect(force()).rejects.toMatchObject({ code: 'LEASE_BUSY' });
+    node.host('h2').liveness = 'left';
+    node.changed();
+    expect(await force()).toMatchObject({ epoch: 5 });
+  });
+
   test('force-active applies only to the holder that the user confirmed, not to one that took over since', async () => {
     const force = (of: string) => run('lease/force-active', { name: 'db', confirm: 'db', of });
     leases.setFact('h3', { held: [{ name: db, epoch: 5, state: 'active' }] });

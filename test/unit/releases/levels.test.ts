@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import {
+  copySetsLevel,
   firstLevel,
   knownLevel,
   levelOf,
@@ -147,6 +148,18 @@ describe('env set level', () => {
       level: 2,
       levelMax: knownLevel,
     });
+  });
+
+  test('is rejected while a guard process cannot store the set of current copies', async () => {
+    const node = new FakeNode(['h1', 'h2', 'h3']);
+    node.doc.edit(node.clusterId as never, 'as it was', [levelPut(copySetsLevel - 1)]);
+    node.setFact('lease', 'h3', { v: 1, leasePort: 1, hasOldGuard: true });
+    await expect(raise(node, `${copySetsLevel}`)).rejects.toMatchObject({
+      details: { hosts: ['h3'] },
+    });
+    node.setFact('lease', 'h3', { v: 1, leasePort: 1 });
+    await raise(node, `${copySetsLevel}`);
+    expect(node.envView().needs).toBe(copySetsLevel);
   });
 
   test.each(['1', '0', 'x', '2 3', String(knownLevel + 1)])('rejects %s', async (value) => {
