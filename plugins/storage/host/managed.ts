@@ -140,12 +140,6 @@ export class ManagedStorage {
     await this.#alone(() => Promise.resolve());
   }
 
-  /** Whether another host was recently seen as the primary, with all the data in this host's replica. */
-  isElsewhere(): boolean {
-    this.#learn();
-    return this.#status.isElsewhere(this.#nowMs());
-  }
-
   /**
    * Applies the desired state after the disk has been checked, and returns whether anything changed. `parts` lists the
    * subdirectories that containers mount.

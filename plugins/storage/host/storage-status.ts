@@ -210,11 +210,6 @@ export class StorageStatus {
     throw new CopyError('STORAGE_NOT_ACTIVE', why);
   }
 
-  /** See `VersionTracker.isElsewhere`. */
-  isElsewhere(nowMs: number): boolean {
-    return this.#known.isElsewhere(this.state, nowMs);
-  }
-
   /**
    * If another host has taken over from this primary, returns that host's lease epoch, so that this host can step down.
    * Returns null otherwise, and until the new primary has reported which version of the data it started from.

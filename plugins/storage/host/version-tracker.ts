@@ -158,12 +158,6 @@ export class VersionTracker {
     return { fromMs: had.lastMs, untilMs: Math.max(had.lastMs, this.#activeMs) };
   }
 
-  /** Whether another host was recently seen as the primary, with all the data that this replica has. */
-  isElsewhere(state: StorageState, nowMs: number): boolean {
-    const isThere = this.#activeMs >= nowMs - lagMsMax;
-    return state.role !== 'active' && isThere && this.isTakenOver(state, this.#epoch);
-  }
-
   /**
    * Returns the first version number after the directory of the primary with this lease epoch was recreated, or 0 if it
    * was not recreated.
