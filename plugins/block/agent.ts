@@ -174,7 +174,10 @@ export class BlockAgent implements LeasedStorage {
     const { node } = this.#context.member;
     const { roles = [] } = node.hosts().find(({ id }) => id === node.self.host) ?? {};
     const own = volumeStorage(node).filter(({ role }) => roles.includes(role));
+    const { problem } = this.#support;
     if (own.length > 0) await this.#support.check();
+    // An idle standby has no other reason to tell its guard that it can take over now.
+    if (this.#support.problem !== problem) this.#context.leases.refresh();
     // Containers are created before their host has the lease, and need the mount point for that.
     for (const { path } of this.#support.problem === null ? own : [])
       if (!existsSync(path)) {
