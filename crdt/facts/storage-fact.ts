@@ -165,6 +165,12 @@ export function readStorageNumbers(
     );
 }
 
+/** A standby that has every write that is older than `ageMs`. */
+export interface ConfirmedCopy {
+  readonly host: HostId;
+  readonly ageMs: number;
+}
+
 /** The status that a host publishes about the storage it has. */
 export interface StorageFact {
   readonly v: 1;

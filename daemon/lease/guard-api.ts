@@ -6,6 +6,7 @@
  * saves the latest one in its state directory, so it keeps working without a daemon, even after a reboot. The guard
  * never asks the daemon for permission to renew a lease or to stop a workload.
  */
+import type { ConfirmedCopy } from '../../crdt/facts/storage-fact.ts';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { CopySet } from './copy-set.ts';
 import type { ChosenConfig, Epoch, Fence, LeaseName, OnLoss, Owner, ProfileName } from './model.ts';
@@ -121,12 +122,6 @@ export interface LeaseDesired {
   readonly isReplicated?: true;
   /** If set, the voters store the set of current copies, which a standby leaves when it is this far behind. */
   readonly copyLagMsMax?: number;
-}
-
-/** A standby that has every write that is older than `ageMs`. */
-export interface ConfirmedCopy {
-  readonly host: HostId;
-  readonly ageMs: number;
 }
 
 // ---- Commands -------------------------------------------------------------------------------------------------------

@@ -11,7 +11,7 @@ import { bitCount, voterBit, type Electorate } from '../chain/electorate.ts';
 import { compareRefs } from '../chain/voter-config.ts';
 import { copySetLimits, type CopySet } from '../copy-set.ts';
 import type { EventContext } from '../event-context.ts';
-import type { ConfirmedCopy } from '../guard-api.ts';
+import type { ConfirmedCopy } from '../../../crdt/facts/storage-fact.ts';
 import type { Epoch, LeaseName } from '../model.ts';
 import type { Shared } from '../shared.ts';
 import type { CopiesStored } from '../wire/messages.ts';

@@ -3,8 +3,7 @@
  * and a way to pause services.
  */
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
-import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
-import type { ConfirmedCopy } from '../../../daemon/lease/guard-api.ts';
+import type { ConfirmedCopy, StorageFact } from '../../../crdt/facts/storage-fact.ts';
 
 /** An ordered, bidirectional message stream between two cluster members. Its provider encrypts and authenticates it. */
 export interface StorageStream {

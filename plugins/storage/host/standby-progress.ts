@@ -2,9 +2,8 @@
  * Tracks on the primary up to which moment each standby has all writes. A standby only reports the version that it has,
  * and the primary knows when that version was last the newest, so late or outdated reports cannot overstate anything.
  */
-import type { StorageVersion } from '../../../crdt/facts/storage-fact.ts';
+import type { ConfirmedCopy, StorageVersion } from '../../../crdt/facts/storage-fact.ts';
 import type { HostId } from '../../../crdt/ids.ts';
-import type { ConfirmedCopy } from '../../../daemon/lease/guard-api.ts';
 
 const versionsMax = 600;
 

@@ -4,6 +4,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type {
+  ConfirmedCopy,
   Failover,
   InheritedVersion,
   ReplicationMethod,
@@ -16,7 +17,6 @@ import { VersionTracker } from './version-tracker.ts';
 import type { Roots } from './roots.ts';
 import { recreated, type StorageState } from './state.ts';
 import { replicaLagMsMax, type Eligibility } from '../../storage-api.ts';
-import type { ConfirmedCopy } from '../../../daemon/lease/guard-api.ts';
 import { StandbyProgress, type StandbyVersion } from './standby-progress.ts';
 import type { StoragePorts } from './ports.ts';
 
