@@ -28,6 +28,7 @@ import { emptyFigure, type Figure, type Row } from './row.ts';
 import { simulationFamily } from './simulation.ts';
 import { siteFamily } from './sites.ts';
 import { storageDatabaseFamily } from './storage-database.ts';
+import { storageReleasesFamily } from './storage-releases.ts';
 import { storageLargeFamily } from './storage-large.ts';
 import { formatTable } from './table.ts';
 import { upgradeBenches } from './upgrade.ts';
@@ -60,6 +61,7 @@ const families: readonly BenchGroup[] = [
   firewallFamily,
   composeFamily,
   storageDatabaseFamily,
+  storageReleasesFamily,
   storageLargeFamily,
   logBenches,
   backupBenches,

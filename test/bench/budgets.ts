@@ -359,6 +359,18 @@ export const budgets: readonly Budget[] = [
     budget: "nothing lost; the database's own stop and start plus 1 s",
   },
   {
+    id: 'release-failover',
+    what: 'database failover, compared with the last release',
+    unit: 's',
+    budget: 'within 10% of the last release',
+  },
+  {
+    id: 'release-move',
+    what: 'planned database move, compared with the last release',
+    unit: 's',
+    budget: 'within 10% of the last release',
+  },
+  {
     id: 'storage-tps',
     what: 'maximum pgbench throughput with a replica, relative to a plain volume',
     unit: '%',

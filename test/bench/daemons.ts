@@ -21,6 +21,8 @@ export interface BundleClusterOptions {
   readonly roles?: readonly string[];
   /** Whether all hosts share a directory at /srv/shared. */
   readonly hasSharedDisk?: boolean;
+  /** The `trellis` command of another release, which all hosts then run. */
+  readonly command?: string;
 }
 
 export class BundleCluster extends TestCluster {
@@ -65,7 +67,7 @@ export class BundleCluster extends TestCluster {
   async install(host: LocalHost): Promise<void> {
     const command = this.#options.ownBundles
       ? await this.#unpackInside(host)
-      : await this.#context.sharedBundle();
+      : (this.#options.command ?? (await this.#context.sharedBundle()));
     await host.mustExec(`mkdir -p /usr/local/bin && ln -sf ${command} /usr/local/bin/trellis`);
     // Like the installer, check that the bundle runs, which also warms the compile cache.
     await host.mustExec('trellis --version && trellis daemon --version', { timeoutMs: 60_000 });

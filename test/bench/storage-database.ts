@@ -19,7 +19,7 @@ const plainPort = 5440;
 /** Use the real binaries, because the wrapper in /usr/bin is a Perl script that starts too slowly for polling. */
 const binaries = `${serverDir()}/bin`;
 
-interface Server {
+export interface Server {
   /** The host on which the client programs run. They connect to `address`. */
   readonly client: LocalHost;
   readonly address: string;
@@ -52,25 +52,27 @@ export const storageDatabaseFamily: BenchGroup = {
     'storage-failover',
   ],
   run: async (context) => {
-    // Two hosts have the storage. The third is a voter and runs the clients.
-    const cluster = await BundleCluster.make(context, {
-      hosts: 3,
-      engines: true,
-      ownBundles: false,
-    });
+    const cluster = await BundleCluster.make(context, databaseHosts);
     try {
-      for (const host of cluster.bed.hosts.slice(1)) {
-        await importImage(host, postgresImage, image);
-        await cluster.json(0, ['role', 'add', 'db', '--host', host.name]);
-      }
-      await cluster.waitVoters(3);
-      await cluster.login(1);
+      await prepare(cluster);
       await measure(context, cluster);
     } finally {
       await cluster.destroy();
     }
   },
 };
+
+/** Two hosts have the storage. The third is a voter and runs the clients. */
+export const databaseHosts = { hosts: 3, engines: true, ownBundles: false } as const;
+
+export async function prepare(cluster: BundleCluster): Promise<void> {
+  for (const host of cluster.bed.hosts.slice(1)) {
+    await importImage(host, postgresImage, image);
+    await cluster.json(0, ['role', 'add', 'db', '--host', host.name]);
+  }
+  await cluster.waitVoters(3);
+  await cluster.login(1);
+}
 
 async function measure(context: BenchContext, cluster: BundleCluster): Promise<void> {
   context.say('PostgreSQL on a plain volume');
@@ -179,7 +181,7 @@ async function measurePlain(context: BenchContext, cluster: BundleCluster) {
   return { loaded, restart: figureOf(restarts), lost: figureOf([lost]) };
 }
 
-async function start(cluster: BundleCluster, method: string, port: number): Promise<Server> {
+export async function start(cluster: BundleCluster, method: string, port: number): Promise<Server> {
   await cluster.mustApply(1, fileOf(method, port), ['--source', method, '--wait']);
   const client = cluster.bed.host(0);
   const server = { client, address: client.ip, port };
@@ -229,7 +231,7 @@ async function underLoad(context: BenchContext, server: Server) {
   return { tps, latency };
 }
 
-async function move(cluster: BundleCluster, server: Server): Promise<number> {
+export async function move(cluster: BundleCluster, server: Server): Promise<number> {
   await untilReplicated(cluster, 'snapshots');
   return await outageOf(server, () => cluster.json(0, ['lease', 'switch', 'snapshots', '--yes']));
 }
@@ -255,7 +257,7 @@ async function outageOf(server: Server, interrupt: () => Promise<unknown>): Prom
   return await lostSeconds(server, answeredMs);
 }
 
-async function powerCut(cluster: BundleCluster, server: Server) {
+export async function powerCut(cluster: BundleCluster, server: Server, afterMs = 60_000) {
   await untilReplicated(cluster, 'snapshots');
   const primary = await primaryOf(cluster, 'snapshots');
   const standby = cluster.bed.host(3 - primary.index);
@@ -264,7 +266,7 @@ async function powerCut(cluster: BundleCluster, server: Server) {
     [await poolBytesWritten(standby), await receivedBytes(standby)] as const;
   const before = await counters();
   const load = await steadyLoad(server);
-  await measureFor(60_000 + Math.random() * 1_000);
+  await measureFor(afterMs + Math.random() * 1_000);
   const after = await counters();
   const cutMs = Date.now();
   const cut = primary.powerCut();
