@@ -138,7 +138,7 @@ export function mayHold(
   if (!refusal.isLasting) return true;
   const later = laterView(subject, inputs, dynamic);
   const awaited = inputs.hosts.filter((one) => later.refusal(one) === null);
-  if (awaited.some(({ isAlive }) => isAlive || subject.storage?.driver === 'sync')) return true;
+  if (awaited.some(({ isAlive }) => isAlive || dynamic.files?.isPassing === true)) return true;
   return awaited.length > 0 && inputs.hosts.every((one) => view.refusal(one) !== null);
 }
 

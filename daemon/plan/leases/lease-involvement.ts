@@ -95,6 +95,7 @@ export class LeaseInvolvement {
     const subjects = all.filter((subject) => {
       if (held.has(subject.lease)) return true;
       const lastHolder = holderOf(subject.lease) ?? null;
+      if (lastHolder === self && subject.storage?.driver === 'sync') return true;
       // Pass the actual lease holders, so that port conflicts are checked where services really run, which may differ
       // from the plan.
       return mayHold(subject, inputs, { ...emptyDynamics, lastHolder, holders }, self);

@@ -3,10 +3,11 @@
  * only a preference: the voting hosts decide who actually holds the lease.
  */
 import type { HostId } from '../../../crdt/ids.ts';
+import { copySetsLevel, firstLevel } from '../../../crdt/levels.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
 import { emptyDynamics } from '../leases/candidate-dynamics.ts';
-import { candidatesFor, mayStay, type Candidates } from '../leases/candidates.ts';
+import { candidatesFor, mayStay, type Candidates, type PassedOver } from '../leases/candidates.ts';
 import { hasInventory, unreachableReason } from './eligibility.ts';
 import { initialHostOf, type LeaseSubject } from '../leases/leases.ts';
 import { passedOver, type LoadedHosts } from './loaded-hosts.ts';
@@ -86,9 +87,11 @@ export class LeasePlacer {
    */
   place(subject: LeaseSubject, from: HostId | null): void {
     const core = this.#coreOf(subject);
-    const { passedOver: refused, leaving } = this.#candidatesOf(core, from);
+    const candidates = this.#candidatesOf(core, from);
+    const { passedOver: refused } = candidates;
     const load = this.#best(subject, from) ?? this.#best(core, from);
-    const stay = leaving?.isLasting === false ? this.#hosts.get(leaving.host) : undefined;
+    const leaving = this.#staying(core, from, candidates);
+    const stay = leaving === undefined ? undefined : this.#hosts.get(leaving.host);
     if (load !== null) {
       this.#put(subject, load);
     } else if (stay !== undefined) {
@@ -108,6 +111,21 @@ export class LeasePlacer {
       for (const { name } of subject.services)
         this.#outcome.unplaceable.push({ service: name, slot: exclusiveSlot, perHost });
     }
+  }
+
+  /**
+   * Returns the previous host if it keeps the services although it is ineligible. That is the case if it is only
+   * drained, or if it has replicated storage that an unreachable host must copy first.
+   */
+  #staying(
+    { storage }: LeaseSubject,
+    from: HostId | null,
+    { hosts, passedOver: refused, leaving }: Candidates,
+  ): PassedOver | undefined {
+    if (leaving?.isLasting === false) return leaving;
+    const isKnown = ({ level = firstLevel }: PlanHost): boolean => level >= copySetsLevel;
+    if (storage?.driver !== 'sync' || !this.#hosts.inputs.hosts.every(isKnown)) return undefined;
+    return hosts.length === 0 ? undefined : (leaving ?? refused.find(({ host }) => host === from));
   }
 
   /**

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
+import { copySetsLevel } from '../../../crdt/levels.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import {
@@ -347,6 +348,22 @@ describe('placement policies', () => {
     const stuck = candidatesOf(storage, inputs({ isDrained: true }), alone);
     expect(stuck.hosts).toEqual([hostId(0)]);
     expect(stuck.passedOver[0]?.reason).toBe('has none of its files');
+  });
+
+  test('keeps the services of replicated storage on a host without the role while its standby is offline', () => {
+    const storage = storageOf(0, { driver: 'sync' });
+    const service = serviceOf(0, { isExclusive: true, follows: storage.name });
+    const previous = [{ service: service.id, serviceName: 's0', slot: '0', host: hostId(0) }];
+    const placed = (level: number, standby: Partial<PlanInputs['hosts'][number]>) => {
+      const hosts = [hostOf(0, { roles: [], level }), hostOf(1, { level, ...standby })];
+      const inputs = inputsOf([service], hosts, { storage: [storage], previous });
+      return plan(inputs, sha256).placements.map(({ host }) => host);
+    };
+    expect(placed(copySetsLevel, { isAlive: false })).toEqual([hostId(0)]);
+    expect(placed(copySetsLevel, {})).toEqual([hostId(1)]);
+    expect(placed(copySetsLevel, { roles: [] })).toEqual([]);
+    // Hosts of earlier releases must compute the same plan.
+    expect(placed(copySetsLevel - 1, { isAlive: false })).toEqual([]);
   });
 
   test('keeps a holder that has become too small, and drains it only if the service is relocatable', () => {
