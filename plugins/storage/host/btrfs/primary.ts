@@ -94,7 +94,9 @@ export class SnapshotPrimary {
       }
       this.#isDirty = true;
     }
-    const isAlone = (status.desired.hosts?.length ?? 0) <= 1;
+    // A primary that has lost its role is not among the hosts.
+    const { hosts = [] } = status.desired;
+    const isAlone = hosts.every((host) => host === this.#parts.context.self.hostId);
     const intervalMs = Math.max(intervalMsOf(status.desired), isAlone ? aloneIntervalMs : 0);
     const isDue = this.#nowMs() - this.#startedMs >= intervalMs - pollJitterMs;
     if (isFinal || isDue || current === undefined) await this.take('auto');
