@@ -445,10 +445,9 @@ export interface SeenSlot {
 /** Describes an instance whose data is on an unreachable host, which neither replanning nor retrying can fix. */
 export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluation {
   const { host, path, next, storage, isCopied } = files;
-  const others =
-    next === null
-      ? 'no other host has a replica'
-      : `the most recent replica is on ${next.host}: ${next.words}`;
+  // The status of an offline standby is lost when this daemon restarts.
+  const none = isCopied ? 'no online host has a replica' : 'no other host has a replica';
+  const others = next === null ? none : `the most recent replica is on ${next.host}: ${next.words}`;
   const force = `trellis lease force-active ${storage} --host`;
   const instead =
     storage === null

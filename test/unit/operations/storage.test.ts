@@ -176,6 +176,7 @@ describe('a service whose data is on a dead host', () => {
   test('is also explained if no replica exists or the storage is not replicated', async () => {
     const copied = await says('sync', null);
     expect(copied.service?.todo).toContain('force-active dbdata --host HOST --empty');
+    expect(copied.service?.cause).toContain('no online host has a replica');
     const { service: local } = await says('local', { lagMs: null, hasFiles: false });
     expect(local?.cause).toContain('no other host has a replica');
     expect(local?.todo).toContain('`trellis storage init dbdata --on HOST`');
