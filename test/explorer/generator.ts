@@ -5,7 +5,7 @@
 import { SimRandom } from '../sim/sim-random.ts';
 import { hostCommands, otherCommands, serviceCommands, type Group } from './commands.ts';
 import { isPossible } from './faults.ts';
-import { features, type Project } from './projects.ts';
+import { features, type Feature, type Project } from './projects.ts';
 import type { Setup } from './setup.ts';
 import type { HostState, State } from './state.ts';
 import type { HostAction, Step } from './steps.ts';
@@ -31,6 +31,11 @@ const attemptsMax = 50;
 /** Pauses that end within a lease, after a failover, and beyond the lag that a replica may have. */
 const pauseSeconds = [0.5, 3, 3, 6, 14];
 
+/** Replicas on other hosts never start if they depend on an exclusive service, so that pair is not generated. */
+function supported(chosen: readonly Feature[]): readonly Feature[] {
+  return chosen.includes('replicas') ? chosen.filter((one) => one !== 'dependency') : chosen;
+}
+
 export class Generator {
   readonly setup: Setup;
   readonly #random: SimRandom;
@@ -49,7 +54,7 @@ export class Generator {
       hasStaging || random.chance(0.08) ? (['shop', 'blog'] as const) : (['shop'] as const);
     const projects = names.map((name) => ({
       name,
-      features: features.filter(() => random.chance(0.08)),
+      features: supported(features.filter(() => random.chance(0.08))),
     }));
     this.setup = { layout: random.pick(layouts), hasStaging, projects };
     this.#left = stepsMin + random.index(stepsMax - stepsMin + 1);
