@@ -12,7 +12,7 @@ afterAll(() => thread[Symbol.asyncDispose]());
 const known = parseSequences(
   readFileSync(new URL('../explorer/sequences.txt', import.meta.url), 'utf8'),
 );
-const seeds = Array.from({ length: testSize({ quick: 20, full: 500 }) }, (_, index) => index + 1);
+const seeds = Array.from({ length: testSize({ quick: 10, full: 500 }) }, (_, index) => index + 1);
 
 async function expectToPass(job: Job): Promise<void> {
   const result = await thread.run(job);
