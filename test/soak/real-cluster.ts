@@ -17,7 +17,6 @@ import { dataPath, image, logName, portOf, type Project } from '../explorer/proj
 import type { HostAction } from '../explorer/steps.ts';
 import { makeImage } from '../testbed/image.ts';
 import { Testbed } from '../testbed/testbed.ts';
-import '../testbed/use-build.ts';
 import type { LanRequest, LanResponse } from './lan-client.ts';
 
 /** Gives the data and the daemon's state a small disk, which a step can fill. */
@@ -70,6 +69,7 @@ export class RealCluster implements Cluster {
   }
 
   static async create(hosts: number): Promise<RealCluster> {
+    await import('../testbed/use-build.ts');
     return new RealCluster(await Testbed.create({ hosts, engines: false }));
   }
 
