@@ -38,13 +38,17 @@ export function firstHost(
   { role, ports, isBound }: StartRequirements,
 ): StartHost {
   const able = hosts.filter(({ roles }) => role === null || roles.includes(role));
-  const full = able.filter(({ hasFiles }) => hasFiles).map(({ name }) => name);
-  if (full.length > 1)
+  const full = able.filter(({ hasFiles }) => hasFiles);
+  if (full.length > 1) {
+    const described = full.map(({ name, filesUsedUntilMs: ms }) =>
+      ms === undefined ? name : `${name} (in use until ${new Date(ms).toISOString()})`,
+    );
     throw new ClusterError('CONFLICT', {
-      reason: `${full.join(' and ')} have files from an earlier project with this name`,
+      reason: `${described.join(' and ')} have files from an earlier project with this name`,
       todo: "choose which host's files to use with `--init-on HOST`",
     });
-  const [found] = full;
+  }
+  const found = full[0]?.name;
   if (found !== undefined || able.some(({ isAlive }) => !isAlive))
     return { host: found ?? null, notes: [] };
   const self = able.find(({ isSelf }) => isSelf);

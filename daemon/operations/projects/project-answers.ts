@@ -48,6 +48,8 @@ export interface ProjectGround {
     readonly isSoleVoter?: true;
     /** Whether the host already has files in the directory where a new project would store its data. */
     readonly hasFiles: boolean;
+    /** When an earlier storage stopped using those files, by that host's clock. Omitted if it is unknown. */
+    readonly filesUsedUntilMs?: number;
     /**
      * The requested directories and devices that the host is missing. Omitted if none were requested or the host did
      * not report them.

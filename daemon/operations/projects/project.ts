@@ -11,6 +11,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { UnmanagedVolume } from '../../../plugins/container-runtime.ts';
 import { asClusterError, ClusterError } from '../../errors.ts';
+import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { LeaseName } from '../../lease/model.ts';
@@ -81,6 +82,7 @@ export const projectOperations: readonly Operation[] = [
           leaseFault: faults.get(host.id) ?? null,
           ...(host.id === voter?.id ? { isSoleVoter: true as const } : {}),
           hasFiles: full.some(({ id }) => id === host.id),
+          ...lastUseRow(node, host, path),
           ports: portsOn(node, host, declared),
           ...lacksRow(lacking?.get(host.name)),
         })),
@@ -181,4 +183,9 @@ function gateFaults(context: OperationContext, node: NodeApi): ReadonlyMap<HostI
   const reported = new Map(facts.map(({ host, fact }) => [host.id, fact.gateFault]));
   reported.set(node.self.host, status === null ? 'no guard is running' : status.gateFault);
   return new Map([...reported].flatMap(([host, fault]) => (fault === null ? [] : [[host, fault]])));
+}
+
+function lastUseRow(node: NodeApi, host: HostView, path: string): { filesUsedUntilMs?: number } {
+  const atMs = storageFactOf(node, host)?.left?.find((one) => one.path === path)?.atMs;
+  return typeof atMs === 'number' && Math.abs(atMs) < 8e15 ? { filesUsedUntilMs: atMs } : {};
 }

@@ -112,6 +112,8 @@ test('starts a new project on this host, or on the host that has data from an ea
     'the project starts with the existing files on h2 in /srv/trellis/shop',
   );
   expect((await plan(h2!, h3!)).said).toContain('h2 and h3 have files from an earlier project');
+  const dated = { ...h3!, filesUsedUntilMs: 86_400_000 };
+  expect((await plan(h2!, dated)).said).toContain('h3 (in use until 1970-01-02T00:00:00.000Z)');
   // An offline host cannot be checked for existing data.
   const off = { ...h2!, isAlive: false, hasFiles: false };
   expect((await plan(off)).params).not.toHaveProperty('beginOn');
