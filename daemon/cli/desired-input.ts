@@ -36,7 +36,6 @@ export async function desiredInput(
   const composeFlags = {
     project,
     role,
-    empty,
     build,
     profile,
     'env-file': envFile,
@@ -76,7 +75,7 @@ export async function desiredInput(
     throw new ClusterError('USAGE', { reason, command });
   }
   const source = first.isPipe ? first.fileName : sourceNameOf(path.resolve(found));
-  return await withNamedFiles(run, first, { source, ...params });
+  return await withNamedFiles(run, first, { source, ...params, ...(empty === true && { empty }) });
 }
 
 /**

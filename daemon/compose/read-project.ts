@@ -124,7 +124,7 @@ export async function readProject(
       ...secretsParam(made),
       ...((info.level ?? 0) >= environmentsLevel && { localVariables: made.localVariables }),
       ...startParams(info, role, first),
-      empty: info.takesEmpty === true && client.params['empty'] === true ? true : undefined,
+      ...(info.takesEmpty === true && client.params['empty'] === true && { empty: true }),
     },
     images: { ...made.images, ...file },
     project: { ...project, ...profiles, ...changedChoices(client.params, made, info) },

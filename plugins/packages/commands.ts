@@ -21,7 +21,6 @@ export default section('desired state', {
       { name: 'unsigned', kind: 'boolean', summary: 'Do not require an approved signer (admins)' },
       { ...file, name: 'hints', summary: 'Hints to merge over a Compose package' },
       { ...file, name: 'env-file', summary: 'Variables for a Compose package' },
-      { name: 'empty', kind: 'boolean', summary: 'Ignore existing Docker Compose volumes' },
       ...fileFlags,
       ...waitFlags,
       expectedPlanParam,

@@ -102,12 +102,19 @@ it('one byte that changes in the pool of a standby is found and repaired while t
 }, 180_000);
 
 it('a primary whose disk is full hands its storage over with every write', async () => {
+  // The disk probe may or may not fail, so keep the storage from moving until the last write is made.
+  for (const name of ['h2', 'h3']) await output(2, `host set ${name} --frozen on`);
   await host(0).mustExec(fillDisk);
   await untilReplicated();
   await host(0).mustExec(`echo last >${data}/note`);
-  await output(2, 'lease switch shop --to h2 --yes');
-  expect(await host(1).mustExec(`cat ${data}/note`)).toBe('last\n');
+  await output(2, 'host set h2 --frozen off');
+  await eventually(async () => {
+    await run(2, 'lease switch shop --to h2 --yes');
+    return (await shop())?.active === 'h2';
+  }, patiently);
+  await eventually(() => host(1).mustExec(`grep -x last ${data}/note`), patiently);
   await host(0).mustExec('rm /srv/trellis/.filler');
+  await output(2, 'host set h3 --frozen off');
   await untilReplicated();
 }, 180_000);
 

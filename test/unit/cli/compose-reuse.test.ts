@@ -178,6 +178,11 @@ test('--strict turns a warning into an error with its line number', async () => 
   );
 });
 
+test('--empty also applies to a desired-state file', async () => {
+  write('site.yaml', '{ "apiVersion": "trellis/v1" }');
+  expect((await apply(['-f', 'site.yaml', '--empty'])).params).toMatchObject({ empty: true });
+});
+
 test('places a new project that needs a host port on a host where that port is free', async () => {
   write('compose.yaml', 'services: { hub: { image: x, network_mode: host, expose: [8123] } }');
   const taken = { ...host, ports: ['8123/tcp'] };

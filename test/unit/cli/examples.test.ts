@@ -61,6 +61,9 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   [/^upgrade --all --to/, 'FILE_INVALID'],
   [/^upgrade rollback h2/, 1],
   [/^upgrade (h2|--all|rollback|approve)/, 'CONFLICT'],
+  [/^leave --dry-run/, 0],
+  // h3 has the primary data of a storage.
+  [/^host sole-copies h3/, 1],
   [/^(leave|host (rescan|remove)|role (create|delete)|file rm)/, 'CONFLICT'],
   [/^(image push|site add --domain)/, 'IMAGE_UNAVAILABLE'],
   // Simulated guards refuse everything except a switch and a release.

@@ -89,6 +89,7 @@ describe('a production host with --env staging', () => {
         'cluster info',
         'host show',
         'host rescan',
+        'host sole-copies',
         'host load',
         'audit ls',
         'network routes',

@@ -62,7 +62,7 @@ async function call<T>(
     changesBy: () => [],
     fact: () => null,
     committedPlan: () => null,
-    reader: () => ({ leaf: () => null, leaves: () => new Map() }),
+    reader: () => ({ leaf: () => null, leaves: () => new Map(), objectIds: () => [] }),
     envView: () => ({
       services: new Map(),
       storage: new Map(),

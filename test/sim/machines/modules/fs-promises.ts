@@ -1,7 +1,7 @@
 /** `node:fs/promises` on the current machine's files. Only a sync takes time, so a process can die between two. */
 import * as fs from './fs.ts';
 
-export { constants } from 'node:fs';
+export const { constants } = fs;
 
 const syncMs = 1;
 

@@ -6,7 +6,7 @@ import type { FileSystem, Inode } from '../file-system.ts';
 import { current, systemError, type SimProcess } from '../kernel.ts';
 import { repository } from '../module-hooks.ts';
 
-export { constants } from 'node:fs';
+export const { constants } = real;
 
 export type Path = string | Buffer | URL;
 type Encoding = BufferEncoding | { readonly encoding?: BufferEncoding | null } | undefined;

@@ -1,11 +1,13 @@
 /** The client side of `node:http` and `node:https`. A request and each part of its response are single messages. */
 import { EventEmitter } from 'node:events';
+import * as real from 'node:http';
 import { PassThrough } from 'node:stream';
 import { systemError } from '../kernel.ts';
 import { SimSocket } from '../socket.ts';
+import * as net from './net.ts';
 
-export { Agent } from 'node:http';
-export { createServer } from './net.ts';
+export const { Agent } = real;
+export const { createServer } = net;
 
 export interface SimRequest {
   readonly path: string;

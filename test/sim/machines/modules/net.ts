@@ -1,7 +1,8 @@
 /** `node:net` on simulated sockets. */
+import * as real from 'node:net';
 import { SimServer, SimSocket, type Address } from '../socket.ts';
 
-export { BlockList, isIP, isIPv4, isIPv6 } from 'node:net';
+export const { BlockList, isIP, isIPv4, isIPv6 } = real;
 
 export function connect(address: Address): SimSocket {
   return SimSocket.connect(address);

@@ -1,7 +1,8 @@
 /** `node:os` for the current machine. */
+import * as real from 'node:os';
 import { current } from '../kernel.ts';
 
-export { constants } from 'node:os';
+export const { constants } = real;
 
 export const hostname = (): string => current().machine.name;
 export const homedir = (): string => '/root';
