@@ -130,7 +130,9 @@ export class DatabaseCluster {
     const found = await eventually(async () => {
       const [service] = await this.cluster.ask<ServiceRow[]>(from, 'service/ls');
       const command = /`trellis (lease force-active [^`]+)`/.exec(service?.todo ?? '')?.[1];
-      if (command === undefined) throw new Error(JSON.stringify(service));
+      // Until a starting standby has reported its replica, the advice is to wait for it.
+      if (command === undefined || command.includes('--empty'))
+        throw new Error(JSON.stringify(service));
       return { cause: service?.cause ?? '', command: command.split(' ') };
     }, patiently);
     expect((await this.cluster.ask<StatusAnswer>(from, 'cluster/status')).ok).toBe(false);

@@ -81,11 +81,12 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
   const dead =
     current[0] ??
     (listed.length > 0 ? undefined : silent.find(({ liveness }) => liveness === 'dead'));
-  if (dead !== undefined) return { ...found, host: dead.name };
+  const unreported = silent.flatMap(({ name }) => (name === dead?.name ? [] : name));
+  if (dead !== undefined) return { ...found, host: dead.name, unreported };
   // Without a set of current copies, a host that has just started may still report the latest writes.
   if (listed.length === 0 && silent.some(({ id }) => eligible.includes(id))) return null;
   const former = node.formerHosts().find(({ id }) => listed.includes(id));
-  return { ...found, host: former?.name ?? 'its last primary', absence: 'removed' };
+  return { ...found, host: former?.name ?? 'its last primary', absence: 'removed', unreported };
 }
 
 function reports(node: NodeApi, host: HostId, storage: Storage): boolean {

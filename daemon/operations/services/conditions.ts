@@ -3,6 +3,7 @@
  * `status`, `ps`, `apply --wait`, alerts and `doctor` use it, so they report the same thing in the same words.
  */
 import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
+import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { logLocation } from '../../health/alerts/log-location.ts';
 import type { InstanceRow, WorkState, AwaitedSecrets } from './service-answers.ts';
@@ -420,6 +421,8 @@ export interface AwaitedFiles {
   readonly absence?: 'removed' | 'ineligible';
   /** The reachable host with the most recent replica and a description of its age, or null if there is none. */
   readonly next: { readonly host: string; readonly words: string } | null;
+  /** The other hosts that may have a replica, but are offline or starting and have not reported it. */
+  readonly unreported?: readonly string[];
   /** Whether the storage is replicated, so that an operator can force another host to take over. */
   readonly isCopied: boolean;
 }
@@ -445,8 +448,13 @@ export interface SeenSlot {
 /** Describes an instance whose data is on an unreachable host, which neither replanning nor retrying can fix. */
 export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluation {
   const { host, path, next, storage, isCopied } = files;
-  // The status of an offline standby is lost when this daemon restarts.
-  const none = isCopied ? 'no online host has a replica' : 'no other host has a replica';
+  const unreported = firstOf(files.unreported ?? []);
+  const none =
+    unreported === ''
+      ? 'no other host has a replica'
+      : `it is not known yet whether there is a replica on ${unreported}`;
+  const ifNone =
+    unreported === '' ? '' : `wait for ${unreported}, and only if there is no replica, `;
   const others = next === null ? none : `the most recent replica is on ${next.host}: ${next.words}`;
   const force = `trellis lease force-active ${storage} --host`;
   const instead =
@@ -455,7 +463,7 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
       : !isCopied
         ? `start over with the files on another host: \`trellis storage init ${storage} --on HOST\``
         : next === null
-          ? `start with empty storage: \`${force} HOST --empty\``
+          ? `${ifNone}start with empty storage: \`${force} HOST --empty\``
           : `continue from that replica: \`${force} ${next.host}\``;
   const down = { state: 'down', host: null, isLasting: 'perhaps' } as const;
   if (files.absence === 'ineligible') {

@@ -176,7 +176,10 @@ describe('a service whose data is on a dead host', () => {
   test('is also explained if no replica exists or the storage is not replicated', async () => {
     const copied = await says('sync', null);
     expect(copied.service?.todo).toContain('force-active dbdata --host HOST --empty');
-    expect(copied.service?.cause).toContain('no online host has a replica');
+    expect(copied.service?.cause).toContain('not known yet whether there is a replica on h2');
+    expect(copied.service?.todo).toContain('wait for h2');
+    const empty = await says('sync', { state: 'absent', epoch: 0, version: 0, hasFiles: false });
+    expect(empty.service?.cause).toContain('no other host has a replica');
     const { service: local } = await says('local', { lagMs: null, hasFiles: false });
     expect(local?.cause).toContain('no other host has a replica');
     expect(local?.todo).toContain('`trellis storage init dbdata --on HOST`');
