@@ -83,6 +83,7 @@ class Cluster {
     this.world = new TrellisWorld({ seed, nodeCount: hostCount });
     this.written = this.world.engines.map((engine) => withData(engine));
     const tools: Partial<HostTools> = {
+      audit: () => undefined,
       removeMember: (session, { node: id }, reason) =>
         new Promise((resolve, reject) => {
           const { replica } = this.node;
