@@ -4,7 +4,11 @@
  */
 import { lstat, mkdir, rm } from 'node:fs/promises';
 import type { HostId } from '../../../crdt/ids.ts';
-import type { ReplicationMethod, StorageVersion } from '../../../crdt/facts/storage-fact.ts';
+import type {
+  Failover,
+  ReplicationMethod,
+  StorageVersion,
+} from '../../../crdt/facts/storage-fact.ts';
 import { replicatedName } from '../../../crdt/storage-path.ts';
 import type { DesiredInstance, DesiredStorage, PluginContext } from '../../api.ts';
 import { reasonOf } from '../../shared/reason.ts';
@@ -191,8 +195,7 @@ export class ManagedStorage {
       if (role === 'none') await this.#methods.chooseForNewStorage();
       const hasLastWrite = isFailover && this.#parts.ports.hasLastWrite(this.desired.id);
       await this.#replicator.promote(epoch);
-      // Record the failover in memory only. It is saved to disk together with the first new version of the data.
-      if (isFailover && !(await hasLastWrite)) this.#status.state = { ...this.#state, failover };
+      if (hasLastWrite !== false) void this.#recordFailover(failover, hasLastWrite);
       this.#replicator.recognition.surveyed(this.#mounted);
       this.#status.fault = null;
       this.#status.lookedMs = this.#nowMs();
@@ -200,6 +203,17 @@ export class ManagedStorage {
       this.#context.log.info('storage.active', { storage: this.desired.name, epoch });
       return true;
     });
+  }
+
+  /**
+   * Records a failover in memory. It is saved to disk with the first new version of the data. The services must not wait
+   * for the guard's answer, so the record is withdrawn if the previous primary turns out to have released the storage.
+   */
+  async #recordFailover(failover: Failover, hasLastWrite: Promise<boolean>): Promise<void> {
+    this.#status.state = { ...this.#state, failover };
+    if (!(await hasLastWrite)) return;
+    const { failover: recorded, ...withdrawn } = this.#state;
+    if (recorded === failover) this.#status.state = withdrawn;
   }
 
   fitness(): Eligibility {
