@@ -202,9 +202,11 @@ export class RealCluster implements Cluster {
 
   async #stopDaemon(host: LocalHost, signal: 'TERM' | 'KILL'): Promise<void> {
     const daemon = this.#daemons.get(host);
+    if (daemon === undefined) return;
     this.#daemons.delete(host);
-    await daemon?.signal(signal);
-    await daemon?.exited;
+    // The daemon is a child of the `trellis` launcher, which cannot forward SIGKILL.
+    await host.exec(['pkill', `-${signal}`, '--parent', String(daemon.pid)]);
+    await daemon.exited;
   }
 
   #host(name: string): LocalHost {
