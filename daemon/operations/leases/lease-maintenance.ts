@@ -300,6 +300,7 @@ function declaredDeadHost(
 }
 
 function forcePlan(subject: LeaseSubject, from: string | null, to: string): string[] {
+  if (from === to) return [`${to} already holds ${subject.title}`];
   const work = subject.services.length === 0 ? subject.title : subject.services.join(', ');
   return [
     from === null

@@ -584,6 +584,14 @@ describe('parking and forcing leases', () => {
     expect(leases.commands).toEqual([{ kind: 'force-active', name: db, of: node.host('h2').id }]);
   });
 
+  test('the preview of force-active on the holder does not ask to power that host off', async () => {
+    leases.setFact('h2', { held: [{ name: db, epoch: 4, state: 'active' }] });
+    const params = { name: 'db', host: 'h2', dryRun: true };
+    expect((await run<MoveAnswer>('lease/force-active', params)).plan).toEqual([
+      'h2 already holds service db',
+    ]);
+  });
+
   test('force-active takes a parked lease whose holder only the voters know, unless that host is online', async () => {
     const holder = node.host('h2').id;
     leases.answer = (command) =>
