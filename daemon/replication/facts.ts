@@ -16,6 +16,7 @@ import { hex, type ClusterId, type Hash, type NodeId } from '../../crdt/ids.ts';
 import { readFact } from '../../crdt/facts/fact-readers.ts';
 import { openAs, seal, signedBytes } from '../../crdt/records.ts';
 import type { FactRecord, SignedBytes } from '../../crdt/records.ts';
+import { isSameValue } from '../../crdt/same-value.ts';
 import type { Config } from '../config.ts';
 import { invariant } from '../errors.ts';
 import type { FactEntry } from '../node-api.ts';
@@ -93,9 +94,8 @@ export class Facts {
     const { self, config } = this.#options;
     invariant(topicPattern.test(topic), `'${topic}' must be a valid topic name`);
     const mine = this.#byOwner.get(self)?.get(topic);
-    const body = encode(value);
-    if (body.length > config.factBytesMax) return 'too-large';
-    if (mine !== undefined && equalBytes(encode(mine.record.body), body)) return null;
+    if (mine !== undefined && isSameValue(mine.record.body, value)) return null;
+    if (encode(value).length > config.factBytesMax) return 'too-large';
     return this.#write(topic, value, Math.max(0, Math.round(now.wallMs)), now.monotonicMs);
   }
 

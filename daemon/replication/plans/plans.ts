@@ -93,7 +93,7 @@ export class Plans {
    */
   isMergePending(env: string): boolean {
     return (
-      (this.#hasCaughtUp(env) && this.#mergeable(env).length > 0) ||
+      (this.#mergeable(env).length > 0 && this.#hasCaughtUp(env)) ||
       (this.#current.has(env) && this.isRefusing(env))
     );
   }
