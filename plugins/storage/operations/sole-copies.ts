@@ -107,12 +107,14 @@ function currentCopy(storage: Storage, evidence: Evidence): SoleCopy | null {
 }
 
 /** Whether another host was the last to use the storage, by the epochs and use counters that all members remember. */
-function isNewestElsewhere({ id, driver }: Storage, { survey, others }: Evidence): boolean {
+function isNewestElsewhere({ id, driver }: Storage, { survey, others, ageMs }: Evidence): boolean {
   const newest = rememberedNumbers(survey.node, driver === 'sync' ? 'epochs' : 'uses').get(id) ?? 0;
   const isNewest = (row: Row): boolean =>
     driver === 'sync' ? row.state === 'active' && row.epoch >= newest : (row.use ?? 0) >= newest;
+  // A host that has just joined remembers nothing, and learns these numbers only from the other hosts.
+  const hasHeard = ageMs === null || survey.node.facts('host').length > 1;
   return (
-    newest === 0 ||
+    (newest === 0 && hasHeard) ||
     others.some(({ fact }) => fact.storage.some((row) => row.id === id && isNewest(row)))
   );
 }

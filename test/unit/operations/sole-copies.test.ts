@@ -184,6 +184,14 @@ describe('a dead primary', () => {
     report('h2', { ...primary, epoch: 4 });
     expect(await soleCopiesOn('h1')).toEqual([]);
   });
+
+  test('is not removed by a new host that has heard from no other yet', async () => {
+    node.factList.clear();
+    node.host('h2').liveness = 'dead';
+    expect(await soleCopiesOn('h1')).toEqual([shop]);
+    for (const host of ['h2', 'h3']) node.setHostFact(host, {});
+    expect(await soleCopiesOn('h1')).toEqual([]);
+  });
 });
 
 describe('data outside replicated storage', () => {
