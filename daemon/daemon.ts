@@ -14,6 +14,8 @@ import { defaultConfig } from './config.ts';
 import { ClusterError } from './errors.ts';
 import { createHostTools } from './member/host-tools.ts';
 import { JoinFiles } from './member/join-files.ts';
+import { waitForFirstContact } from './member/first-contact.ts';
+import { warningMark } from './operations/wire.ts';
 import { MemberLifecycle, type DaemonSettings } from './member/lifecycle.ts';
 import { readMembership, writeMembership, type Membership } from './member/membership-file.ts';
 import { fetchRoster } from './member/roster-recovery.ts';
@@ -230,6 +232,10 @@ export class Daemon implements Lifecycle, MachineControl {
       await this.#state.keepRecords(joined.records);
       return await this.#becomeMember({ v: 1, clusterId, hints: await hintsOf(joined) }, null);
     });
+    if (!(await waitForFirstContact(life.member.node, this.#settings.clock)))
+      control.progress(
+        `${warningMark}no other host has responded yet, so this host has no configuration; run \`trellis doctor\` to check the connection`,
+      );
     return {
       ...(await endFormerLife(life)),
       clusterId,

@@ -7,6 +7,7 @@ import { isRented } from '../../../crdt/rented-hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import type { hostCommands } from '../../cli/commands/hosts.ts';
 import { ClusterError } from '../../errors.ts';
+import { hasHeardFromOthers } from '../../member/first-contact.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { summaryOf } from '../../plan/explain/plan-summary.ts';
 import {
@@ -103,6 +104,11 @@ function assertRemovable(node: NodeApi, host: HostView, given: Given): void {
       todo: 'run `trellis leave` on it',
     });
   }
+  if (!given.force && node.committedPlan() === null && !hasHeardFromOthers(node))
+    throw new ClusterError('CONFLICT', {
+      reason: `this host has not heard from the others yet, so it cannot tell which data ${host.name} has`,
+      todo: 'run the command on another host, or use --force',
+    });
   const isAlive = host.liveness === 'alive' || host.liveness === 'suspect';
   if (given.drain && !isAlive)
     throw new ClusterError('CONFLICT', {

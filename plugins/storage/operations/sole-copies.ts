@@ -8,6 +8,7 @@ import {
   storageFactOf,
   storageTopic,
 } from '../../../daemon/exclusive/storage-facts.ts';
+import { hasHeardFromOthers } from '../../../daemon/member/first-contact.ts';
 import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
 import { formatSpan } from '../../../daemon/operations/data/storage-copies.ts';
 import { leaseNameOf } from '../../../daemon/plan/leases/leases.ts';
@@ -112,7 +113,7 @@ function isNewestElsewhere({ id, driver }: Storage, { survey, others, ageMs }: E
   const isNewest = (row: Row): boolean =>
     driver === 'sync' ? row.state === 'active' && row.epoch >= newest : (row.use ?? 0) >= newest;
   // A host that has just joined remembers nothing, and learns these numbers only from the other hosts.
-  const hasHeard = ageMs === null || survey.node.facts('host').length > 1;
+  const hasHeard = ageMs === null || hasHeardFromOthers(survey.node);
   return (
     (newest === 0 && hasHeard) ||
     others.some(({ fact }) => fact.storage.some((row) => row.id === id && isNewest(row)))

@@ -189,8 +189,16 @@ describe('a dead primary', () => {
     node.factList.clear();
     node.host('h2').liveness = 'dead';
     expect(await soleCopiesOn('h1')).toEqual([shop]);
-    for (const host of ['h2', 'h3']) node.setHostFact(host, {});
+    node.setHostFact('h2', {});
     expect(await soleCopiesOn('h1')).toEqual([]);
+  });
+
+  test('is not removed by a new host that has no configuration yet', async () => {
+    node = new FakeNode(['h3', 'h1', 'h2']);
+    node.factList.clear();
+    node.host('h1').liveness = 'dead';
+    await expect(run('host/remove', { host: 'h1' })).rejects.toThrow('has not heard from');
+    expect(removed).toEqual([]);
   });
 });
 

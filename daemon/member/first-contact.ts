@@ -1,0 +1,26 @@
+/** A host that has just joined knows the members, but neither the configuration nor their data until one responds. */
+import type { NodeApi } from '../node-api.ts';
+import type { Clock } from '../ports.ts';
+
+const firstContactMsMax = 5_000;
+
+/** Whether this host has the status of any other host. */
+export function hasHeardFromOthers(node: Pick<NodeApi, 'self' | 'facts'>): boolean {
+  return node.facts('host').some(({ owner }) => owner !== node.self.node);
+}
+
+/** Resolves to false if no other host responds within a few seconds. */
+export async function waitForFirstContact(node: NodeApi, clock: Clock): Promise<boolean> {
+  if (hasHeardFromOthers(node)) return true;
+  const heard = Promise.withResolvers<boolean>();
+  const limit = clock.setTimer(firstContactMsMax, () => heard.resolve(false));
+  const stopListening = node.onChange(() => {
+    if (hasHeardFromOthers(node)) heard.resolve(true);
+  });
+  try {
+    return await heard.promise;
+  } finally {
+    limit.cancel();
+    stopListening();
+  }
+}
