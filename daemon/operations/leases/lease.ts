@@ -148,11 +148,7 @@ function assertCanSwitch(
     throw new ClusterError('NO_CANDIDATE', { name, reason });
   }
   const host = target.name;
-  const row = rows.find((one) => one.host === host);
-  if (row === undefined) {
-    const reason = 'it is not a candidate for this lease';
-    throw new ClusterError('LEASE_DENIED', { name, host, reason });
-  }
+  const row = requireCandidate(rows, subject, host);
   const [first] = row.reasons;
   if (first === undefined || mayBeOutdated(row)) return;
   const reason = row.reasons.map(({ text }) => text).join(', ');
@@ -160,6 +156,17 @@ function assertCanSwitch(
   if (first.code === 'not-in-sync')
     throw new ClusterError('STALE_COPY', { name: subject.storage, host, reason });
   throw new ClusterError('LEASE_DENIED', { name, host, reason: [reason, ...advice].join('; ') });
+}
+
+function requireCandidate(
+  rows: readonly CandidateRow[],
+  { title }: LeaseSubject,
+  host: string,
+): CandidateRow {
+  const row = rows.find((one) => one.host === host);
+  if (row !== undefined) return row;
+  const reason = 'it is not a candidate for this lease';
+  throw new ClusterError('LEASE_DENIED', { name: title, host, reason });
 }
 
 /**
@@ -173,14 +180,15 @@ function mayBeOutdated({ place, reasons }: CandidateRow): boolean {
 
 function switchPlan(world: LeaseWorld, subject: LeaseSubject, to: string | undefined): MoveAnswer {
   const target = to === undefined ? null : findHost(world.node, to).name;
-  const best = candidateRows(world, subject).find((row) => row.mayTake)?.host ?? null;
-  const where = target ?? best ?? 'the best candidate that is ready';
-  return planned(world, subject, (from) =>
+  const rows = candidateRows(world, subject);
+  const where =
+    target ?? rows.find((row) => row.mayTake)?.host ?? 'the best candidate that is ready';
+  return planned(world, subject, (from) => {
     // The lease is already on the requested host, so nothing would stop and there is nothing to confirm.
-    from === target
-      ? []
-      : [`gracefully stop ${formatWorkload(subject)} on ${from} and start it on ${where}`],
-  );
+    if (from === target) return [];
+    if (target !== null) requireCandidate(rows, subject, target);
+    return [`gracefully stop ${formatWorkload(subject)} on ${from} and start it on ${where}`];
+  });
 }
 
 async function release(

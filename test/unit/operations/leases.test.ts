@@ -584,6 +584,16 @@ describe('parking and forcing leases', () => {
     expect(leases.commands).toEqual([{ kind: 'force-active', name: db, of: node.host('h2').id }]);
   });
 
+  test('the preview of a switch refuses a host without the role', async () => {
+    const held = holdDb();
+    held.candidates = held.candidates.slice(0, 2);
+    node.host('h3').roles = [];
+    await run('desired/apply', { text: file.replace('image: y', 'image: z') });
+    await expect(run('lease/switch', { name: 'db', to: 'h3', dryRun: true })).rejects.toMatchObject(
+      { code: 'LEASE_DENIED' },
+    );
+  });
+
   test('the preview of force-active on the holder does not ask to power that host off', async () => {
     leases.setFact('h2', { held: [{ name: db, epoch: 4, state: 'active' }] });
     const params = { name: 'db', host: 'h2', dryRun: true };
