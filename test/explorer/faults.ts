@@ -54,7 +54,10 @@ export async function act(run: Run, host: HostState, action: HostAction): Promis
   if (result.hasDaemon === false) host.hasDaemon = false;
   await run.cluster.act(host.name, action);
   Object.assign(host, result);
-  if (action === 'break storage plugin') await restartDaemon(run, host);
+  if (result.hasDaemon !== undefined) host.hasStartedOnFullDisk = host.isDiskFull;
+  // A daemon may have failed to start on the full disk, and systemd would try again.
+  const isRetried = action === 'free disk' && host.hasDaemon && host.hasStartedOnFullDisk;
+  if (action === 'break storage plugin' || isRetried) await restartDaemon(run, host);
   return true;
 }
 
@@ -82,10 +85,9 @@ export async function healAll(run: Run): Promise<void> {
   const repairs = ['power on', 'free disk', 'repair storage plugin', 'start daemon'] as const;
   await Promise.all(
     run.state.members().map(async (host) => {
-      const wasImpaired = host.isPluginBroken || host.isDiskFull;
+      const { isPluginBroken } = host;
       for (const action of repairs) await act(run, host, action);
-      // A daemon may have failed to start on a full disk, and systemd would try again.
-      if (wasImpaired) await restartDaemon(run, host);
+      if (isPluginBroken) await restartDaemon(run, host);
     }),
   );
 }

@@ -25,11 +25,16 @@ export function definitionOf(line: string): (typeof commands)[number] | undefine
   return commands.find(({ words }) => `${line} `.startsWith(`${words.join(' ')} `));
 }
 
+function removedBy(line: string): string {
+  return /^host remove (\S+)/.exec(line)?.[1] ?? '';
+}
+
 /** Whether a careful operator could run this command now. */
 export function mayRun({ state }: Run, host: HostState, line: string): boolean {
   const members = state.members(host.env);
+  const ended = /^leave\b/.test(line) ? host : state.host(removedBy(line));
   // The last host takes the environment with it.
-  if (/^(leave|host remove)\b/.test(line) && members.length < 2) return false;
+  if (ended?.isMember === true && members.length < 2) return false;
   // Forcing requires that the missing hosts are off, and not only unreachable.
   const isForced = /^lease force-active\b|^(leave|host remove) .*--force\b/.test(line);
   if (isForced && members.some(({ isOn, isIsolated }) => isOn && isIsolated)) return false;
@@ -59,7 +64,7 @@ export async function runCommand(run: Run, host: HostState, line: string): Promi
   const mayHaveActed =
     result.code === 0 || unfinishedCodes.includes(result.code) || !host.hasDaemon;
   for (const end of consents) end(mayHaveActed ? cluster.nowMs() : null);
-  const removed = state.host(/^host remove (\S+)/.exec(line)?.[1] ?? '');
+  const removed = state.host(removedBy(line));
   if (result.code === 0 && removed?.isMember === true)
     Object.assign(removed, { isMember: false, isRemoved: true });
   const onDisks = await run.readDisks();

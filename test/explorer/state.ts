@@ -11,6 +11,7 @@ export interface HostState {
   isOn: boolean;
   hasDaemon: boolean;
   isDiskFull: boolean;
+  hasStartedOnFullDisk: boolean;
   isPluginBroken: boolean;
   isIsolated: boolean;
 }
@@ -36,6 +37,7 @@ export class State {
       isOn: false,
       hasDaemon: false,
       isDiskFull: false,
+      hasStartedOnFullDisk: false,
       isPluginBroken: false,
       isIsolated: false,
     }));
