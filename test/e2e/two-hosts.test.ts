@@ -77,4 +77,11 @@ describe('two hosts', { timeout: 180_000 }, () => {
     );
     expect(await findingsOn(0)).toContainEqual(expect.objectContaining({ kind: 'two-hosts' }));
   });
+
+  it('say how to remove a host that was forced to leave while the other was off', async () => {
+    await cluster.signalDaemon(1, 'TERM');
+    const { code, stderr } = await cluster.trellis(0, ['leave', '--force', '--yes']);
+    expect(code, stderr).toBe(0);
+    expect(stderr).toContain('`trellis host remove h1`');
+  });
 });
