@@ -40,9 +40,10 @@ export function firstHost(
   const able = hosts.filter(({ roles }) => role === null || roles.includes(role));
   const full = able.filter(({ hasFiles }) => hasFiles);
   if (full.length > 1) {
-    const described = full.map(({ name, filesUsedUntilMs: ms }) =>
-      ms === undefined ? name : `${name} (in use until ${new Date(ms).toISOString()})`,
-    );
+    const described = full.map(({ name, filesUsedUntilMs: ms, hasOutdatedFiles }) => {
+      if (hasOutdatedFiles === true) return `${name} (outdated: another host took over later)`;
+      return ms === undefined ? name : `${name} (in use until ${new Date(ms).toISOString()})`;
+    });
     throw new ClusterError('CONFLICT', {
       reason: `${described.join(' and ')} have files from an earlier project with this name`,
       todo: "choose which host's files to use with `--init-on HOST`",

@@ -410,7 +410,9 @@ function chooseStart(
     project.refusal ??
     (isEmpty ? null : leftoverVolumesError(info, { name: made.name, volumes, role, host }));
   if (refusal !== null && client.isApplied) throw refusal;
-  const isGoingOn = info.hosts.some(({ name, hasFiles }) => hasFiles && name === first);
+  const isGoingOn = info.hosts.some(
+    ({ name, hasFiles, hasOutdatedFiles }) => hasFiles && !hasOutdatedFiles && name === first,
+  );
   return {
     first,
     notes: [

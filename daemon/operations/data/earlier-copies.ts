@@ -7,13 +7,16 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { ClusterError } from '../../errors.ts';
 import { envMembers } from '../../exclusive/members.ts';
-import { storageFactOf, storageTopic } from '../../exclusive/storage-facts.ts';
+import { rememberedNumbers, storageFactOf, storageTopic } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
+import { envDoc } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 
 interface StorageReport {
   readonly host: HostView;
   readonly fact: StorageFact;
+  /** False if the host did not respond, so that `fact` is its last report. */
+  readonly isCurrent: boolean;
 }
 
 export interface EarlierCopy {
@@ -34,7 +37,7 @@ export async function storageReports(
     envMembers(node).map(async (host) => {
       const current = readStorageFact((await askFact(host, storageTopic))?.value);
       const fact = current ?? storageFactOf(node, host);
-      return fact === null ? [] : [{ host, fact }];
+      return fact === null ? [] : [{ host, fact, isCurrent: current !== null }];
     }),
   );
   return reports.flat();
@@ -46,11 +49,7 @@ export function earlierCopies(
   { path, role }: Storage,
   reader: LeafReader,
 ): readonly EarlierCopy[] {
-  // Hosts report paths with symbolic links resolved, so also compare the configured one.
-  const isOfPath = (one: { readonly storage: string; readonly path?: string }): boolean =>
-    reader.leaf(one.storage as ObjectId, '/deleted') === true &&
-    (one.path === path || reader.leaf(one.storage as ObjectId, '/path') === path);
-  const copies = reports.flatMap(({ host, fact }) => {
+  const copies = reports.flatMap(({ host, fact, isCurrent }) => {
     // A host that has not applied the removal yet, as when it is offline, still reports the storage itself.
     const rows = fact.storage
       .filter(({ hasFiles }) => hasFiles === true)
@@ -60,28 +59,91 @@ export function earlierCopies(
         atMs: Number.MAX_SAFE_INTEGER,
       }));
     // The caller examines the path itself on the online hosts of the role.
-    const isExamined = host.liveness === 'alive' && host.roles.includes(role);
+    const isExamined = isCurrent && host.liveness === 'alive' && host.roles.includes(role);
     return [
       ...rows,
       ...(fact.replicas ?? []).map((one) => ({ ...one, kind: 'replica' as const })),
       ...(fact.left ?? []).map((one) => ({ ...one, kind: 'files' as const })),
       ...(fact.asides ?? []).map((one) => ({ ...one, kind: 'quarantined data' as const })),
     ]
-      .filter((one) => isOfPath(one) && !(isExamined && one.kind === 'files'))
+      .filter((one) => isOfPath(one, path, reader) && !(isExamined && one.kind === 'files'))
       .map((one) => ({ ...one, host, storage: one.storage as ObjectId }));
   });
   return copies.toSorted((a, b) => (b.atMs ?? 0) - (a.atMs ?? 0));
 }
 
+/** Finds the storage that was removed last among those that hosts have used and that have the same path and `field`. */
+export function newestRemoved<Field extends 'name' | 'role'>(
+  node: NodeApi,
+  reader: LeafReader,
+  storage: Pick<Storage, 'path' | Field>,
+  field: Field,
+): ObjectId | null {
+  const epochs = rememberedNumbers(node, 'epochs');
+  const uses = rememberedNumbers(node, 'uses');
+  const ageOf = (id: string): number => (epochs.get(id) ?? 0) + (uses.get(id) ?? 0);
+  const ids = [...new Set([...epochs.keys(), ...uses.keys()])].filter((id) => {
+    const leaves = reader.leaves(id as ObjectId);
+    const isIt = leaves.get('/kind') === 'storage' && leaves.get('/deleted') === true;
+    const isSame = (['path', field] as const).every(
+      (key) => leaves.get(`/${key}`) === storage[key],
+    );
+    return isIt && isSame && ageOf(id) > 0;
+  });
+  // Epochs start again with each new storage, so they do not show which one is newer.
+  const changes = ids.length > 1 ? node.changesBy(() => true) : [];
+  const removedMs = (id: string): number =>
+    changes.find(({ object, pointer }) => object === id && pointer === '/deleted')?.atWallMs ?? 0;
+  const [newest] = ids.toSorted((a, b) => removedMs(b) - removedMs(a) || ageOf(b) - ageOf(a));
+  return (newest as ObjectId | undefined) ?? null;
+}
+
+/** Whether a host's files at the path are those of a primary that another host replaced before the storage was removed. */
+export function hasOutdatedFiles(
+  node: NodeApi,
+  fact: StorageFact | null | undefined,
+  storage: Pick<Storage, 'name' | 'path'>,
+): boolean {
+  const reader = node.reader(envDoc(node));
+  const kept = [
+    ...(fact?.left ?? []).map((one) => ({ ...one, epoch: one.versions?.[0]?.epoch ?? 0 })),
+    ...(fact?.storage ?? []).flatMap(({ id, state, epoch }) =>
+      state === 'replica' ? [] : { storage: id, epoch },
+    ),
+  ].find((one) => one.epoch > 0 && isOfPath(one, storage.path, reader));
+  if (kept === undefined) return false;
+  const newest = newestRemoved(node, reader, storage, 'name');
+  if (newest === null) return false;
+  const lastEpoch = rememberedNumbers(node, 'epochs').get(newest) ?? 0;
+  return lastEpoch > 0 && (kept.storage !== newest || kept.epoch < lastEpoch);
+}
+
+/** Whether data belongs to removed storage at a path. Hosts resolve symbolic links, so the configured path counts too. */
+function isOfPath(
+  one: { readonly storage: string; readonly path?: string },
+  path: string,
+  reader: LeafReader,
+): boolean {
+  const id = one.storage as ObjectId;
+  return (
+    reader.leaf(id, '/deleted') === true && (one.path === path || reader.leaf(id, '/path') === path)
+  );
+}
+
 /** Builds the error for copies that no host would start the storage from. There must be at least one. */
-export function emptyStartError(storage: Storage, copies: readonly EarlierCopy[]): ClusterError {
+export function ignoredCopiesError(
+  storage: Storage,
+  copies: readonly EarlierCopy[],
+  outdated: string | null,
+): ClusterError {
+  const start = outdated === null ? 'empty' : `with ${outdated}`;
   const described = copies.map(
     ({ host, kind, name }) =>
       `${kind === 'replica' ? 'a replica' : kind}${name ? ` ${name}` : ''} on ${host.name}`,
   );
   const best = copies.find(({ name }) => name === undefined) ?? copies[0]!;
   return new ClusterError('CONFLICT', {
-    reason: `storage ${storage.name} would start empty, but there is earlier data for ${storage.path}: ${firstOf(described)}`,
+    reason: `storage ${storage.name} would start ${start}, but there is ${outdated === null ? 'earlier' : 'other'} data for ${storage.path}: ${firstOf(described)}`,
     todo: `to use that data, ${stepsToUse(storage, best)}; to start without it, add --empty`,
   });
 }

@@ -16,6 +16,7 @@ import type { OperationContext } from '../operation.ts';
 import type { PathContents } from '../../../plugins/storage-api.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { rememberedNumbers } from '../../exclusive/storage-facts.ts';
+import { warningMark } from '../wire.ts';
 import { envDoc } from '../member-access.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { hostNames } from '../../host-names.ts';
@@ -23,7 +24,14 @@ import { leaseNameOf } from '../../plan/leases/leases.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import type { SettledStorage } from '../desired/apply-answers.ts';
 import { askedFactsLevel } from '../../member/current-facts.ts';
-import { earlierCopies, emptyStartError, storageReports } from './earlier-copies.ts';
+import {
+  earlierCopies,
+  hasOutdatedFiles,
+  ignoredCopiesError,
+  newestRemoved,
+  storageReports,
+} from './earlier-copies.ts';
+import { listed } from '../../../crdt/listed.ts';
 
 /** Maximum number of hosts to query. For a larger role, the first hosts by name are used. */
 const hostsMax = 64;
@@ -170,9 +178,9 @@ export function initialHostPuts(
 type ResumedStorage = ReadonlyMap<string, ObjectId>;
 
 /**
- * Keeps new storage from starting empty while a member may have earlier data for its path. If that data is a replica,
- * or may be on an offline host, the new storage gets the ID of the removed one, so that what is known about its copies
- * still applies. Throws CONFLICT for data that no host would start from.
+ * Keeps new storage from starting empty, or with outdated files, while a member may have better data for its path. If
+ * that data is a replica, or may be on an offline host, the new storage gets the ID of the removed one, so that what is
+ * known about its copies still applies. Throws CONFLICT for data that no host would start from.
  */
 async function findResumedStorage(
   context: OperationContext,
@@ -185,21 +193,41 @@ async function findResumedStorage(
     ({ name, isShared }) => isShared !== true && !before.storage.has(name),
   );
   const reports = fresh.length === 0 ? [] : await storageReports(context, node);
+  const reportOf = new Map(reports.map((report) => [report.host.id, report]));
   for (const storage of fresh) {
     const hosts = envMembers(node).filter(({ roles }) => roles.includes(storage.role));
+    const isOutdated = ({ id }: HostView): boolean =>
+      hasOutdatedFiles(node, reportOf.get(id)?.fact, storage);
     const copies = earlierCopies(reports, storage, reader);
-    const replica = copies.find(
+    const unknown = hosts.filter(
+      (host) =>
+        reportOf.get(host.id)?.isCurrent !== true || mayHaveUnreportedCopy(node, host, storage),
+    );
+    const newest = (): ObjectId | null => newestRemoved(node, reader, storage, 'name');
+    const unreported = unknown.length > 0 ? newest() : null;
+    if (unreported === null && copies.length === 0 && !hosts.some(isOutdated)) continue;
+    const online = hosts.filter(({ liveness }) => liveness === 'alive');
+    const full = await withFiles(context, online, storage.path);
+    if (!full.every(isOutdated)) continue;
+    const outdated =
+      full.length === 0 ? null : `the outdated files on ${listed(full.map(({ name }) => name))}`;
+    // Only data of the last storage can be better than outdated files.
+    const better = copies.filter(
+      (copy) => outdated === null || (copy.storage === newest() && copy.name === undefined),
+    );
+    const replica = better.find(
       ({ kind, host }) =>
         kind === 'replica' && host.roles.includes(storage.role) && storage.driver === 'sync',
     );
-    const unknown = hosts.filter((host) => mayHaveUnreportedCopy(node, host, storage));
-    const previous =
-      replica?.storage ??
-      (unknown.length > 0 ? newestRemoved(node, reader, storage, 'name') : null);
-    if (previous === null && copies.length === 0) continue;
-    const online = hosts.filter(({ liveness }) => liveness === 'alive');
-    if ((await withFiles(context, online, storage.path)).length > 0) continue;
-    if (previous === null) throw emptyStartError(storage, copies);
+    const previous = replica?.storage ?? unreported;
+    if (previous === null && better.length > 0) throw ignoredCopiesError(storage, better, outdated);
+    if (outdated !== null)
+      context.progress(
+        previous === null
+          ? `${warningMark}${storage.name} starts with ${outdated}, because no member has the later writes`
+          : `${storage.name} does not start with ${outdated}, because another host took over later`,
+      );
+    if (previous === null) continue;
     found.set(storage.name, previous);
     const resumes =
       replica === undefined
@@ -216,32 +244,6 @@ async function findResumedStorage(
 function mayHaveUnreportedCopy(node: NodeApi, host: HostView, { driver }: Storage): boolean {
   const isOlder = host.id !== node.self.host && (host.level ?? askedFactsLevel) < askedFactsLevel;
   return host.liveness !== 'alive' || (isOlder && driver === 'sync');
-}
-
-/** Finds the storage that was removed last among those that hosts have used and that have the same path and `field`. */
-function newestRemoved(
-  node: NodeApi,
-  reader: LeafReader,
-  storage: Storage,
-  field: 'name' | 'role',
-): ObjectId | null {
-  const epochs = rememberedNumbers(node, 'epochs');
-  const uses = rememberedNumbers(node, 'uses');
-  const ageOf = (id: string): number => (epochs.get(id) ?? 0) + (uses.get(id) ?? 0);
-  const ids = [...new Set([...epochs.keys(), ...uses.keys()])].filter((id) => {
-    const leaves = reader.leaves(id as ObjectId);
-    const isIt = leaves.get('/kind') === 'storage' && leaves.get('/deleted') === true;
-    const isSame = (['path', field] as const).every(
-      (key) => leaves.get(`/${key}`) === storage[key],
-    );
-    return isIt && isSame && ageOf(id) > 0;
-  });
-  // Epochs start again with each new storage, so they do not show which one is newer.
-  const changes = ids.length > 1 ? node.changesBy(() => true) : [];
-  const removedMs = (id: string): number =>
-    changes.find(({ object, pointer }) => object === id && pointer === '/deleted')?.atWallMs ?? 0;
-  const [newest] = ids.toSorted((a, b) => removedMs(b) - removedMs(a) || ageOf(b) - ageOf(a));
-  return (newest as ObjectId | undefined) ?? null;
 }
 
 /**

@@ -50,6 +50,8 @@ export interface ProjectGround {
     readonly hasFiles: boolean;
     /** When an earlier storage stopped using those files, by that host's clock. Omitted if it is unknown. */
     readonly filesUsedUntilMs?: number;
+    /** Set if another host took over after this one had written those files. */
+    readonly hasOutdatedFiles?: true;
     /**
      * The requested directories and devices that the host is missing. Omitted if none were requested or the host did
      * not report them.

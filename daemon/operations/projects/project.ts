@@ -22,6 +22,7 @@ import { handle } from '../handle.ts';
 import { nodeOf } from '../member-access.ts';
 import { until } from '../until.ts';
 import { filesOf } from '../desired/file.ts';
+import { hasOutdatedFiles } from '../data/earlier-copies.ts';
 import { inspectPathOn, withFiles } from '../data/initial-hosts.ts';
 import { lackingParts, partsSchema } from '../hosts/host-parts.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
@@ -82,7 +83,7 @@ export const projectOperations: readonly Operation[] = [
           leaseFault: faults.get(host.id) ?? null,
           ...(host.id === voter?.id ? { isSoleVoter: true as const } : {}),
           hasFiles: full.some(({ id }) => id === host.id),
-          ...lastUseRow(node, host, path),
+          ...lastUseRow(node, host, { name: given.project, path }),
           ports: portsOn(node, host, declared),
           ...lacksRow(lacking?.get(host.name)),
         })),
@@ -185,7 +186,15 @@ function gateFaults(context: OperationContext, node: NodeApi): ReadonlyMap<HostI
   return new Map([...reported].flatMap(([host, fault]) => (fault === null ? [] : [[host, fault]])));
 }
 
-function lastUseRow(node: NodeApi, host: HostView, path: string): { filesUsedUntilMs?: number } {
-  const atMs = storageFactOf(node, host)?.left?.find((one) => one.path === path)?.atMs;
-  return typeof atMs === 'number' && Math.abs(atMs) < 8e15 ? { filesUsedUntilMs: atMs } : {};
+function lastUseRow(
+  node: NodeApi,
+  host: HostView,
+  storage: { readonly name: string; readonly path: string },
+): Pick<ProjectGround['hosts'][number], 'filesUsedUntilMs' | 'hasOutdatedFiles'> {
+  const fact = storageFactOf(node, host);
+  const atMs = fact?.left?.find((one) => one.path === storage.path)?.atMs;
+  return {
+    ...(typeof atMs === 'number' && Math.abs(atMs) < 8e15 && { filesUsedUntilMs: atMs }),
+    ...(hasOutdatedFiles(node, fact, storage) && { hasOutdatedFiles: true }),
+  };
 }

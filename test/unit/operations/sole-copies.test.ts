@@ -304,3 +304,59 @@ describe('applying removed storage again, when no host has files at its path,', 
     await expect(applyAgain()).rejects.toThrow('`trellis role add db --host h3`');
   });
 });
+
+describe('applying removed storage again, when only h1 has files at its path,', () => {
+  const kept = (epoch: number) => ({
+    storage: id,
+    path: '/srv/shop',
+    versions: [{ epoch, version: 5 }],
+  });
+  async function applyAgain(more = {}, options: RunOptions = {}): Promise<'resumed' | 'h1'> {
+    const remote: RunOptions['remote'] = async (host) => ({
+      hasFiles: host === node.host('h1').id,
+    });
+    const given = { text: file, source: 'shop', beginOn: 'h1', ...more };
+    await run('desired/apply', given, { remote, ...options });
+    return node.envView().storage.get('shop')!.id === id ? 'resumed' : 'h1';
+  }
+
+  beforeEach(async () => {
+    await down();
+    report('h1', null, { left: [kept(2)] });
+    report('h2', null, { replicas: [kept(3)] });
+  });
+
+  test('starts with them if h1 was the last primary', async () => {
+    report('h1', null, { left: [kept(3)] });
+    expect(await applyAgain()).toBe('h1');
+  });
+
+  test('resumes from a replica of a later primary', async () => {
+    expect(await applyAgain()).toBe('resumed');
+  });
+
+  test('waits for a later primary that is offline', async () => {
+    node.factList.delete(`storage ${node.host('h2').node}`);
+    node.host('h2').liveness = 'dead';
+    expect(await applyAgain()).toBe('resumed');
+  });
+
+  test('waits for a later primary that has just stopped responding', async () => {
+    report('h2', null, { left: [kept(3)] });
+    const askFact: RunOptions['askFact'] = async (host, topic) =>
+      host.name === 'h2' ? null : publishedFact(node, host.node, topic);
+    expect(await applyAgain({}, { askFact })).toBe('resumed');
+  });
+
+  test('is refused if a later primary has lost the role, unless --empty is given', async () => {
+    report('h2', null);
+    report('h3', null, { left: [kept(3)] });
+    await expect(applyAgain()).rejects.toThrow('would start with the outdated files on h1');
+    expect(await applyAgain({ empty: true })).toBe('h1');
+  });
+
+  test('starts with them if the later writes are on no member', async () => {
+    report('h2', null);
+    expect(await applyAgain()).toBe('h1');
+  });
+});
