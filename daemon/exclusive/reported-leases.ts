@@ -2,6 +2,7 @@
 import { holdersOf } from '../plan/leases/holders.ts';
 import { noLeases, type PlanningLeases } from '../plan/leases/planning-leases.ts';
 import type { HostId } from '../../crdt/ids.ts';
+import { majorityOf } from '../lease/model.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { LeaseApi } from './api.ts';
 import {
@@ -42,6 +43,13 @@ export function reportedVoters(node: NodeApi): readonly HostId[] {
     .facts(leaseTopic)
     .map(({ value }) => readChosen(readLeaseFact(value)?.chosen));
   return newestChosen(null, reported, node.env)?.config.voters ?? [];
+}
+
+/** Whether the hosts include a majority of the known voters, and thus one that knows the last holder of every lease. */
+export function isVoterMajority(node: NodeApi, hosts: readonly HostId[]): boolean {
+  const voters = reportedVoters(node);
+  const included = voters.filter((voter) => hosts.includes(voter));
+  return voters.length === 0 || included.length >= majorityOf(voters.length);
 }
 
 /** Returns the leases of an environment that this host is not in. */

@@ -3,7 +3,7 @@ import type { Storage } from '../../../crdt/objects.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { OperationContext } from '../operation.ts';
-import { inspectPathOn } from './initial-hosts.ts';
+import { inspectPathOn } from './inspect-path.ts';
 
 /** Asks the online hosts of each storage's role, because only they can resolve links and bind mounts. */
 export async function dataDiskWarnings(

@@ -12,7 +12,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { envDoc } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 
-interface StorageReport {
+export interface StorageReport {
   readonly host: HostView;
   readonly fact: StorageFact;
   /** False if the host did not respond, so that `fact` is its last report. */
@@ -105,17 +105,25 @@ export function hasOutdatedFiles(
   storage: Pick<Storage, 'name' | 'path'>,
 ): boolean {
   const reader = node.reader(envDoc(node));
-  const kept = [
+  const kept = formerPrimary(fact, storage.path, reader);
+  const newest = kept === undefined ? null : newestRemoved(node, reader, storage, 'name');
+  if (kept === undefined || newest === null) return false;
+  const lastEpoch = rememberedNumbers(node, 'epochs').get(newest) ?? 0;
+  return lastEpoch > 0 && (kept.storage !== newest || kept.epoch < lastEpoch);
+}
+
+/** Returns the removed storage and the epoch in which a host was the primary for a path, if it ever was. */
+export function formerPrimary(
+  fact: StorageFact | null | undefined,
+  path: string,
+  reader: LeafReader,
+): { readonly storage: string; readonly epoch: number } | undefined {
+  return [
     ...(fact?.left ?? []).map((one) => ({ ...one, epoch: one.versions?.[0]?.epoch ?? 0 })),
     ...(fact?.storage ?? []).flatMap(({ id, state, epoch }) =>
       state === 'replica' ? [] : { storage: id, epoch },
     ),
-  ].find((one) => one.epoch > 0 && isOfPath(one, storage.path, reader));
-  if (kept === undefined) return false;
-  const newest = newestRemoved(node, reader, storage, 'name');
-  if (newest === null) return false;
-  const lastEpoch = rememberedNumbers(node, 'epochs').get(newest) ?? 0;
-  return lastEpoch > 0 && (kept.storage !== newest || kept.epoch < lastEpoch);
+  ].find((one) => one.epoch > 0 && isOfPath(one, path, reader));
 }
 
 /** Whether data belongs to removed storage at a path. Hosts resolve symbolic links, so the configured path counts too. */

@@ -48,6 +48,26 @@ export function replicasOf(
     .toSorted((a, b) => newer(b, a) || compareText(a.name, b.name));
 }
 
+/**
+ * Names the replicated storage whose latest writes may be on the given hosts. Once the voters have been replaced by
+ * force, no record shows whether one of those hosts took over.
+ */
+export function takeoverWarnings(
+  node: NodeApi,
+  dead: readonly Pick<HostView, 'id'>[],
+): readonly string[] {
+  const isDead = (host: HostId): boolean => dead.some(({ id }) => id === host);
+  return [...node.envView().storage.values()].flatMap((storage) => {
+    if (storage.driver !== 'sync') return [];
+    const lost = envMembers(node)
+      .filter(({ id, roles }) => isDead(id) && roles.includes(storage.role))
+      .map(({ name }) => name);
+    const best = replicasOf(node, storage).find(({ host, hasFiles }) => hasFiles && !isDead(host));
+    if (lost.length === 0 || best === undefined) return [];
+    return `storage ${storage.name} may start from the data on ${best.name} (${best.words}); any later writes on ${lost.join(', ')} are lost`;
+  });
+}
+
 /** Compares two replicas. The result is positive if `a` has newer files than `b`. */
 export function newer(a: HostReplica, b: HostReplica): number {
   const has = Number(a.hasFiles) - Number(b.hasFiles);

@@ -50,11 +50,11 @@ import { rememberedNumbers } from '../../exclusive/storage-facts.ts';
 import type { ApplyNotes } from './apply-answers.ts';
 import {
   initialHostPuts,
-  redirectPuts,
   planInitialization,
   existingStorageNotes,
   type StorageInitialization,
 } from '../data/initial-hosts.ts';
+import { redirectPuts } from '../data/resumed-storage.ts';
 import { dataDiskWarnings } from '../data/data-disk-warnings.ts';
 import { replicationNotes, withSpaceWarnings } from '../data/replication-notes.ts';
 import type { ApplyValues } from '../operation-hooks.ts';

@@ -8,6 +8,7 @@ import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError } from '../../errors.ts';
 import { majorityOf } from '../../lease/model.ts';
 import type { RemovedHost, NodeApi } from '../../node-api.ts';
+import { takeoverWarnings } from '../data/storage-copies.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { findHost, idPrefixCharsMin, runOn } from '../find-host.ts';
 import { nodeOf } from '../member-access.ts';
@@ -250,7 +251,7 @@ async function forceVoters(
     voters.length,
   );
   const answer = { env: node.env, voters: voters.map(nameOf), dead: dead.map(nameOf) };
-  const plan = forcePlan(answer);
+  const plan = [...forcePlan(answer), ...takeoverWarnings(node, dead)];
   if (given.dryRun) return { ...answer, plan };
   if (given.confirm !== node.env) {
     throw new ClusterError('CONFIRMATION_NEEDED', {

@@ -18,7 +18,7 @@ import { handle, type ParamsOf } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
-import { resumeLaterStorage } from '../data/initial-hosts.ts';
+import { resumeLaterStorage } from '../data/resumed-storage.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { formatUndoChange, formatKeptField } from './format-change.ts';
 import { parsePartMessage } from '../edit-document.ts';

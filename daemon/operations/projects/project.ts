@@ -23,7 +23,7 @@ import { nodeOf } from '../member-access.ts';
 import { until } from '../until.ts';
 import { filesOf } from '../desired/file.ts';
 import { hasOutdatedFiles } from '../data/earlier-copies.ts';
-import { inspectPathOn, withFiles } from '../data/initial-hosts.ts';
+import { inspectPathOn, withFiles } from '../data/inspect-path.ts';
 import { lackingParts, partsSchema } from '../hosts/host-parts.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 import { declaredPorts, imageChecks } from '../images/image-config.ts';

@@ -8,6 +8,7 @@ import {
   storageFactOf,
   storageTopic,
 } from '../../../daemon/exclusive/storage-facts.ts';
+import { isVoterMajority } from '../../../daemon/exclusive/reported-leases.ts';
 import { hasHeardFromOthers } from '../../../daemon/member/first-contact.ts';
 import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
 import { formatSpan } from '../../../daemon/operations/data/storage-copies.ts';
@@ -82,6 +83,10 @@ function currentCopy(storage: Storage, evidence: Evidence): SoleCopy | null {
   const what = `storage ${name} in ${path}`;
   const row = own.storage.find((one) => one.id === id);
   const bringBack = `bring ${host.name} back online`;
+  if (driver === 'sync' && mayHaveTakenOver(evidence)) {
+    const details = `${host.name} may have taken over, and too few voters respond to rule that out`;
+    return { what, details, todo: 'bring a majority of the voters back online' };
+  }
   if (row === undefined)
     return isNewestElsewhere(storage, evidence)
       ? null
@@ -105,6 +110,12 @@ function currentCopy(storage: Storage, evidence: Evidence): SoleCopy | null {
         ? `bring another host with the role ${storage.role} online, and wait until \`trellis storage ls\` shows it in sync`
         : bringBack,
   };
+}
+
+/** Whether the host, which does not respond, may have become the primary without the knowledge of those that do. */
+function mayHaveTakenOver({ survey, others, ageMs }: Evidence): boolean {
+  const responded = others.map(({ host }) => host.id);
+  return ageMs !== null && !isVoterMajority(survey.node, responded);
 }
 
 /** Whether another host was the last to use the storage, by the epochs and use counters that all members remember. */
