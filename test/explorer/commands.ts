@@ -53,7 +53,7 @@ export const hostCommands: Group = {
     args: ({ host, offHost, pick }) =>
       offHost === undefined
         ? `${host} ${pick('--drain', '--drain', '--force')}`
-        : `${offHost} ${pick('', '', '--force')}`,
+        : `${offHost} ${pick('', '--lose-majority', '--force')}`,
   },
   'host drain': { weight: 2, args: ({ host, pick }) => `${host} ${pick('', '--now', '--partly')}` },
   'host set': { weight: 1, args: ({ host, pick }) => `${host} witness=${pick('true', 'false')}` },

@@ -3,7 +3,7 @@
  * a host meet. Each seed therefore chooses a few kinds of steps from each group, and uses them in rounds of random order.
  */
 import { SimRandom } from '../sim/sim-random.ts';
-import { hostCommands, otherCommands, serviceCommands, type Group } from './commands.ts';
+import { generated, hostCommands, otherCommands, serviceCommands, type Group } from './commands.ts';
 import { isPossible } from './faults.ts';
 import { features, type Feature, type Project } from './projects.ts';
 import type { Setup } from './setup.ts';
@@ -43,6 +43,7 @@ export class Generator {
   /** The kinds that the current round has not used yet. */
   readonly #round: Kind[] = [];
   readonly #queue: Step[] = [];
+  readonly #down = new Set<Project>();
   #left: number;
   #previous: HostState | null = null;
 
@@ -96,6 +97,7 @@ export class Generator {
       [4, (state, project) => [this.#partition(state, project)]],
       [1, () => [{ kind: 'power off all' }, pause(), { kind: 'power on all' }]],
       [2, (state, project) => this.#partialRestart(state, project)],
+      [3, (state, project) => this.#lateReturn(state, project)],
       [2, ({ canJump }) => (canJump ? [{ kind: 'jump', hours: random.pick([2, 26, 200]) }] : [])],
       [1, ({ isWriting }) => [{ kind: isWriting ? 'pause writes' : 'resume writes' }]],
       [2, (state) => this.#join(state)],
@@ -104,8 +106,11 @@ export class Generator {
 
   #commands(group: Group): readonly (readonly [weight: number, Kind])[] {
     const random = this.#random;
-    return Object.entries(group).map(([words, command]) => {
+    return Object.entries(group).map(([chosen, { weight }]) => {
       const kind: Kind = (state, project) => {
+        // As a fault is healed when it is chosen again, a project that is down is applied again.
+        const words = chosen === 'down' && this.#down.has(project) ? 'apply' : chosen;
+        const command = generated[words]!;
         const usable = state.usable(state.envOf(project));
         if (usable.length === 0) return [];
         const target = this.#target(state, project);
@@ -119,10 +124,12 @@ export class Generator {
         const others = usable.filter((host) => host !== target);
         const host = command.isLocal === true || others.length === 0 ? target : random.pick(others);
         if (args === undefined || !host.hasDaemon) return [];
+        if (words === 'down') this.#down.add(project);
+        if (words === 'apply') this.#down.delete(project);
         const line = `${words} ${args} --yes`.replaceAll(/ +/g, ' ');
         return [{ kind: 'command', host: host.name, line, isBackground: random.chance(0.1) }];
       };
-      return [command.weight, kind];
+      return [weight, kind];
     });
   }
 
@@ -163,6 +170,22 @@ export class Generator {
       action: 'power on',
     }));
     return [{ kind: 'power off all' }, ...boots];
+  }
+
+  /** The primary loses power, and returns after a failover without being able to reach its successor. */
+  #lateReturn(state: State, project: Project): readonly Step[] {
+    const host = state.host(state.primaries.get(project) ?? '');
+    if (host?.isOn !== true) return [];
+    const cut = this.#random.pick<Step>([
+      { kind: 'isolate', hosts: [host.name] },
+      { kind: 'power off all' },
+    ]);
+    return [
+      { kind: 'host', host: host.name, action: 'power off' },
+      { kind: 'wait', seconds: 6 },
+      cut,
+      { kind: 'host', host: host.name, action: 'power on' },
+    ];
   }
 
   #join({ hosts }: State): readonly Step[] {

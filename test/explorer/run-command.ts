@@ -9,7 +9,8 @@ import type { Run } from './run.ts';
 import { Violation, type HostState } from './state.ts';
 
 /** Commands with which an operator chooses to run a service on other data. */
-const replacesData = /^(lease force-active|env force-voters|storage (restore|rollback|init))\b|^apply .*--empty/;
+const replacesData =
+  /^(lease force-active|env force-voters|storage (restore|rollback|init))\b|^apply .*--empty/;
 /** Commands with which an operator chooses to give up a copy. */
 const deletesData = /^storage discard\b|^(leave|host remove) .*--force\b/;
 /** The exit codes of a command that timed out or was killed, and so may still take effect. */
