@@ -34,6 +34,8 @@ export interface OperationHooks {
   inviteDefaults?(node: NodeApi, hostName: string | undefined): InviteDefaults;
   /** Lists the plugin's data that only `host` has. Any entry stops a command that would take the host away. */
   soleCopies?(host: HostView, survey: CopySurvey): Promise<readonly SoleCopy[]>;
+  /** Describes writes that a failed host may have, but that no report confirms. They do not stop its removal. */
+  unconfirmedWrites?(node: NodeApi, host: HostView): readonly string[];
   /** Returns more fields for `host remove` to write, and warnings for it to show. The host is still a member. */
   beforeHostRemoval?(
     context: OperationContext,

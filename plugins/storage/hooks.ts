@@ -1,7 +1,7 @@
 /** Makes storage appear in `status`, `findings`, the alerts and the map. */
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { dataDiskProblems } from './operations/data-disk-problems.ts';
-import { lostWriteProblems } from './operations/lost-writes.ts';
+import { lostWriteProblems, unconfirmedWrites } from './operations/lost-writes.ts';
 import { quarantineProblems } from './operations/quarantined-data.ts';
 import {
   replicaProblems,
@@ -42,6 +42,7 @@ export default defineHooks({
     ...(await soleStorageCopies(host, survey)),
     ...(await soleImageVolumes(host, survey)),
   ],
+  unconfirmedWrites,
   previewLeave: mountNotes,
   backgroundWork: storageProgress,
   storageOnMap: (world) =>

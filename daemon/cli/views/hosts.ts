@@ -102,10 +102,12 @@ export function hostRemoved(data: HostRemovedAnswer, { style, params }: ViewCont
   return [summary, ...(data.hash === null ? warnings : [editedText(data, style)])].join('\n');
 }
 
-export function soleCopyList({ host, copies }: SoleCopiesAnswer): string {
-  if (copies.length === 0) return `${host} has no data that the other online hosts lack`;
+export function soleCopyList({ host, copies, warnings }: SoleCopiesAnswer): string {
+  if (copies.length + warnings.length === 0)
+    return `${host} has no data that the other online hosts lack`;
   const lines = copies.map(({ what, details, todo }) => `  ${what} (${details}): ${todo}`);
-  return [`${host} has the only copy of:`, ...lines].join('\n');
+  const heading = copies.length === 0 ? [] : [`${host} has the only copy of:`];
+  return [...heading, ...lines, ...warnings].join('\n');
 }
 
 function formatRemaining(left: readonly LeftWork[], host: string, style: Style): string {

@@ -98,6 +98,8 @@ export interface SoleCopiesAnswer {
   }[];
   /** Whether the cluster has no other host. The last host may leave with its data. */
   readonly isLastHost: boolean;
+  /** Writes that a failed primary may have made after its last report. They do not stop its removal. */
+  readonly warnings: readonly string[];
 }
 
 /** An instance that remains on a host that is being drained. */

@@ -23,7 +23,7 @@ import { hostNotes } from '../../health/checks.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import { approvedInputs } from '../planning/approval.ts';
 import { departOperation } from './departure.ts';
-import { isLastHost, soleCopies } from '../data/sole-copies.ts';
+import { isLastHost, soleCopies, unconfirmedWrites } from '../data/sole-copies.ts';
 import { removeHost } from './remove-host.ts';
 import { copySources } from '../data/copy-survey.ts';
 
@@ -72,6 +72,7 @@ export function hostOperations(tools: HostTools): readonly Operation[] {
         host: host.name,
         copies: copies.map(({ what, details, todo }) => ({ what, details, todo })),
         isLastHost: isLastHost(node),
+        warnings: unconfirmedWrites(node, host),
       };
     }),
     handle(hostCommands['host remove'], (context, given) => removeHost(tools, context, given)),

@@ -16,6 +16,7 @@ import {
   lossWarnings,
   refuseSoleCopies,
   soleCopies,
+  unconfirmedWrites,
 } from '../data/sole-copies.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { isHome } from '../environments/access.ts';
@@ -60,6 +61,7 @@ export async function removeHost(
   const parked = given.drain ? [] : parkedOn(world, host);
   const consequences = [
     ...lossWarnings(host, copies),
+    ...unconfirmedWrites(node, host),
     ...parked.map((lease) => parkedWarning(lease, host)),
   ];
   refuseUnseen(node, { ...given, without: host.id }, puts());

@@ -3,6 +3,7 @@
  * and the data that an operator abandoned together with a host.
  */
 import type { Failover } from '../../../crdt/facts/storage-fact.ts';
+import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { isoOf } from '../../../daemon/operations/format-time.ts';
@@ -48,6 +49,15 @@ function failoverLosses(node: NodeApi): readonly Symptom[] {
   }));
 }
 
+export function unconfirmedWrites(node: NodeApi, { name }: HostView): readonly string[] {
+  return [...allLostWrites(node)]
+    .filter(([, { host, aside }]) => host === name && aside === null)
+    .map(
+      ([storage, { missingMs }]) =>
+        `${name} may have ${amountOf(missingMs)} to storage ${storage} that no other host received; to keep them, bring ${name} back online before you remove it`,
+    );
+}
+
 /** Returns the lost writes of all storage, by storage name. */
 export function allLostWrites(node: NodeApi): ReadonlyMap<string, LostWrites> {
   const found = new Map<string, LostWrites>();
@@ -74,8 +84,7 @@ export function lostWrites(node: NodeApi, storage: Storage): LostWrites | null {
   const [host, quarantine] = [previous.host.name, quarantinedOn(previous)];
   const { atMs, dataAtMs, missingMs } = failover;
   const data = dataAtMs === null ? 'a replica of unknown age' : `data from ${timeOf(dataAtMs)}`;
-  const writes =
-    missingMs === null ? 'the last writes' : `about ${formatSpan(missingMs)} of writes`;
+  const writes = amountOf(missingMs);
   const which = `${storage.name} ${quarantine} --host ${host}`;
   return {
     host,
@@ -96,6 +105,10 @@ function isUnreconciledPrimary({ host, row }: HostReport, failover: Failover): b
   return row === undefined
     ? host.id === failover.host && host.liveness === 'dead'
     : row.state === 'active' && row.epoch === failover.epoch;
+}
+
+function amountOf(missingMs: number | null): string {
+  return missingMs === null ? 'the last writes' : `about ${formatSpan(missingMs)} of writes`;
 }
 
 function timeOf(wallMs: number): string {

@@ -144,6 +144,16 @@ describe('a dead primary', () => {
     expect([removed, audited]).toEqual([[{ lost: undefined }], []]);
   });
 
+  test('is removed with a warning about the writes after its last report', async () => {
+    const host = node.host('h1').id;
+    const failover = { host, epoch: 3, atMs: 5_000, dataAtMs: 3_000, missingMs: 2_000 };
+    report('h2', { ...primary, epoch: 4, version: 1, from: { epoch: 3, version: 9 }, failover });
+    const named = [expect.stringContaining('h1 may have about 2 s of writes to storage shop')];
+    expect(await run('host/sole-copies', { host: 'h1' })).toMatchObject({ warnings: named });
+    const { plan } = await run<HostRemovedAnswer>('host/remove', { host: 'h1', dryRun: true });
+    expect(plan).toEqual(expect.arrayContaining(named));
+  });
+
   test('with writes that the new primary lacks needs --force, which records the loss', async () => {
     report('h2', { ...primary, epoch: 4, version: 1, from: { epoch: 3, version: 7 } });
     await expect(run('host/remove', { host: 'h1' })).rejects.toMatchObject(refused);
