@@ -148,13 +148,17 @@ async function bootHost(host: LocalHost): Promise<void> {
   }
 }
 
-/** Returns the cluster, and a running permanent host other than `except` on which the operator is logged in. */
+/** Returns the cluster, and a running permanent member other than `except` on which the operator is logged in. */
 async function openCluster(
   except?: string,
 ): Promise<{ lan: LocalLan; member: LocalHost; passphrase: string }> {
   const lan = LocalLan.open(lanName);
   const member = lan?.hosts.find(
-    (host) => host.isOn && host.name !== except && machineOn(host) === null,
+    (host) =>
+      host.isOn &&
+      host.name !== except &&
+      machineOn(host) === null &&
+      host.exists('/var/lib/trellis/cluster.json'),
   );
   if (lan === null || member === undefined)
     throw new ClusterError('CONFLICT', {

@@ -99,9 +99,14 @@ it(
     const edit = await run(['role', 'create', 'db'], { TRELLIS_SOCKET: all[1]?.socket ?? '' });
     expect(edit.code, edit.stderr).toBe(0);
 
+    // A new host is invited by a member, which the first host no longer is.
+    const left = await run(['leave', '--yes'], { TRELLIS_SOCKET: all[0]?.socket ?? '' });
+    expect(left.code, left.stderr).toBe(0);
+    expect(await run(['dev', 'add'])).toMatchObject({ code: 0 });
+
     const pids = all.map(({ enter }) => processId(Number(/-t (\d+)/.exec(enter ?? '')?.[1])));
     expect(pids.every((id) => id !== null && isRunning(id))).toBe(true);
-    // At about this time, the second host is testing its cgroup gate.
+    // At about this time, the new host is testing its cgroup gate.
     const down = await run(['dev', 'down']);
     expect(down.code, down.stderr).toBe(0);
     await eventually(() => pids.every((id) => id === null || !isRunning(id)), { withinMs: 10_000 });
