@@ -211,7 +211,7 @@ export const leaseCommands = section('leases', {
     positionals: [leaseArg],
     flags: [
       leaseHostFlag(
-        'Host that takes over (default: this host, unless another has a newer replica of the storage)',
+        'Host that takes over (default: this host); required if another has a newer replica of the storage',
       ),
       {
         name: 'empty',

@@ -211,7 +211,8 @@ function levelOfEnv(node: NodeApi): number {
 
 /** Warns about roles that do not exist. They are allowed because they may be created later, but they may also be typos. */
 export function unknownRoles(node: NodeApi, asked: readonly string[]): readonly string[] {
-  const known = node.envView().roles;
+  const { roles, services } = node.envView();
+  const known = new Set([...roles.keys(), ...[...services.values()].map(({ role }) => role)]);
   return asked
     .filter((role) => !known.has(role))
     .map(

@@ -11,7 +11,7 @@ import type { RemovedHost, NodeApi } from '../../node-api.ts';
 import { takeoverWarnings } from '../data/storage-copies.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { findHost, idPrefixCharsMin, runOn } from '../find-host.ts';
-import { nodeOf } from '../member-access.ts';
+import { memberOf, nodeOf } from '../member-access.ts';
 import { until } from '../until.ts';
 import type { EnvDetails, EnvRow, ForceVotersAnswer } from './env-answers.ts';
 import { command, leaseWorld } from '../leases/lease-commands.ts';
@@ -72,7 +72,7 @@ export const envOperations: readonly Operation[] = [
     return [...names].map((name) => envRow(leaseWorld(context.at(name), {})));
   }),
   handle(commands['env show'], (context, { name, env }) => {
-    const node = nodeOf(context, { env });
+    const node = memberOf(context, { env });
     if (name === undefined || name === node.env) return envDetails(leaseWorld(context, {}));
     assertExists(node, name);
     // Calling again lets the bus check the chain and the permission.

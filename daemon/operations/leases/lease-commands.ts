@@ -293,7 +293,8 @@ function formatLeaseStep(world: LeaseWorld, subject: LeaseSubject): string {
   const { title } = subject;
   const holder = holderOf(world, subject.name);
   const own = statusOfLease(world, subject.name);
-  const gate = gateNotes[own?.gate ?? 'none'];
+  const isStarting = holder?.host === world.node.self.host && holder.state === 'active';
+  const gate = isStarting && own?.gate === 'closed' ? '' : gateNotes[own?.gate ?? 'none'];
   if (holder === null) return `${title}: no holder${gate}`;
   const who = hostName(world, holder.host);
   const moving = own?.moving ?? null;

@@ -464,7 +464,7 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
         ? `start over with the files on another host: \`trellis storage init ${storage} --on HOST\``
         : next === null
           ? `${ifNone}start with empty storage: \`${force} HOST --empty\``
-          : `continue from that replica: \`${force} ${next.host}\``;
+          : `give up later writes, and continue from the replica on ${next.host}: \`${force} ${next.host}\``;
   const down = { state: 'down', host: null, isLasting: 'perhaps' } as const;
   if (files.absence === 'ineligible') {
     const cause = `${instance} cannot start: only ${host} has the latest writes to ${path}, but that host is drained, lacks the role or is not allowed by the placement`;

@@ -136,7 +136,7 @@ test('stops suggesting force-active once it has been run', () => {
   world.node.kill(primary);
   world.hold('shop', null);
   expect(advice()).toContain('force-active');
-  const todo = `continue from that replica: \`trellis lease force-active shop --host ${next}\``;
+  const todo = `give up later writes, and continue from the replica on ${next}: \`trellis lease force-active shop --host ${next}\``;
   const alert = { id: 'service-down:pg', kind: 'service-down', severity: 'alarm', subject: 'pg' };
   const alerts = [{ ...alert, text: 'pg-0 waits', todo, sinceWallMs: 1 }];
   world.node.setFact('alerts', 'h1', { v: 1, alerts });

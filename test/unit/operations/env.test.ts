@@ -491,7 +491,8 @@ describe('doctor', () => {
     const status = statusOf(node, 1_000, leases);
     expect(status.ok).toBe(false);
     expect(status.differences[0]).toContain(words);
-    await expect(run('host/show')).rejects.toMatchObject({ code: 'HOST_REMOVED' });
+    for (const name of ['host/show', 'env/show'])
+      await expect(run(name)).rejects.toMatchObject({ code: 'HOST_REMOVED' });
   });
 
   test('probes the guard port of every member', async () => {

@@ -4,6 +4,7 @@ import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import type { HostRow, RoleRow } from '../../../daemon/operations/hosts/host-answers.ts';
 import type { InstanceRow } from '../../../daemon/operations/services/service-answers.ts';
 import type { StatusAnswer } from '../../../daemon/operations/overview/overview-answers.ts';
+import { unknownRoles } from '../../../daemon/operations/cluster/invite.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { conflictsOperations } from '../../../daemon/operations/history/conflicts.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
@@ -629,4 +630,12 @@ test('rejects member operations before the host is in a cluster, and for another
   await expect(run('host/ls', { env: 'uat' })).rejects.toThrow(
     'run the command on a host in that environment',
   );
+});
+
+test('an invitation accepts a role that only services name', async () => {
+  const own = new FakeNode(['h1']);
+  const text = 'apiVersion: trellis/v1\nservices: { pg: { role: db, image: x } }\n';
+  own.host('h1').roles = ['db'];
+  await runOperation(applyOperations, 'desired/apply', { text }, { node: own });
+  expect(unknownRoles(own, ['db', 'bd'])).toEqual([expect.stringContaining('role bd ')]);
 });

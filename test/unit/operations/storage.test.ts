@@ -167,7 +167,7 @@ describe('a service whose data is on a dead host', () => {
       condition: 'unknown',
       cause:
         'pg-0 is waiting for h1, which is unreachable and has its data (/srv/db); the most recent replica is on h2: a replica at epoch 3, 3 min behind',
-      todo: 'bring h1 back online, or continue from that replica: `trellis lease force-active dbdata --host h2`',
+      todo: 'bring h1 back online, or give up later writes, and continue from the replica on h2: `trellis lease force-active dbdata --host h2`',
     });
     expect(rows).toMatchObject([{ instance: 'pg-0', host: 'h1', cause: service?.cause }]);
     expect(problems).toMatchObject([{ text: service?.cause, todo: service?.todo }]);
