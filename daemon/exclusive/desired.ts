@@ -76,6 +76,8 @@ export interface LeaseDesiredInput extends FilesInput {
   readonly withheld?: string | undefined;
   /** Whether this host is leaving the cluster. */
   readonly isLeaving: boolean;
+  /** Set if this host has no plan, although another online host has one. */
+  readonly isMissingPlan?: boolean;
   /** The addresses of this host's containers, by service. */
   readonly containers: ReadonlyMap<string, readonly string[]>;
 }
@@ -245,11 +247,14 @@ function objectOf(lease: LeaseName, env: string): ObjectId | null {
  * Builds the planner lease, whose holder plans automatically and manages the voters. It has no workload, so any member
  * may hold it, but it moves away from a host whose daemon is down.
  */
-function plannerLease({ env, self, hosts, view, isLeaving }: LeaseDesiredInput): LeaseDesired {
+function plannerLease(input: LeaseDesiredInput): LeaseDesired {
+  const { env, self, hosts, view, isLeaving } = input;
   const isDrained = hosts.find(({ id }) => id === self)?.isDrained === true;
   const isFrozen = view.hosts.get(self)?.isFrozen === true;
   const isOld = (view.needs ?? firstLevel) > knownLevel;
-  const passing = isDrained ? 'it is drained' : isFrozen ? 'it is frozen' : '';
+  // A new host accepts only a plan that lists it, and cannot derive that plan from none.
+  const waiting = input.isMissingPlan === true ? 'it has not received the plan' : '';
+  const passing = isDrained ? 'it is drained' : isFrozen ? 'it is frozen' : waiting;
   const why = isLeaving ? leavingReason : isOld ? 'it needs a newer version of Trellis' : passing;
   return {
     ...bareLease(plannerLeaseOf(env), `planner ${env}`),

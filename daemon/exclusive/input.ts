@@ -70,6 +70,7 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
     env,
     self: self.host,
     inputs: node.leaseInputs(),
+    isMissingPlan: node.committedPlan() === null && hosts.some((host) => hasPlan(node, host)),
     view,
     hosts,
     withheld: withheldOn(
@@ -103,6 +104,11 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
     },
     containers: containersOf(node.fact('docker', self.node)),
   };
+}
+
+function hasPlan(node: TrellisNode, host: HostView): boolean {
+  const fact = node.fact('host', host.node)?.value as HostFact | undefined;
+  return host.liveness === 'alive' && typeof fact?.plan === 'string';
 }
 
 /**

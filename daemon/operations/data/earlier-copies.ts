@@ -1,6 +1,10 @@
 /** Finds what the members have kept of removed storage at a path where new storage is about to be created. */
 import type { LeafReader } from '../../../crdt/document/leaves.ts';
-import { readStorageFact, type StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import {
+  readStorageFact,
+  type Leftover,
+  type StorageFact,
+} from '../../../crdt/facts/storage-fact.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -98,14 +102,17 @@ export function newestRemoved<Field extends 'name' | 'role'>(
   return (newest as ObjectId | undefined) ?? null;
 }
 
-/** Whether a host's files at the path are those of a primary that another host replaced before the storage was removed. */
+/** Whether another host was the primary of the removed storage after this host's files at the path were last used. */
 export function hasOutdatedFiles(
   node: NodeApi,
   fact: StorageFact | null | undefined,
   storage: Pick<Storage, 'name' | 'path'>,
 ): boolean {
   const reader = node.reader(envDoc(node));
-  const kept = formerPrimary(fact, storage.path, reader);
+  const isHere = (one: Leftover): boolean => isOfPath(one, storage.path, reader);
+  // A standby leaves files alone that were at the path before it joined.
+  const standby = fact?.left?.some(isHere) === true ? fact.replicas?.find(isHere) : undefined;
+  const kept = formerPrimary(fact, storage.path, reader) ?? (standby && { ...standby, epoch: 0 });
   const newest = kept === undefined ? null : newestRemoved(node, reader, storage, 'name');
   if (kept === undefined || newest === null) return false;
   const lastEpoch = rememberedNumbers(node, 'epochs').get(newest) ?? 0;

@@ -345,6 +345,12 @@ describe('applying removed storage again, when only h1 has files at its path,', 
     expect(await applyAgain()).toBe('resumed');
   });
 
+  test('resumes from its replica if h1 was a standby, and had the files from before', async () => {
+    report('h1', null, { left: [{ storage: id, path: '/srv/shop' }], replicas: [kept(3)] });
+    report('h2', null);
+    expect(await applyAgain()).toBe('resumed');
+  });
+
   test('waits for a later primary that is offline', async () => {
     node.factList.delete(`storage ${node.host('h2').node}`);
     node.host('h2').liveness = 'dead';
