@@ -1,5 +1,6 @@
 /** Finds the storage data that only one host has: of current storage, of removed storage, and in quarantine. */
 import { readStorageFact, type StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import {
@@ -9,6 +10,7 @@ import {
   storageTopic,
 } from '../../../daemon/exclusive/storage-facts.ts';
 import { isVoterMajority } from '../../../daemon/exclusive/reported-leases.ts';
+import { envDoc } from '../../../daemon/operations/member-access.ts';
 import { hasHeardFromOthers } from '../../../daemon/member/first-contact.ts';
 import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
 import { formatSpan } from '../../../daemon/operations/data/storage-copies.ts';
@@ -72,9 +74,25 @@ export async function soleStorageCopies(
     ...leftoverCopies(evidence),
     ...quarantinedCopies(evidence),
   ];
+  if (ageMs === null && value === null && copies.length === 0) return unreportedCopies(evidence);
   if (ageMs === null || value === null) return copies;
   const reported = `as ${host.name} reported ${formatSpan(ageMs)} ago`;
   return copies.map((copy) => ({ ...copy, details: `${copy.details}, ${reported}` }));
+}
+
+/** A host whose storage plugin has not started cannot list the data that it has kept or quarantined. */
+function unreportedCopies({ survey: { node }, host }: Evidence): readonly SoleCopy[] {
+  const reader = node.reader(envDoc(node));
+  const used = [...rememberedNumbers(node, 'uses').keys()];
+  const names = new Set(used.flatMap((id) => reader.leaf(id as Storage['id'], '/name') ?? []));
+  if (names.size === 0) return [];
+  return [
+    {
+      what: `any files of storage ${firstOf([...names].map(String))} that it has kept or quarantined`,
+      details: 'its storage plugin has not reported them',
+      todo: `run \`trellis doctor\` on ${host.name} to see why`,
+    },
+  ];
 }
 
 function currentCopy(storage: Storage, evidence: Evidence): SoleCopy | null {
