@@ -262,6 +262,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
     await takeAway();
     expect(idOf('data')).toBe('');
     // All hosts respond, so the storage is initialized from their current files.
+    for (const { name } of node.hostList) node.setFact('storage', name, { v: 1, storage: [] });
     await run('desired/apply', { text: yaml(), source }, having());
     expect(idOf('data')).not.toBe(id);
     await takeAway();
