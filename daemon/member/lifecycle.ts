@@ -205,10 +205,11 @@ export class MemberLifecycle {
     await onDecided?.();
     control.progress('notifying the other hosts');
     const lost = lossRecord(soleCopies, this.#options.settings.clock.wallMs());
+    const name = this.member.ownFact.hostName();
     const toldPeers = await this.member.depart(reason, lost);
     if (others.length > 0 && toldPeers === 0)
       control.progress(
-        `warning: no other host was reached; run \`trellis host remove ${this.member.ownFact.hostName()}\` on one of them`,
+        `warning: no other host was reached; run \`trellis host remove ${name}\` on one of them`,
       );
     control.progress('removing Trellis resources from this host');
     const left = await this.workload.purge();
