@@ -203,8 +203,10 @@ describe('no write is lost', () => {
     const result = await counter.writeDuring(all, async () => {
       await Promise.all(all.map((index) => cluster.host(index).powerCut()));
       await Promise.all(others.map((index) => cluster.powerOn(index)));
+      // The environment is still below feature level 8, so a standby must hear from the primary after a restart.
+      const refusal = 'no in-sync replica of counter';
       for (const index of others)
-        await expect.poll(() => reasons(index), { timeout: 30_000 }).toContain('last primary');
+        await expect.poll(() => reasons(index), { timeout: 30_000 }).toContain(refusal);
       await cluster.powerOn(primary);
     });
     expect(result.lost).toBe(0);
