@@ -104,7 +104,7 @@ export async function startWorld(
     },
     committedPlan: () => null,
     exclusion: () => null,
-    envView: () => ({ roles: new Map() }),
+    envView: () => ({ roles: new Map(), services: new Map() }),
     reader: () => ({ leaf: () => null }),
   } as unknown as NodeApi;
   const isMember = options.isMember ?? true;
