@@ -1,4 +1,5 @@
 /** Finds the storage data that only one host has: of current storage, of removed storage, and in quarantine. */
+import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { readStorageFact, type StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -85,7 +86,9 @@ function unreportedCopies({ survey: { node }, host }: Evidence): readonly SoleCo
   const reader = node.reader(envDoc(node));
   const used = [...rememberedNumbers(node, 'uses').keys()];
   const names = new Set(used.flatMap((id) => reader.leaf(id as Storage['id'], '/name') ?? []));
-  if (names.size === 0) return [];
+  // A daemon that is still starting checks again before it leaves.
+  const isReady = (node.fact('host', host.node)?.value as HostFact | undefined)?.isReady === true;
+  if (names.size === 0 || !isReady) return [];
   return [
     {
       what: `any files of storage ${firstOf([...names].map(String))} that it has kept or quarantined`,
