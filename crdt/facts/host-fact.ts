@@ -22,6 +22,7 @@ export function readHostFact(value: unknown): HostFact | null {
     apiPort: portOf(reported['apiPort']),
     isReady: reported['isReady'] === true,
     isLeaving: reported['isLeaving'] === true,
+    ...(reported['keepsVote'] === true && { keepsVote: true }),
     isDraining: reported['isDraining'] === true,
     bootId: textOr(reported['bootId']),
     engine: enumOr(reported['engine'], ['ok', 'absent', 'hung'], 'absent'),
@@ -60,6 +61,8 @@ export interface HostFact {
   readonly apiPort: number;
   readonly isReady: boolean;
   readonly isLeaving: boolean;
+  /** Set while a leaving host hands over its services. It stays a voter until then, because it may have to stay. */
+  readonly keepsVote?: boolean;
   readonly isDraining: boolean;
   readonly bootId: string;
   readonly engine: 'ok' | 'absent' | 'hung';

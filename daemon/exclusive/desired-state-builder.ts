@@ -233,7 +233,7 @@ export class DesiredStateBuilder {
         isNever: meta['voter'] === 'never',
         isMute: !isSelf && !guarded.has(id) && !current.includes(id),
         hasForgotten: lostState.has(id),
-        isLeaving: isSelf ? this.isLeaving : fact?.isLeaving === true,
+        isLeaving: (isSelf ? this.isLeaving : fact?.isLeaving === true) && fact?.keepsVote !== true,
       };
     });
   }

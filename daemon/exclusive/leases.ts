@@ -386,9 +386,13 @@ export class Leases implements PlanningLeases {
   /**
    * Gracefully gives up this host's leases and its role as a voter before the host leaves the cluster. Returns messages
    * about anything that failed. If `signal` aborts, rejects with the abort reason; the host then stays in the cluster
-   * and may reacquire its leases.
+   * and may reacquire its leases. If a lease cannot be given up, `confirm` may throw to keep the vote.
    */
-  async leave(signal: AbortSignal, progress: (text: string) => void): Promise<readonly string[]> {
+  async leave(
+    signal: AbortSignal,
+    progress: (text: string) => void,
+    confirm: () => Promise<unknown>,
+  ): Promise<readonly string[]> {
     if (this.link.guard === null) return [];
     const { self, env } = this.#options.member.node;
     this.#setLeaving(true);
@@ -400,6 +404,11 @@ export class Leases implements PlanningLeases {
       hasOthers: this.#others().some(({ liveness }) => liveness === 'alive'),
       signal,
       progress,
+      beforeVote: async (kept) => {
+        if (kept.length > 0) await confirm();
+        this.#options.member.ownFact.publish({ keepsVote: false });
+        this.#refresh();
+      },
     });
     if (!signal.aborted) return left;
     this.#setLeaving(false);
@@ -414,7 +423,7 @@ export class Leases implements PlanningLeases {
   /** Publishes whether this host is leaving, so that other hosts exclude it when choosing voters. */
   #setLeaving(isLeaving: boolean): void {
     this.#desiredState.isLeaving = isLeaving;
-    this.#options.member.ownFact.publish({ isLeaving });
+    this.#options.member.ownFact.publish({ isLeaving, keepsVote: isLeaving });
     this.#refresh();
   }
 

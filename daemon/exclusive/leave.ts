@@ -43,6 +43,8 @@ export interface LeaveOptions extends Omit<YieldOptions, 'reason'> {
   readonly planner: LeaseName;
   /** Whether there are live members that could replace this host as a voter. */
   readonly hasOthers: boolean;
+  /** Called before the vote is handed over, with the messages about leases that this host still holds. May throw. */
+  readonly beforeVote?: (kept: readonly string[]) => Promise<void>;
 }
 
 /**
@@ -72,6 +74,7 @@ export async function giveUpLeases(leave: LeaveOptions): Promise<readonly string
   const options = { ...leave, reason };
   const { planner, hasOthers, progress } = options;
   const left = await yieldWork(options);
+  await options.beforeVote?.(left);
   if (isVoter(options) && hasOthers) {
     progress("handing this host's vote over to another host");
     if (!(await waitForVoteHandover(options)))

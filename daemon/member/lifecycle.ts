@@ -233,13 +233,17 @@ export class MemberLifecycle {
     const sources = { node, askFact: this.askFact, clock: this.#options.settings.clock };
     const before = await ownSoleCopies(sources, { willHandOver: true });
     if (!isForced) refuseToLeave(node, before);
-    const kept = await this.leases.leave(control.signal, (text) => control.progress(text));
-    for (const what of kept) control.progress(`warning: ${what}`);
-    try {
-      // A standby may have failed since the first check.
+    // A standby may have failed since the first check.
+    const checkAgain = async (): Promise<readonly SoleCopy[]> => {
       const after = await soleCopiesAfterHandover(sources, before);
       if (!isForced) refuseToLeave(node, after);
       return after;
+    };
+    try {
+      const progress = (text: string): void => control.progress(text);
+      const kept = await this.leases.leave(control.signal, progress, checkAgain);
+      for (const what of kept) control.progress(`warning: ${what}`);
+      return await checkAgain();
     } catch (error) {
       this.leases.stay();
       throw error;

@@ -30,7 +30,9 @@ export interface LocalHostFactOptions extends HostSettings {
 }
 
 /** The fields of this host's published status that other components supply. Omitted fields keep their values. */
-export type HostState = Partial<Pick<HostFact, 'isLeaving' | 'engine' | 'plan' | 'isBusy'>>;
+export type HostState = Partial<
+  Pick<HostFact, 'isLeaving' | 'keepsVote' | 'engine' | 'plan' | 'isBusy'>
+>;
 
 export class LocalHostFact {
   readonly #options: LocalHostFactOptions;
@@ -91,6 +93,7 @@ export class LocalHostFact {
       apiPort: apiPort(),
       isReady: this.#isReady,
       isLeaving: this.#state.isLeaving ?? false,
+      ...(this.#state.keepsVote === true && { keepsVote: true }),
       isDraining: this.#drains.size > 0,
       plansData: true,
       bootId,
