@@ -75,7 +75,8 @@ export class PlanValidator {
       return crypto.verify(key, signedBytes(opened.payload), opened.signature);
     }
     if (host === undefined) return false;
-    if (!options.isMemberOf(hex(host) as NodeId, env)) return null;
+    // The host may have left since its plan became active.
+    if (!isFromDisk && !options.isMemberOf(hex(host) as NodeId, env)) return null;
     return crypto.verify(host, signedBytes(opened.payload), opened.signature);
   }
 
