@@ -127,12 +127,7 @@ export class Workload {
         if (topic === dockerKey)
           member.ownFact.publish({ engine: (value as InstancesFact).engine.state });
       },
-      // Lets an action run on only one host. Each sequence number (epoch) of a lease is granted at most once, so only
-      // one host can get exactly the requested number.
-      once: (lease, number) =>
-        leases.holds.withLease(lease, { epochMin: number, waitMs: onceMsMax }, (hold) =>
-          Promise.resolve(hold.epoch === number),
-        ),
+      once: (lease, number) => leases.holds.claim(lease, number, onceMsMax),
       onLateStart: (started) => this.#addLatePlugin(started),
     });
   }

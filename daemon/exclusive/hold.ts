@@ -9,6 +9,7 @@
  */
 import type { HostId } from '../../crdt/ids.ts';
 import { ClusterError, errorTable, reasonOf, type ErrorCode } from '../errors.ts';
+import { chainLimits } from '../lease/chain/voter-config.ts';
 import type { LeaseApi } from './api.ts';
 import type { GuardReply, GuardStatus, LeaseDesired, LeaseStatus } from '../lease/guard-api.ts';
 import { leaseLimits, type Epoch, type LeaseName, type ProfileName } from '../lease/model.ts';
@@ -113,6 +114,19 @@ export class LeaseHolds {
       done.resolve();
     }
   };
+
+  /**
+   * Resolves to true on the one host that is first to claim this number. Each epoch of a lease is granted at most once,
+   * so only one host can get exactly the epoch that stands for the number.
+   */
+  claim(name: LeaseName, number: number, waitMs: number): Promise<boolean> {
+    // Every forced replacement of the voters has raised all epochs.
+    const generation = this.#options.guard.status()?.chosen?.config.generation ?? 0;
+    const epochMin = generation * chainLimits.forceEpochJump + number;
+    return this.withLease(name, { epochMin, waitMs }, ({ epoch }) =>
+      Promise.resolve(epoch === epochMin),
+    );
+  }
 
   /** Waits for the previous local task with the same lease. Rejects with LEASE_BUSY if it does not finish in time. */
   async #waitForPrevious(

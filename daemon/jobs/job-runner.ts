@@ -376,5 +376,5 @@ function describeClaimedRun(name: string, epoch: Epoch, wallMs: number): string 
   if (begunMs <= wallMs + lateMsMax)
     return `another host may have started this run without reporting it; to make sure that it runs, use \`trellis job run ${name}\``;
   const until = new Date(begunMs).toISOString().slice(0, 16);
-  return `a host whose clock was ahead already started runs up to ${until}; remove the service and apply it again`;
+  return `runs are skipped until ${until}, because a host's clock was ahead or the voters were replaced by force; to resume earlier, remove the service and apply it again`;
 }

@@ -25,9 +25,10 @@ type RankedPlan = Pick<PointedPlan, 'pointer' | 'hash'>;
 export const pastMax = 32;
 /**
  * The most by which a host may increase the counters that rank plans (epoch and sequence number) in one step. If they
- * passed the largest safe integer, no further plan could be committed.
+ * passed the largest safe integer, no further plan could be committed. A stored plan's epoch may include the jumps of
+ * `env force-voters`, and a host that joins or restarts compares it with zero.
  */
-const jumpMax = 1_000_000;
+const jumpMax = { planEpoch: 2 ** 30, seq: 1_000_000 };
 
 export function pointerOf(opened: Opened<'plan'>): PlanPointer {
   const { env, planEpoch, seq, inputHash, inputBlob, blob, session, host } = opened.record;
@@ -83,8 +84,8 @@ export function isPlausible(
 ): boolean {
   if ('session' in pointer.author) return true;
   return (
-    pointer.planEpoch <= (active?.planEpoch ?? 0) + jumpMax &&
-    (active === null || pointer.seq <= active.seq + jumpMax)
+    pointer.planEpoch <= (active?.planEpoch ?? 0) + jumpMax.planEpoch &&
+    (active === null || pointer.seq <= active.seq + jumpMax.seq)
   );
 }
 

@@ -16,6 +16,7 @@ import type { PlanPointer } from '../../../crdt/plan.ts';
 import { decodePlan, decodePlanInputs } from '../../../crdt/plan-shape.ts';
 import { openAs, type SignedBytes } from '../../../crdt/records.ts';
 import { withPartsOf } from '../../../crdt/shared-parts.ts';
+import { chainLimits } from '../../lease/chain/voter-config.ts';
 import type { CommittedPlan } from '../../node-api.ts';
 import { BlobParts, planPartBytes } from '../blob-parts.ts';
 import { PlanValidator, type PlanValidatorOptions } from './plan-validator.ts';
@@ -199,8 +200,10 @@ export class Plans {
     const pointers = [...others, ...(best === undefined ? [] : [best.pointer])];
     const before = best !== undefined && this.#hasCaughtUp(env) ? best : null;
     const past = [...(before === null ? [] : [before.hash]), ...this.#mergeable(env)];
+    // Release 0.2.0 rejects a plan whose epoch includes the jump of `env force-voters`.
+    const takeovers = planEpoch % chainLimits.forceEpochJump;
     return {
-      planEpoch: Math.max(planEpoch, ...pointers.map((pointer) => pointer.planEpoch)),
+      planEpoch: Math.max(takeovers, ...pointers.map((pointer) => pointer.planEpoch)),
       seq: Math.max(0, ...pointers.map((pointer) => pointer.seq)) + 1,
       after: before?.hash ?? '',
       past: [...new Set([...past, ...(before?.pointer.past ?? [])])].slice(0, pastMax),

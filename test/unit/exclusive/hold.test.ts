@@ -99,6 +99,20 @@ describe('a granted lease', () => {
   });
 });
 
+describe('a claim', () => {
+  test('succeeds once for each number', async () => {
+    expect(await holds.claim(name, 7, 0)).toBe(true);
+    expect(await holds.claim(name, 7, 0)).toBe(false);
+  });
+
+  test('succeeds once after forced voters have raised the epoch', async () => {
+    Object.assign(guard.chosen!.config, { generation: 1 });
+    epoch += 2 ** 20;
+    expect(await holds.claim(name, 7, 0)).toBe(true);
+    expect(await holds.claim(name, 7, 0)).toBe(false);
+  });
+});
+
 describe('a lost lease', () => {
   const ways: readonly (readonly [string, () => void])[] = [
     ['it expired', () => void guard.leases.splice(0)],

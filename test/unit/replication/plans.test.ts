@@ -450,6 +450,19 @@ describe('plans signed by hosts', () => {
     expect(a.take(a.make(stale, kit.host(2), { planEpoch: 6, seq: 99 }))).toBe('known');
   });
 
+  test('leave out the jump that forced voters add to the epoch of the planner lease', () => {
+    const a = new Peer();
+    a.commit(image('x:1'));
+    expect(a.plans.next(env, 2 ** 20 + 2).planEpoch).toBe(2);
+  });
+
+  test('are adopted if their epoch includes that jump', () => {
+    const a = new Peer();
+    a.commit(image('x:1'));
+    const inputs = inputsOf([service('site', 'x:1')], ['h2']);
+    expect(a.take(a.make(inputs, kit.host(1), { planEpoch: 2 ** 20 + 2 }))).toBe('adopted');
+  });
+
   test.each<[string, unknown, unknown]>([
     ['no plan', null, {}],
     ['inputs that are none', compute(image('x:1')), 5],
