@@ -24,7 +24,12 @@ export function leaveOperation(lifecycle: Lifecycle, tools: HostTools | undefine
     const host = self ?? { name: 'this host' };
     const notes = self === undefined ? [] : leaveNotes(node, self);
     if (dryRun) {
-      const plan = [...stoppedInstances(node), ...lossWarnings(host, copies), ...notes];
+      const plan = [
+        `leave cluster ${node.clusterName}`,
+        ...stoppedInstances(node),
+        ...lossWarnings(host, copies),
+        ...notes,
+      ];
       return { name: node.clusterName, plan };
     }
     const { soleCopies, ...outcome } = await lifecycle.leave({ isForced: force }, context);
