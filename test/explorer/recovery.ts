@@ -1,6 +1,7 @@
 /**
  * The Recovery check: after all faults are healed, deliberate stops are undone and the advice of findings and errors is
- * followed, every service runs. The Writes check makes sure that it does so with its data.
+ * followed, every service runs and every host with its role has a copy. The Writes check makes sure that it runs with its
+ * data.
  */
 import { suggestedCommands } from './advice.ts';
 import type { Client } from './client.ts';
@@ -64,8 +65,10 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     const advice: string[] = [];
     for (const line of new Set(undo.toReversed())) advice.push(...(await attempt(line)));
     problem = await untilRecovered(run, client, anyHost(), limitMs);
+    const hosts = await operator.query<{ name: string; roles: string[] }[]>(anyHost(), 'host ls');
+    const standbys = hosts?.flatMap(({ name, roles }) => (roles.includes(role) ? name : [])) ?? [];
+    problem ??= await untilReplicated(run, client, standbys, limitMs);
     if (problem === null) return;
-    const hosts = await operator.query<{ roles: string[] }[]>(anyHost(), 'host ls');
     if (hosts?.every(({ roles }) => !roles.includes(role)) === true)
       await attempt(`role add ${role} --host ${anyHost()} --yes`);
     const findings = (await operator.query<Finding[]>(anyHost(), 'findings')) ?? [];
@@ -126,4 +129,20 @@ async function untilRecovered(
     if (problem === null || run.cluster.nowMs() >= untilMs) return problem;
     await run.wait(1_000);
   }
+}
+
+/** Returns null once each of these hosts that is a member has received all writes, or else what is wrong. */
+async function untilReplicated(
+  run: Run,
+  { project, writes }: Client,
+  hosts: readonly string[],
+  limitMs: number,
+): Promise<string | null> {
+  const untilMs = run.cluster.nowMs() + limitMs;
+  for (const { name } of run.state.members(run.state.envOf(project)))
+    while (hosts.includes(name) && !writes.isOnDisks((await run.cluster.readDisk(name)).writes)) {
+      if (run.cluster.nowMs() >= untilMs) return `${name} does not replicate ${project.name}`;
+      await run.wait(250);
+    }
+  return null;
 }

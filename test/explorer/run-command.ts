@@ -39,7 +39,8 @@ export function mayRun({ state }: Run, host: HostState, line: string): boolean {
   // Forcing requires that the missing hosts are off, and not only unreachable.
   const isForced = /^lease force-active\b|^(leave|host remove) .*--force\b/.test(line);
   if (isForced && members.some(({ isOn, isIsolated }) => isOn && isIsolated)) return false;
-  return host.isMember && host.hasDaemon;
+  // A removed host has to leave before it can join again.
+  return (host.isMember || (host.isRemoved && ended === host)) && host.hasDaemon;
 }
 
 /** Returns what the operator sees before they decide, or null if the command has no preview. */
