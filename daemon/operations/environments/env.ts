@@ -361,7 +361,7 @@ function forcePlan(answer: ForceVotersAnswer): string[] {
   const dead = answer.dead.join(', ');
   const aboutDead = [
     `declare ${dead} dead: if an exclusive service is still running there, two hosts could run it at the same time and data could be lost`,
-    `first make sure that you have powered off ${dead}; a host that comes back online accepts the new voters`,
+    `first make sure that you have powered off ${dead}; start them again only while the new voters are online, because they learn of this change from them`,
   ];
   return [
     `replace all voters of ${answer.env} with ${answer.voters.join(', ')}, without the agreement of the old voters`,
