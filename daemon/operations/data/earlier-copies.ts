@@ -133,6 +133,18 @@ export function formerPrimary(
   ].find((one) => one.epoch > 0 && isOfPath(one, path, reader));
 }
 
+/** Whether a host remembers removed storage at a path, as its primary or as a standby. */
+export function hasRecordOf(
+  fact: StorageFact | null | undefined,
+  path: string,
+  reader: LeafReader,
+): boolean {
+  const rows = (fact?.storage ?? []).map(({ id }) => ({ storage: id }));
+  return [...rows, ...(fact?.left ?? []), ...(fact?.replicas ?? [])].some((one) =>
+    isOfPath(one, path, reader),
+  );
+}
+
 /** Whether data belongs to removed storage at a path. Hosts resolve symbolic links, so the configured path counts too. */
 function isOfPath(
   one: { readonly storage: string; readonly path?: string },
@@ -163,11 +175,13 @@ export function ignoredCopiesError(
   });
 }
 
-function stepsToUse({ name, role }: Storage, { host, name: aside }: EarlierCopy): string {
+function stepsToUse({ name, role, driver }: Storage, { host, name: aside }: EarlierCopy): string {
   if (!host.roles.includes(role))
     return `run \`trellis role add ${role} --host ${host.name}\` and apply again`;
   if (host.liveness !== 'alive') return `bring ${host.name} back online and apply again`;
-  return aside === undefined
-    ? 'apply the storage with `driver: sync`'
-    : `apply with \`--empty --init-on ${host.name}\`, and then run \`trellis storage restore ${name} ${aside} --host ${host.name}\``;
+  if (aside !== undefined)
+    return `apply with \`--empty --init-on ${host.name}\`, and then run \`trellis storage restore ${name} ${aside} --host ${host.name}\``;
+  return driver === 'sync'
+    ? 'move those files away and apply again'
+    : 'apply the storage with `driver: sync`';
 }

@@ -15,9 +15,11 @@ import {
   earlierCopies,
   formerPrimary,
   hasOutdatedFiles,
+  hasRecordOf,
   ignoredCopiesError,
   newestRemoved,
   storageReports,
+  type EarlierCopy,
   type StorageReport,
 } from './earlier-copies.ts';
 import { withFiles } from './inspect-path.ts';
@@ -73,7 +75,14 @@ async function storageToResume(
 
   const online = hosts.filter(({ liveness }) => liveness === 'alive');
   const full = await withFiles(context, online, path);
+  // Only data of the last storage can be better than files that are at the path.
+  const lastCopies = (): readonly EarlierCopy[] =>
+    copies.filter((copy) => copy.storage === newest() && copy.name === undefined);
   if (!full.every(isOutdated)) {
+    // A host that has left and joined again no longer knows how old its files are.
+    const isKnown = full.some((host) => hasRecordOf(reportOf(host)?.fact, path, reader));
+    if (!isKnown && lastCopies().length > 0)
+      throw ignoredCopiesError(storage, lastCopies(), `files of unknown age on ${namesOf(full)}`);
     const wasPrimary = full.every((host) => formerPrimary(reportOf(host)?.fact, path, reader));
     const last = wasPrimary && !isInformed ? newest() : null;
     if (last === null) return null;
@@ -84,10 +93,7 @@ async function storageToResume(
   }
 
   const outdated = full.length === 0 ? null : `the outdated files on ${namesOf(full)}`;
-  // Only data of the last storage can be better than outdated files.
-  const better = copies.filter(
-    (copy) => outdated === null || (copy.storage === newest() && copy.name === undefined),
-  );
+  const better = outdated === null ? copies : lastCopies();
   const replica = better.find(
     ({ kind, host }) => kind === 'replica' && host.roles.includes(role) && driver === 'sync',
   );

@@ -266,7 +266,9 @@ describe('data outside replicated storage', () => {
 test('leave refuses for a sole copy unless it is forced or the host is the last one', async () => {
   report('h3', null, { left: [{ storage: 'gone', path: '/srv/old' }] });
   await expect(run('cluster/leave', {})).rejects.toThrow('`trellis leave --force`');
-  const named = { plan: [expect.stringContaining('the files kept in /srv/old')] };
+  const named = {
+    plan: ['leave cluster shop', expect.stringContaining('the files kept in /srv/old')],
+  };
   expect(await run('cluster/leave', { dryRun: true, force: true })).toMatchObject(named);
   node.hostList.splice(1);
   expect(await run('cluster/leave', { dryRun: true })).toMatchObject(named);
@@ -369,6 +371,24 @@ describe('applying removed storage again, when only h1 has files at its path,', 
     report('h3', null, { left: [kept(3)] });
     await expect(applyAgain()).rejects.toThrow('would start with the outdated files on h1');
     expect(await applyAgain({ empty: true })).toBe('h1');
+  });
+
+  test('is refused if h1 has joined again and the last primary is offline, unless --empty is given', async () => {
+    report('h1', null);
+    report('h2', null, { left: [kept(3)] });
+    node.host('h2').liveness = 'dead';
+    await expect(applyAgain()).rejects.toThrow(/files of unknown age on h1.*bring h2 back online/);
+    expect(await applyAgain({ empty: true })).toBe('h1');
+  });
+
+  test('is refused if h1 has joined again and a replica remains', async () => {
+    report('h1', null);
+    await expect(applyAgain()).rejects.toThrow(/a replica on h2.*move those files away/);
+  });
+
+  test('starts with files that were put on a former standby', async () => {
+    report('h1', null, { replicas: [kept(3)] });
+    expect(await applyAgain()).toBe('h1');
   });
 
   test('starts with them if the later writes are on no member', async () => {
