@@ -85,7 +85,7 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
     ['host rename', 'env chain', 'env rm'],
   ],
   [
-    'It is safe only if voters are gone permanently, and then the Recovery check runs it',
+    'It is safe only while the voters are off, so it is part of a fault and of the Recovery check',
     ['env force-voters'],
   ],
 ];

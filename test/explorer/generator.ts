@@ -101,6 +101,8 @@ export class Generator {
       [2, ({ canJump }) => (canJump ? [{ kind: 'jump', hours: random.pick([2, 26, 200]) }] : [])],
       [1, ({ isWriting }) => [{ kind: isWriting ? 'pause writes' : 'resume writes' }]],
       [2, (state) => this.#join(state)],
+      [2, (state, project) => this.#replace(state, project)],
+      [1, (state, project) => this.#forceVoters(state, project)],
     ];
   }
 
@@ -189,7 +191,54 @@ export class Generator {
   }
 
   #join({ hosts }: State): readonly Step[] {
-    const outside = hosts.filter(({ isMember, isRemoved }) => !isMember && !isRemoved);
-    return outside.length === 0 ? [] : [{ kind: 'join', host: this.#random.pick(outside).name }];
+    const outside = hosts.filter(({ isMember }) => !isMember);
+    return outside.length === 0 ? [] : joining(this.#random.pick(outside));
   }
+
+  /** A host loses power and is removed. When this is chosen again, it joins as a new host with its old files. */
+  #replace(state: State, project: Project): readonly Step[] {
+    const removed = state.hosts.find(({ isRemoved }) => isRemoved);
+    if (removed !== undefined) return joining(removed);
+    const host = this.#target(state, project);
+    const other = state.usable(host.env).find((one) => one !== host);
+    if (other === undefined) return [];
+    return [
+      { kind: 'host', host: host.name, action: 'power off' },
+      { kind: 'wait', seconds: 14 },
+      commandOn(other, `host remove ${host.name} --yes`),
+    ];
+  }
+
+  /** Two of three hosts are declared dead. They return while the survivor is online, as the manual requires. */
+  #forceVoters(state: State, project: Project): readonly Step[] {
+    const host = this.#target(state, project);
+    const dead = state.members(host.env).flatMap((one) => (one === host ? [] : one.name));
+    const isFaulty = state.hosts.some(({ isIsolated, isDiskFull }) => isIsolated || isDiskFull);
+    if (dead.length !== 2 || !host.hasDaemon || isFaulty) return [];
+    const flags = `--voters ${host.name} --dead ${dead.join()} --confirm ${host.env}`;
+    return [
+      ...dead.map((name): Step => ({ kind: 'host', host: name, action: 'power off' })),
+      { kind: 'wait', seconds: 6 },
+      commandOn(host, `env force-voters ${flags} --yes`),
+      { kind: 'wait', seconds: this.#random.pick(pauseSeconds) },
+      ...dead.map((name): Step => ({ kind: 'host', host: name, action: 'power on' })),
+      { kind: 'wait', seconds: 3 },
+    ];
+  }
+}
+
+function commandOn({ name }: HostState, line: string): Step {
+  return { kind: 'command', host: name, line, isBackground: false };
+}
+
+/** A removed host has to leave before it can join again. */
+function joining(host: HostState): readonly Step[] {
+  const join: Step = { kind: 'join', host: host.name };
+  if (!host.isRemoved) return [join];
+  return [
+    { kind: 'host', host: host.name, action: 'power on' },
+    { kind: 'wait', seconds: 3 },
+    commandOn(host, 'leave --yes'),
+    join,
+  ];
 }
