@@ -315,6 +315,19 @@ describe('moving a lease', () => {
     ]);
   });
 
+  test('does not say that a service may not run on the host that has just taken its lease', async () => {
+    leases.setFact('h2', { held: [{ name: db, epoch: 4, state: 'parked' }] });
+    const reported: string[] = [];
+    leases.answer = () => {
+      leases.hold(db, 5, { gate: 'closed' });
+      leases.changed();
+      return { isOk: true, epoch: 5 };
+    };
+    const onProgress = (text: string) => reported.push(text);
+    await run('lease/force-active', { name: 'db', confirm: 'db' }, { onProgress });
+    expect(reported.at(-1)).toBe('service db: active on h1, epoch 5');
+  });
+
   test('is forwarded to the holder at most once', async () => {
     leases.setFact('h2', { held: [{ name: db, epoch: 4, state: 'active' }] });
     const calls: unknown[] = [];
