@@ -1,6 +1,10 @@
 /** Finds the storage data that only one host has: of current storage, of removed storage, and in quarantine. */
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
-import { readStorageFact, type StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import {
+  readStorageFact,
+  type Leftover,
+  type StorageFact,
+} from '../../../crdt/facts/storage-fact.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
@@ -42,7 +46,7 @@ export async function soleStorageCopies(
   survey: CopySurvey,
 ): Promise<readonly SoleCopy[]> {
   const { value, ageMs } = await survey.own(storageTopic);
-  const own = readStorageFact(value) ?? nothing;
+  const own = withRemovalsApplied(survey.node, readStorageFact(value) ?? nothing);
   const storage = [...survey.node.envView().storage.values()].filter(
     ({ id, role, driver, isShared }) =>
       driver !== 'iscsi' &&
@@ -79,6 +83,29 @@ export async function soleStorageCopies(
   if (ageMs === null || value === null) return copies;
   const reported = `as ${host.name} reported ${formatSpan(ageMs)} ago`;
   return copies.map((copy) => ({ ...copy, details: `${copy.details}, ${reported}` }));
+}
+
+/** A host that has not applied the removal of a storage, as when it is offline, does not report its data as kept yet. */
+function withRemovalsApplied(node: NodeApi, fact: StorageFact): StorageFact {
+  const reader = node.reader(envDoc(node));
+  const removed = fact.storage.filter(
+    ({ id, hasFiles }) =>
+      hasFiles === true && reader.leaf(id as Storage['id'], '/deleted') === true,
+  );
+  if (removed.length === 0) return fact;
+  const kept = ({ id, epoch, version }: Row): Leftover => ({
+    storage: id,
+    path: String(reader.leaf(id as Storage['id'], '/path')),
+    ...(epoch > 0 && { versions: [{ epoch, version }] }),
+  });
+  const { replicas = [], files = [] } = Object.groupBy(removed, ({ state }) =>
+    state === 'replica' ? 'replicas' : 'files',
+  );
+  return {
+    ...fact,
+    left: [...(fact.left ?? []), ...files.map(kept)],
+    replicas: [...(fact.replicas ?? []), ...replicas.map(kept)],
+  };
 }
 
 /** A host whose storage plugin has not started cannot list the data that it has kept or quarantined. */

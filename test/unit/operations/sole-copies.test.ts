@@ -132,6 +132,13 @@ test('a standby has the only copy while its primary is offline', async () => {
   expect(await soleCopiesOn('h2')).toEqual([shop]);
 });
 
+test('a primary that was offline during down has the only copy', async () => {
+  node.host('h1').liveness = 'dead';
+  await down();
+  report('h2', null, { replicas: [{ storage: id, path: '/srv/shop' }] });
+  expect(await soleCopiesOn('h1')).toEqual(['the files kept in /srv/shop']);
+});
+
 describe('a dead primary', () => {
   beforeEach(() => {
     runDatabaseOn('h1');
