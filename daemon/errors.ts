@@ -483,6 +483,8 @@ function messageTemplate(code: ErrorCode, details: ErrorDetails): string {
     return 'cannot connect to the container engine at {endpoint}: {reason}; {todo}';
   if (code === 'FILE_INVALID' && details['isTaken'] === true)
     return '{file} was not applied because a port is already in use: {reason}; nothing was changed';
+  if (code === 'DISK_FULL' && details['isApplied'] === true)
+    return 'cannot write to {dir}; the change is in effect, but is lost if this host restarts before it has reached another host: free up disk space';
   const { image, reason } = details;
   if (code === 'IMAGE_UNAVAILABLE' && String(reason).includes(' requires authentication'))
     return 'cannot pull image {image}: {reason}';

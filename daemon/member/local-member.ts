@@ -15,6 +15,7 @@ import type { EditSession, MemberInfo } from '../node-api.ts';
 import type { PlanningLeases } from '../plan/leases/planning-leases.ts';
 import type { Clock, Log, Random } from '../ports.ts';
 import type { Right } from '../replication/access/authorization.ts';
+import { assertWritable } from '../store/durable.ts';
 import type { Store } from '../store/open-store.ts';
 import { ApiCertificate } from '../trust/api-certificate.ts';
 import { pemOf, type Certificate, type CertificateAuthority } from '../trust/certificates.ts';
@@ -226,13 +227,20 @@ export class LocalMember {
 
   // ---- Membership and login records ----
 
-  /** Persists a signed record and replicates it. Throws JOIN_REFUSED or DISK_FULL. */
+  /**
+   * Persists a signed record and replicates it. Throws JOIN_REFUSED or DISK_FULL. After DISK_FULL the record is in
+   * effect anyway, and is written once there is space.
+   */
   async keep(record: SignedBytes): Promise<void> {
     const written = Promise.withResolvers<void>();
     const outcome = this.node.addRecord(record, (error) => {
       if (error === undefined) written.resolve();
       else {
-        const details = { dir: this.#options.store.stateDir, reason: error.message };
+        const details = {
+          dir: this.#options.store.stateDir,
+          reason: error.message,
+          isApplied: true,
+        };
         written.reject(new ClusterError('DISK_FULL', details, error));
       }
     });
@@ -267,6 +275,8 @@ export class LocalMember {
     if (!this.node.mayWrite(session.id, `env/${env}`)) {
       throw new ClusterError('FORBIDDEN', { operator: session.operator, action: 'remove a host' });
     }
+    // A removal takes several records, so a full disk would leave it half done.
+    assertWritable(this.#options.store.stateDir);
     const sign = (bytes: Uint8Array): Uint8Array => this.sessions.sign(session.id, bytes);
     const ending = { by: session.id, reason, sign };
     const logins = loginsToRevoke(this.roster, session.id, (one) => one.host === member?.host);

@@ -40,6 +40,13 @@ export function writeFileDurablySync(path: string, bytes: Uint8Array): void {
   }
 }
 
+/** Throws DISK_FULL if no file can be written in the directory. */
+export function assertWritable(dir: string): void {
+  const path = join(dir, 'write-test');
+  writeFileDurablySync(path, new Uint8Array(1));
+  rmSync(path);
+}
+
 /**
  * Overwrites a file in place, for when the file system is too full for a temporary copy. The write is neither atomic
  * nor synced, so use it only for short, existing files that are reread soon. Throws file system errors unchanged.
