@@ -28,14 +28,15 @@ export class StorageEpochs {
   readonly #file: LatestFile;
   readonly #epochs = new Highest();
   readonly #uses = new Highest();
-  #isPublished: boolean;
+  #isPublished = true;
 
   constructor(options: StorageEpochsOptions) {
     this.#options = options;
     this.#file = new LatestFile(join(options.dir, 'storage-epochs.json'));
     // If the file is corrupt, the epochs are relearned from other hosts.
     this.#merge(jsonOrNull(this.#file.read()));
-    this.#isPublished = this.#epochs.byId.size + this.#uses.byId.size === 0;
+    // Publish at once, or a command could take storage for unused while the daemon is starting.
+    if (this.#epochs.byId.size + this.#uses.byId.size > 0) this.#publish();
   }
 
   /**
@@ -63,16 +64,20 @@ export class StorageEpochs {
       return this.#epochs.byId;
     }
     for (const numbers of [this.#epochs, this.#uses]) numbers.forget(live);
+    this.#file.keep(JSON.stringify(this.#publish()), log);
+    return this.#epochs.byId;
+  }
+
+  #publish(): StorageEpochsFact {
     const uses = Object.fromEntries(this.#uses.byId);
     const fact: StorageEpochsFact = {
       v: 1,
       epochs: Object.fromEntries(this.#epochs.byId),
       ...(this.#uses.byId.size === 0 ? {} : { uses }),
     };
-    this.#file.keep(JSON.stringify(fact), log);
-    node.publishFact(storageEpochsTopic, fact);
+    this.#options.node.publishFact(storageEpochsTopic, fact);
     this.#isPublished = true;
-    return this.#epochs.byId;
+    return fact;
   }
 
   /** Returns the sequence number of each storage's most recent use, as of the last poll. */
