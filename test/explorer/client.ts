@@ -5,7 +5,6 @@ import { Violation, type State } from './state.ts';
 import { Writes } from './writes.ts';
 
 const probeEveryMs = 250;
-const writeEveryMs = 2_000;
 
 export class Client {
   readonly project: Project;
@@ -33,7 +32,7 @@ export class Client {
     const run = async (): Promise<void> => {
       let writtenMs = this.#cluster.nowMs();
       while (!this.#isStopped) {
-        const isDue = this.#cluster.nowMs() - writtenMs >= writeEveryMs;
+        const isDue = this.#cluster.nowMs() - writtenMs >= this.#state.writeEveryMs;
         if (await this.probe(isDue && this.#state.isWriting)) writtenMs = this.#cluster.nowMs();
         await this.#cluster.wait(probeEveryMs);
       }

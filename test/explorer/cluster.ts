@@ -39,6 +39,8 @@ export interface Cluster {
   isolate(hosts: readonly string[]): Promise<void>;
   /** Sets the wall clocks of all hosts forward. */
   jump(byMs: number): void;
+  /** Makes the daemons' timers fire later, as on overloaded hosts. Only simulated hosts can do that. */
+  slowDown?(): void;
   /** Sends a write, or only reads if it is null, to a project's database through a host. Null if nothing responds. */
   request(host: string, project: Project, write: string | null): Promise<Reply | null>;
   /** Reads a host's disk, even while the host is off. */

@@ -29,6 +29,7 @@ export interface Exploration {
 const [faultEffectMs, commandEffectMs] = [14_000, 3_000];
 /** How long a background command runs before the next step. */
 const headStartMs = 150;
+const slowWriteEveryMs = 6_000;
 
 export async function explore(
   cluster: Cluster,
@@ -99,6 +100,11 @@ async function runStep(run: Run, step: Step): Promise<boolean> {
   if (step.kind === 'wait') {
     await run.wait(step.seconds * 1_000);
     await findQuarantined(run);
+    return true;
+  }
+  if (step.kind === 'slow down') {
+    state.writeEveryMs = slowWriteEveryMs;
+    cluster.slowDown?.();
     return true;
   }
   run.unsettledUntilMs = Number.POSITIVE_INFINITY;

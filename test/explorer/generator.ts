@@ -58,6 +58,8 @@ export class Generator {
       features: supported(features.filter(() => random.chance(0.08))),
     }));
     this.setup = { layout: random.pick(layouts), hasStaging, projects };
+    // Slow seeds widen the races between hosts, and take a third less time.
+    if (seed % 5 !== 0) this.#queue.push({ kind: 'slow down' });
     this.#left = stepsMin + random.index(stepsMax - stepsMin + 1);
     const [faults, hosts] = [this.#faults(), this.#commands(hostCommands)];
     const always = [faults, hosts, this.#commands(serviceCommands)];

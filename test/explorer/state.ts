@@ -25,6 +25,7 @@ export class State {
   /** The last output of `storage ls` named this quarantined data, as the arguments 'STORAGE DATA --host HOST'. */
   quarantined: readonly string[] = [];
   isWriting = true;
+  writeEveryMs = 2_000;
 
   constructor(setup: Setup, canJump: boolean) {
     this.setup = setup;

@@ -32,6 +32,8 @@ export type Step =
   | { readonly kind: 'isolate'; readonly hosts: readonly string[] }
   | { readonly kind: 'wait'; readonly seconds: number }
   | { readonly kind: 'jump'; readonly hours: number }
+  /** From then on, the client writes less often, and simulated daemons react later. */
+  | { readonly kind: 'slow down' }
   | { readonly kind: 'pause writes' | 'resume writes' | 'power off all' | 'power on all' };
 
 export interface Sequence {
@@ -61,6 +63,7 @@ export function formatStep(step: Step): string {
       return `wait ${step.seconds}s`;
     case 'jump':
       return `jump ${step.hours}h`;
+    case 'slow down':
     case 'pause writes':
     case 'resume writes':
     case 'power off all':
@@ -91,7 +94,13 @@ function parseStep(text: string): Step {
   if (word === 'isolate') return { kind: 'isolate', hosts: values };
   if (/^wait [\d.]+s$/.test(text)) return { kind: 'wait', seconds: Number.parseFloat(values[0]!) };
   if (/^jump \d+h$/.test(text)) return { kind: 'jump', hours: Number.parseFloat(values[0]!) };
-  const plain = ['pause writes', 'resume writes', 'power off all', 'power on all'] as const;
+  const plain = [
+    'slow down',
+    'pause writes',
+    'resume writes',
+    'power off all',
+    'power on all',
+  ] as const;
   const kind = plain.find((one) => one === text);
   if (kind === undefined) throw new Error(`invalid step: ${text}`);
   return { kind };

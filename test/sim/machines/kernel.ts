@@ -32,6 +32,8 @@ export class Kernel {
   readonly onConnectivity = new Set<() => void>();
   readonly print: ((line: string) => void) | null;
   wallOffsetMs = wallStartMs;
+  /** The daemons' timers fire at multiples of this. */
+  timerStepMs = 200;
   /** The machines that are cut off from all others. */
   isolated: ReadonlySet<Machine> = new Set();
   #nextPid = 100;

@@ -17,6 +17,7 @@ import { runCommand, startDaemon } from './trellis.ts';
 
 const daemonStartMs = 50;
 const daemonStopMsMax = 30_000;
+const slowTimerStepMs = 500;
 
 export class SimulatedCluster implements Cluster {
   readonly kernel: Kernel;
@@ -90,6 +91,10 @@ export class SimulatedCluster implements Cluster {
 
   jump(byMs: number): void {
     this.kernel.wallOffsetMs += byMs;
+  }
+
+  slowDown(): void {
+    this.kernel.timerStepMs = slowTimerStepMs;
   }
 
   async request(host: string, { name }: Project, write: string | null): Promise<Reply | null> {

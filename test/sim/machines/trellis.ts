@@ -15,8 +15,6 @@ import type { CommandResult } from '../../explorer/cluster.ts';
 import { current, SimProcess } from './kernel.ts';
 import { cgroupRoot, type Machine } from './machine.ts';
 
-const timerStepMs = 200;
-
 /** Starts the daemon, and returns a function that stops it as SIGTERM does. */
 export function startDaemon(machine: Machine): () => void {
   const process = new SimProcess(machine, 'daemon');
@@ -57,7 +55,7 @@ function batchingClock(process: SimProcess): Clock {
     wallMs: () => Math.floor(kernel.wallMs),
     setTimer: (delayMs, fire) => {
       const dueMs = kernel.nowMs + Math.max(0, delayMs) + 0.01;
-      const lateMs = Math.ceil(dueMs / timerStepMs) * timerStepMs;
+      const lateMs = Math.ceil(dueMs / kernel.timerStepMs) * kernel.timerStepMs;
       const event = process.after(lateMs - kernel.nowMs, fire);
       return { cancel: () => kernel.scheduler.cancel(event) };
     },
