@@ -7,7 +7,7 @@ const forOtherHost = /^(leave|join|init|invite|lease yield)\b/;
 /** Returns the suggested commands that change something, ready to run. `host` is used where any host will do. */
 export function suggestedCommands(text: string, host: string): readonly string[] {
   const lines = [...text.matchAll(/`trellis ([^`]+)`/g)].map(([, line = '']) =>
-    line.replace('--host HOST', `--host ${host}`),
+    line.replace(/(--host|--on) HOST/, `$1 ${host}`),
   );
   return lines.filter((line) => isComplete(line) && !forOtherHost.test(line)).map(confirmed);
 }

@@ -114,7 +114,9 @@ function chosen(
       hosts: new Set(),
       why: `cannot start the service: ${names} ${words} in ${path}; ${todo}`,
     };
-  return { hosts: new Set(found), why: `${lack} of ${name}: they are on ${names}` };
+  const isGone = !hosts.some(({ id }) => found.includes(id));
+  const why = `${lack} of ${name}: they are on ${names}${isGone ? `; ${todo}` : ''}`;
+  return { hosts: new Set(found), why };
 }
 
 /**
