@@ -538,6 +538,7 @@ export class GuardCore {
     // An operator declared this host dead when forcibly replacing the voters, so all leases that it holds or has
     // granted are invalid.
     this.#acceptor.forget();
+    this.#acceptor.dropParks(this.#turn);
     this.#agents.each((agent) => agent.lease.forcedOut(this.#turn));
     return [];
   }

@@ -138,8 +138,8 @@ export class Acceptor {
   }
 
   /**
-   * Discards this voter's records of parked (never expiring) leases, which may be outdated because it lost state. The
-   * other voters store those that are still valid.
+   * Discards this voter's records of parked (never expiring) leases, which may be outdated because it lost state or was
+   * declared dead. The other voters store those that are still valid.
    */
   dropParks(turn: EventContext): void {
     for (const lease of this.#leases.all()) {
