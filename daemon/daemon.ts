@@ -11,7 +11,7 @@ import { PageSource } from '../bootstrap/page-source.ts';
 import { createApi, type Api } from './api/create-api.ts';
 import { TokenTable } from './api/tokens.ts';
 import { defaultConfig } from './config.ts';
-import { ClusterError } from './errors.ts';
+import { ClusterError, reasonOf } from './errors.ts';
 import { createHostTools } from './member/host-tools.ts';
 import { JoinFiles } from './member/join-files.ts';
 import { waitForFirstContact } from './member/first-contact.ts';
@@ -254,7 +254,15 @@ export class Daemon implements Lifecycle, MachineControl {
     if (life === null) throw new ClusterError('NOT_INITIALISED');
     const { clusterId, clusterName } = life.member.node;
     const outcome = await life.leave(request, control);
-    await this.#wipe({ keepsIdentity: false });
+    try {
+      await this.#wipe({ keepsIdentity: false });
+    } catch (error) {
+      if (this.#life !== null) throw error;
+      // The host has left, and the outcome may name data that it has taken along.
+      control.progress(
+        `${warningMark}cannot reset ${this.host.stateDir}: ${reasonOf(error)}; fix this and restart the daemon before you join a cluster`,
+      );
+    }
     return { clusterId, name: clusterName, ...outcome };
   }
 
