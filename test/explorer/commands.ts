@@ -42,7 +42,7 @@ export const serviceCommands: Group = {
   'lease release': { weight: 2, args: ofProject },
   'lease yield': { weight: 2, isLocal: true, args: ({ pick }) => pick('', '--keep-parked') },
   'lease park': { weight: 4, args: ofProject },
-  'lease freeze': { weight: 1, args: () => '' },
+  'lease freeze': { weight: 1, args: ofProject },
 };
 
 /** Commands that take a host away from a service. */
@@ -67,7 +67,7 @@ export const otherCommands: Group = {
   'host undrain': { weight: 1, args: ofHost },
   'role add': { weight: 2, args: ofRole },
   'role start': { weight: 1, args: ofRole },
-  'plan apply': { weight: 1, args: () => '' },
+  'plan apply': { weight: 1, args: () => 'ID' },
   'plan spread': { weight: 1, args: () => '' },
   'project start': { weight: 1, args: ofProject },
   'project restart': { weight: 1, args: ofProject },
@@ -79,7 +79,7 @@ export const otherCommands: Group = {
   },
   'service rollback': { weight: 1, args: ofDatabase },
   'lease unpark': { weight: 1, args: ofProject },
-  'lease unfreeze': { weight: 1, args: () => '' },
+  'lease unfreeze': { weight: 1, args: ofProject },
   'lease force-active': { weight: 4, args: ({ project }) => `${project} --confirm ${project}` },
   'storage restore': { weight: 2, args: ofQuarantined },
   'storage discard': { weight: 2, args: ofQuarantined },
@@ -95,7 +95,7 @@ const opposites: readonly (readonly [RegExp, string])[] = [
   [/^host remove (\S+) --drain/, 'host undrain $1'],
   [/^host set (\S+) witness=true/, 'host set $1 witness=false'],
   [/^(project|service) stop (\S+)/, '$1 start $2'],
-  [/^lease freeze/, 'lease unfreeze'],
+  [/^lease freeze (\S+)/, 'lease unfreeze $1'],
   [/^down (\S+)/, 'apply -f /root/$1/compose.yaml --no-push'],
 ];
 

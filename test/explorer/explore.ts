@@ -143,7 +143,9 @@ async function runCommandStep(run: Run, step: CommandStep): Promise<boolean> {
   if (host === undefined || !mayRun(run, host, step.line)) return false;
   // Two members that leave at the same time could be the last two.
   if (/^(leave|host remove)\b/.test(step.line) && run.background.size > 0) return false;
-  const finished = runCommand(run, host, step.line).then(() => {
+  const finished = runCommand(run, host, step.line).then((result) => {
+    if (outputOf(result).includes('error USAGE'))
+      throw new Violation('Setup', `\`${step.line}\` is malformed: ${outputOf(result)}`);
     run.unsettledUntilMs = Math.max(run.unsettledUntilMs, run.cluster.nowMs() + commandEffectMs);
   });
   if (!step.isBackground) return await finished.then(() => true);

@@ -100,10 +100,13 @@ export class Operator {
 
   async #run(host: string, line: string): Promise<CommandResult> {
     const args = line.split(' ');
+    if (line.startsWith('plan apply ID'))
+      args[2] = (await this.query<{ id: string }>(host, 'plan'))?.id ?? 'unknown';
     // With two environments, an edit in production needs a second confirmation.
     if (this.#state.setup.hasStaging && args.includes('--yes'))
       args.push('--confirm-env', this.#state.host(host)!.env);
-    const run = (): Promise<CommandResult> => this.#cluster.trellis(host, args);
+    const input = line.startsWith('secret put ') ? 'new value' : '';
+    const run = (): Promise<CommandResult> => this.#cluster.trellis(host, args, input);
     const result = await run();
     if (result.code === 0 || !outputOf(result).includes('LOGIN_REQUIRED')) return result;
     if (this.#state.host(host)?.hasDaemon !== true) return result;

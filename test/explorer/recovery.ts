@@ -94,13 +94,11 @@ async function replaceFormerVoters(
 ): Promise<readonly string[]> {
   const members = run.state.members(env).map(({ name }) => name);
   const voters = await run.operator.voters(host);
-  const dead = voters.filter((name) => !members.includes(name));
-  if (dead.length === 0) return [];
+  if (voters.every((name) => members.includes(name))) return [];
   const alive = voters.filter((name) => members.includes(name));
   const survivors = alive.length > 0 ? alive : [host];
-  return [
-    `env force-voters --voters ${survivors.join()} --dead ${dead.join()} --yes --confirm ${env}`,
-  ];
+  // Voters that were removed count as dead without being listed.
+  return [`env force-voters --voters ${survivors.join()} --yes --confirm ${env}`];
 }
 
 /** Returns null once the project runs and acknowledges a write, or else what is wrong. */
