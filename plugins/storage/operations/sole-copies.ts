@@ -188,8 +188,9 @@ function isReplicated({ id }: Storage, row: Row, evidence: Evidence): boolean {
   if (row.state !== 'active') return complete.length > 0;
   const isWritten = running.has(leaseNameOf(survey.node.env, { kind: 'storage', id }));
   // A running service has writes that no version includes yet. Only a handover transfers those.
-  if (isWritten && ageMs === null)
-    return survey.willHandOver && replicas.some(({ isInSync }) => isInSync);
+  // Its host may be unreachable only because the daemon is down.
+  if (isWritten)
+    return ageMs === null && survey.willHandOver && replicas.some(({ isInSync }) => isInSync);
   // A standby is not in sync if the primary may have been written to after its last report, as under a parked lease.
   const isVersionCurrent = row.reason === null && (ageMs !== null || row.isLate !== true);
   return isVersionCurrent && complete.some(({ isInSync }) => isInSync);

@@ -151,6 +151,10 @@ describe('a dead primary', () => {
     expect([removed, audited]).toEqual([[{ lost: undefined }], []]);
   });
 
+  test('is not removed before a standby has taken over, because its services may still run', async () => {
+    expect(await soleCopiesOn('h1')).toEqual([shop]);
+  });
+
   test('is removed with a warning about the writes after its last report', async () => {
     const host = node.host('h1').id;
     const failover = { host, epoch: 3, atMs: 5_000, dataAtMs: 3_000, missingMs: 2_000 };
