@@ -97,8 +97,10 @@ async function replaceFormerVoters(
   if (voters.every((name) => members.includes(name))) return [];
   const alive = voters.filter((name) => members.includes(name));
   const survivors = alive.length > 0 ? alive : [host];
-  // Voters that were removed count as dead without being listed.
-  return [`env force-voters --voters ${survivors.join()} --yes --confirm ${env}`];
+  // A removed voter whose name is in use again has a suffix. It counts as dead without being listed.
+  const dead = voters.filter((name) => !members.includes(name) && run.state.host(name));
+  const flag = dead.length === 0 ? '' : ` --dead ${dead.join()}`;
+  return [`env force-voters --voters ${survivors.join()}${flag} --yes --confirm ${env}`];
 }
 
 /** Returns null once the project runs and acknowledges a write, or else what is wrong. */
