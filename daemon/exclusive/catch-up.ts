@@ -5,9 +5,19 @@
  * hosts' status to arrive before it trusts its replicas.
  */
 import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
-import type { LeaseName } from '../lease/model.ts';
+import type { GuardStatus } from '../lease/guard-api.ts';
+import { majorityOf, type LeaseName } from '../lease/model.ts';
 
 export const catchUpMs = 2_500;
+
+/** Whether there is a quorum that does not depend on this host's vote while its guard cannot write to its disk. */
+export function hasWorkingQuorum(status: GuardStatus | null): boolean {
+  if (status?.isLogFailing !== true) return status?.hasQuorum === true;
+  const others = status.voters.filter(
+    ({ host, isReachable, isSilent }) => host !== status.self && isReachable && !isSilent,
+  );
+  return others.length >= majorityOf(status.voters.length);
+}
 
 export class CatchUp {
   /** The time at which this host last gained contact with a majority of voters, or null if it has no such contact now. */

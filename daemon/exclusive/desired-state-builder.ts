@@ -13,7 +13,7 @@ import { guardDesired, evaluateLeases } from './desired.ts';
 import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
 import { FirstPlacement } from './first-placement.ts';
 import type { Founding } from './founding.ts';
-import { CatchUp, leasesAwaitingCatchUp } from './catch-up.ts';
+import { CatchUp, hasWorkingQuorum, leasesAwaitingCatchUp } from './catch-up.ts';
 import { gatherLeaseInput, rivalsOf } from './input.ts';
 import type { LeaseLink } from './link.ts';
 import { PrimaryWait } from './primary-wait.ts';
@@ -106,7 +106,7 @@ export class DesiredStateBuilder {
     const outlooks = evaluateLeases(known);
     if (this.#standbys.isWaiting && this.#standbys.isDue(this.#standbyInput(outlooks)))
       requestReconcile();
-    const hasQuorum = link.status()?.hasQuorum === true;
+    const hasQuorum = hasWorkingQuorum(link.status());
     const hasHeard = this.#catchUp.look(hasQuorum, clock.monotonicMs());
     const unheard = hasHeard ? [] : leasesAwaitingCatchUp(outlooks, known);
     const now = { hasHeard, nowMs: clock.monotonicMs() };

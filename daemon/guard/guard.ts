@@ -313,6 +313,7 @@ export class Guard {
       leasePort: this.#mesh.port,
       gateFault: this.#fencing.fault,
       ...(timer === null ? {} : { timer }),
+      ...(this.#durable.isFailing && { isLogFailing: true }),
       counters: {
         ...core.counters,
         ...this.#mesh.counters(),

@@ -449,6 +449,8 @@ export interface GuardStatus {
    * process at startup and by `trellis doctor`.
    */
   readonly gateFault: string | null;
+  /** Set while the guard cannot write its log, as on a full disk. */
+  readonly isLogFailing?: true;
   /** Omitted by guards that do not support feature level 8. */
   readonly storesCopySets?: true;
   /** The state of the hardware watchdog. Omitted unless a lease uses `fence: watchdog`, and by older guards. */

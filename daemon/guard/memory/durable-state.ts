@@ -65,6 +65,8 @@ export class DurableLog {
   #appended: number;
   /** The number of fdatasync calls so far. */
   syncs = 0;
+  /** True while a write is being retried, as on a full disk. */
+  isFailing = false;
 
   /**
    * Opens the log. A corrupt log is quarantined, and the records before the damage are kept. Throws STATE_NEWER if a
@@ -158,8 +160,10 @@ export class DurableLog {
         }
         await this.#raiseMark(records);
         this.syncs += 1;
+        this.isFailing = false;
         return;
       } catch (error) {
+        this.isFailing = true;
         this.#log.error('guard.log-write-failed', { error: reasonOf(error) });
         await pause(retryMs);
       }
