@@ -42,6 +42,7 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
   const { state, operator } = run;
   const env = state.envOf(client.project);
   const ran = new Set<string>();
+  let isLastResort = false;
   const anyHost = (): string => state.usable(env)[0]?.name ?? '';
   /** Runs a command, and returns what its error suggests. */
   const attempt = async (line: string): Promise<readonly string[]> => {
@@ -55,13 +56,17 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     // An operator who must choose between copies knows where the service ran last.
     const isChoice = output.includes('`--init-on HOST`');
     const chosen = isChoice ? [`${line} --init-on ${state.primaries.get(client.project)}`] : [];
-    return [...chosen, ...suggestedCommands(output, host.name)];
+    const offered = [...chosen, ...suggestedCommands(output, host.name)];
+    // The explorer cannot move files, so in the end it accepts those that are there.
+    const givesUp = isLastResort && offered.length === 0 && output.includes('--empty');
+    return givesUp && line.startsWith('apply ') ? [`${line} --empty`] : offered;
   };
   if (anyHost() === '') return;
   const undo = commands.filter(({ host }) => state.host(host)?.env === env).flatMap(undoOf);
   if (undo.length > 0) await run.wait(takeoverMs);
   let problem: string | null = null;
   for (const limitMs of patienceMs) {
+    isLastResort = limitMs === patienceMs.at(-2);
     const advice: string[] = [];
     for (const line of new Set(undo.toReversed())) advice.push(...(await attempt(line)));
     problem = await untilRecovered(run, client, anyHost(), limitMs);
