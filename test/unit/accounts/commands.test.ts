@@ -140,7 +140,10 @@ test("ssh uses the account that has the operator's name", async () => {
 
 test('leaving the cluster names the accounts that lose access', async () => {
   const { plan } = await world.call<{ plan: string[] }>('cluster/leave', { dryRun: true });
-  expect(plan).toEqual([expect.stringMatching(/SSH keys .* of bea(,| and) carla:/)]);
+  expect(plan).toEqual([
+    'leave cluster shop',
+    expect.stringMatching(/SSH keys .* of bea(,| and) carla:/),
+  ]);
 });
 
 test('removing an account names the hosts that were not reached', async () => {
