@@ -239,7 +239,14 @@ export function findViolations(inputs: PlanInputs, plan: Plan): string[] {
     if (new Set(ports).size !== ports.length) wrong.push(`a port of ${one.name} is given twice`);
     for (const p of here) {
       const s = services.get(p.service) as Service;
-      if (!one.roles.includes(s.role)) wrong.push(`${s.name} on ${one.name} without role`);
+      // Replicated storage stays where it is until an unreachable host of its role can copy it.
+      const isWaiting =
+        !fresh.includes(p) &&
+        inputs.storage?.some(({ name, driver }) => name === s.follows && driver === 'sync') ===
+          true &&
+        inputs.hosts.some(({ isAlive, roles }) => !isAlive && roles.includes(s.role));
+      if (!one.roles.includes(s.role) && !isWaiting)
+        wrong.push(`${s.name} on ${one.name} without role`);
       const dedicated = inputs.roles.find(
         (role) => role.isDedicated && one.roles.includes(role.name),
       );
