@@ -80,7 +80,8 @@ export async function soleStorageCopies(
     ...quarantinedCopies(evidence),
   ];
   if (ageMs === null && value === null && copies.length === 0) return unreportedCopies(evidence);
-  if (ageMs === null || value === null) return copies;
+  if (ageMs !== null && value === null) return [...copies, ...(await unknownLeftovers(evidence))];
+  if (ageMs === null) return copies;
   const reported = `as ${host.name} reported ${formatSpan(ageMs)} ago`;
   return copies.map((copy) => ({ ...copy, details: `${copy.details}, ${reported}` }));
 }
@@ -123,6 +124,25 @@ function unreportedCopies({ survey: { node }, host }: Evidence): readonly SoleCo
       todo: `run \`trellis doctor\` on ${host.name} to see why`,
     },
   ];
+}
+
+/** Without a report, an offline host may have the files of any removed storage of its roles that no other host has kept. */
+async function unknownLeftovers({ survey, host }: Evidence): Promise<readonly SoleCopy[]> {
+  const reader = survey.node.reader(envDoc(survey.node));
+  const removed = [...rememberedNumbers(survey.node, 'uses').keys()]
+    .map((id) => reader.leaves(id as Storage['id']))
+    .filter((one) => one.get('/deleted') === true && host.roles.includes(String(one.get('/role'))));
+  if (removed.length === 0) return [];
+  const kept = (await survey.others(storageTopic)).flatMap(
+    ({ value }) => readStorageFact(value)?.left?.map(({ path }) => path) ?? [],
+  );
+  const inUse = [...survey.node.envView().storage.values()].map(({ path }) => path);
+  const paths = new Set(removed.map((one) => String(one.get('/path'))));
+  return [...paths.difference(new Set([...kept, ...inUse]))].map((path) => ({
+    what: `any files that it has kept in ${path}`,
+    details: `${host.name} has not reported them`,
+    todo: `bring ${host.name} back online`,
+  }));
 }
 
 function currentCopy(storage: Storage, evidence: Evidence): SoleCopy | null {
@@ -186,6 +206,8 @@ function isReplicated({ id }: Storage, row: Row, evidence: Evidence): boolean {
   const replicas = others.flatMap(({ fact }) => replicaOf(fact, version) ?? []);
   const complete = replicas.filter((replica) => replica.version >= row.version);
   if (row.state !== 'active') return complete.length > 0;
+  // A host that is online but no longer reports its storage may have written since its last report.
+  if (ageMs !== null && evidence.host.liveness === 'alive') return false;
   const isWritten = running.has(leaseNameOf(survey.node.env, { kind: 'storage', id }));
   // A running service has writes that no version includes yet. Only a handover transfers those.
   // Its host may be unreachable only because the daemon is down.
