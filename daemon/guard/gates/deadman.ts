@@ -126,7 +126,8 @@ export class Deadman {
    * shell then exits on its own.
    */
   close(): void {
-    this.arm([]);
+    // A host that leaves the cluster may already have removed the file.
+    if (existsSync(this.#options.path)) this.arm([]);
     this.#isClosed = true;
   }
 
