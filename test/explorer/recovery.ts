@@ -35,7 +35,20 @@ export async function checkRecovery(run: Run, commands: readonly CommandStep[]):
   for (const host of run.state.members())
     if (commands.some((step) => step.host === host.name && step.line.startsWith('lease yield')))
       await restartDaemon(run, host);
+  for (const step of commands) if (step.line.startsWith('leave')) await finishLeave(run, step);
   for (const client of run.clients) await recover(run, client, commands);
+}
+
+/** A host whose daemon stopped during `leave` may have left without removing its membership. */
+async function finishLeave(run: Run, { host, line }: CommandStep): Promise<void> {
+  if (run.state.host(host)?.isMember !== true) return;
+  if (!outputOf(await run.operator.run(host, 'env show')).includes('HOST_REMOVED')) return;
+  await run.operator.run(host, line);
+  const onDisks = await run.readDisks();
+  const { env } = run.state.host(host)!;
+  for (const { project, writes, isServed } of run.clients)
+    if (isDestructive(line) && !isServed && run.state.envOf(project) === env)
+      writes.keepOnly(onDisks);
 }
 
 async function recover(run: Run, client: Client, commands: readonly CommandStep[]): Promise<void> {
