@@ -175,12 +175,15 @@ export function ignoredCopiesError(
   });
 }
 
-function stepsToUse({ name, role, driver }: Storage, { host, name: aside }: EarlierCopy): string {
+function stepsToUse(
+  { name, role, driver }: Storage,
+  { host, name: dataName }: EarlierCopy,
+): string {
   if (!host.roles.includes(role))
     return `run \`trellis role add ${role} --host ${host.name}\` and apply again`;
   if (host.liveness !== 'alive') return `bring ${host.name} back online and apply again`;
-  if (aside !== undefined)
-    return `apply with \`--empty --init-on ${host.name}\`, and then run \`trellis storage restore ${name} ${aside} --host ${host.name}\``;
+  if (dataName !== undefined)
+    return `apply with \`--empty --init-on ${host.name}\`, and then run \`trellis storage restore ${name} ${dataName} --host ${host.name}\``;
   return driver === 'sync'
     ? 'move those files away and apply again'
     : 'apply the storage with `driver: sync`';
