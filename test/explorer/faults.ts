@@ -1,12 +1,8 @@
 /** Applies and heals faults, and creates a loss record when one of them crashes or isolates a primary. */
-import { voterCount } from '../../daemon/lease/chain/voters.ts';
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import type { Run } from './run.ts';
 import type { HostState } from './state.ts';
 import type { HostAction } from './steps.ts';
-
-/** How long other hosts take a failed host for alive. */
-const undetectedMs = 7_000;
 
 interface Transition {
   isPossible(host: HostState): boolean;
@@ -110,22 +106,12 @@ async function withLossRecords(run: Run, apply: () => Promise<void>): Promise<vo
   for (const { client, host, voters, wasOn, wasWell } of primaries)
     if ((wasOn && !host.isOn) || (wasWell && !hasQuorum(host, voters)))
       client.writes.primaryFailed(host.name, fromMs, cluster.nowMs());
-    else if (wasWell && !hasQuorum(host, withNextVoter(host, voters)))
-      client.writes.primaryFailed(host.name, fromMs, cluster.nowMs() + undetectedMs);
 
   function hasQuorum(host: HostState, voters: readonly string[]): boolean {
     const reachable = state
       .members()
       .filter((one) => canReach(host, one) && voters.includes(one.name));
     return host.isOn && 2 * reachable.length > voters.length;
-  }
-
-  /** While there are too few voters, a host that has just failed may still be added to them. */
-  function withNextVoter(host: HostState, voters: readonly string[]): readonly string[] {
-    const members = state.members(host.env);
-    const next = members.find((one) => !voters.includes(one.name) && !canReach(host, one));
-    const isGrowing = voters.length < voterCount(members.length);
-    return isGrowing && next !== undefined ? [...voters, next.name] : voters;
   }
 }
 

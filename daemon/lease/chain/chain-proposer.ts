@@ -9,6 +9,7 @@
  *
  * With two voters, the proposer first checks that both are reachable (`reach`). Normally one of the two is enough to
  * renew a lease, but after a prepare request both are needed, so a holder whose peer is dead would lose its lease.
+ * A host that is to be added must respond too, because the next quorum may depend on its vote.
  *
  * A forced replacement of the voters needs promises from all surviving voters, to learn their epochs. If one of them
  * has already accepted another forced replacement, the proposer retries with a higher generation number.
@@ -55,7 +56,8 @@ interface Attempt {
   readonly ballot: Ballot;
   readonly electorate: readonly HostId[];
   phase: 'reach' | 'prepare' | 'accept';
-  readonly reached: Set<HostId>;
+  /** The hosts that must still respond before the prepare phase. */
+  readonly unreached: Set<HostId>;
   readonly promises: Map<HostId, ChainPromise>;
   readonly accepts: Set<HostId>;
   readonly refusals: Set<HostId>;
@@ -126,9 +128,8 @@ export class ChainProposer {
   /** Records that `from` has responded and knows the configuration that is to be replaced. */
   reached(from: HostId, now: Instant): ProposerActions {
     const attempt = this.#attempt;
-    if (attempt?.phase !== 'reach' || !attempt.electorate.includes(from)) return noActions;
-    attempt.reached.add(from);
-    if (attempt.reached.size < attempt.electorate.length) return noActions;
+    if (attempt?.phase !== 'reach' || !attempt.unreached.delete(from)) return noActions;
+    if (attempt.unreached.size > 0) return noActions;
     attempt.phase = 'prepare';
     return this.#ask(attempt, now);
   }
@@ -164,14 +165,17 @@ export class ChainProposer {
     const above = Math.max(this.#generationSeen, generation) + 1;
     this.#counter += 1;
     const electorate = isForce ? goal.voters : current.config.voters;
+    const pair = !isForce && electorate.length === 2 ? electorate : [];
+    const added = goal.voters.filter((host) => !electorate.includes(host));
+    const unreached = new Set([...pair, ...added]);
     const attempt: Attempt = {
       goal,
       base: current,
       ref: isForce ? { env, generation: above, n: noLink } : refOf(current.config),
       ballot: { counter: this.#counter, host: this.#self, session: this.#session },
       electorate,
-      phase: !isForce && electorate.length === 2 ? 'reach' : 'prepare',
-      reached: new Set(electorate.filter((host) => host === this.#self)),
+      phase: unreached.size > 0 ? 'reach' : 'prepare',
+      unreached,
       promises: new Map(),
       accepts: new Set(),
       refusals: new Set(),
@@ -189,7 +193,7 @@ export class ChainProposer {
     attempt.resendAtMs = now.monoMs + proposerTimes.resendMs;
     const { phase, ref, ballot, base } = attempt;
     const sends = [];
-    for (const to of attempt.electorate) {
+    for (const to of phase === 'reach' ? attempt.unreached : attempt.electorate) {
       if (hasAnswered(attempt, to)) continue;
       if (phase === 'reach') {
         sends.push({ to, message: { kind: 'config-ask', ...refOf(base.config) } as const });
@@ -297,7 +301,6 @@ function promisesNeeded(attempt: Attempt): number {
 
 function hasAnswered(attempt: Attempt, host: HostId): boolean {
   if (attempt.refusals.has(host)) return true;
-  if (attempt.phase === 'reach') return attempt.reached.has(host);
   return attempt.phase === 'prepare' ? attempt.promises.has(host) : attempt.accepts.has(host);
 }
 

@@ -183,9 +183,10 @@ export class Chain {
       case 'config-ask': {
         this.#proposer.sawGeneration(message.generation);
         const order = compareRefs(message, this.askRef());
-        // A request that names the current configuration is only a check that this voter can vote. A voter that has
-        // lost its state cannot, so it does not respond.
-        if (order === 0 && this.#memory.isLost) return [];
+        // A request that names the current configuration is only a check that this host can vote. One that has lost its
+        // state or has just booted cannot, so it does not respond.
+        if (order === 0 && (this.#memory.isLost || this.#ports.isSilent(now))) return [];
+        if (from === this.#self) return this.#move(this.#proposer.reached(from, now), now);
         return [
           ...this.#announcer.tell(from, this.#chosen, now),
           ...(order > 0 ? this.#announcer.askFor(from, this.askRef(), now) : []),

@@ -19,6 +19,8 @@ interface Scene {
   /** Maximum number of ticks per proposer. Each advances time by 20 s. */
   readonly ticksMax: number;
   readonly crasher?: string;
+  /** A host that does not vote yet, and whose messages arrive at once. That keeps the search small. */
+  readonly newcomer?: string;
   readonly hasSlowDisks?: boolean;
   readonly filter?: ChainWorld['filter'];
   readonly forgets?: ChainWorld['forgets'];
@@ -64,15 +66,23 @@ class Orders {
     world.forgets = this.#scene.forgets ?? null;
     world.hasSlowDisks = this.#scene.hasSlowDisks ?? false;
     for (const [letter] of wants) this.#want(world, letter);
+    this.#deliverNewcomerMail(world);
     const histories = new Map<string, string[]>(names.split('').map((letter) => [letter, []]));
     for (const index of path) {
       const choice = this.#choices(world, histories)[index];
       if (choice === undefined) throw new Error('the replay diverged');
       histories.get(choice.host)?.push(choice.label);
       choice.act();
+      this.#deliverNewcomerMail(world);
     }
     const key = [...histories.values()].map((history) => history.join()).join('\n');
     return { world, key, choices: this.#choices(world, histories) };
+  }
+
+  #deliverNewcomerMail(world: ChainWorld): void {
+    const next = (): number =>
+      world.mail.findIndex(({ from, to }) => [from[0], to[0]].includes(this.#scene.newcomer));
+    for (let index = next(); index >= 0; index = next()) world.deliver(index);
   }
 
   #choices(world: ChainWorld, histories: ReadonlyMap<string, readonly string[]>): Choice[] {
@@ -176,6 +186,7 @@ const duel: Scene = {
 const pair: Scene = {
   names: 'abc',
   voters: 'ac',
+  newcomer: 'b',
   wants: [['a', 'abc']],
   crashesMax: 1,
   ticksMax: 2,

@@ -52,6 +52,31 @@ describe('the voter chain', () => {
     expect(sizes).toEqual([1, 2, 3, 4, 5, 4, 3]);
   });
 
+  test('adds a host only once it is online and can vote', () => {
+    const world = grown('ab', 'a');
+    const isAdded = () => world.voters('a') === 'ab';
+    world.host('b').isUp = false;
+    want(world, 'a', 'ab');
+    expect(world.run(30_000, isAdded)).toBe(false);
+    Object.assign(world.host('b'), { isUp: true, isSilent: true });
+    expect(world.run(30_000, isAdded)).toBe(false);
+    world.host('b').isSilent = false;
+    expect(world.run(30_000, isAdded)).toBe(true);
+  });
+
+  test('lets a host add itself only once it can vote', () => {
+    const world = grown('ab', 'ab');
+    want(world, 'a', 'a');
+    expect(world.run(30_000, () => world.agree('ab', 'a'))).toBe(true);
+    want(world, 'a', null);
+    const isAdded = () => world.voters('a') === 'ab';
+    world.host('b').isSilent = true;
+    want(world, 'b', 'ab');
+    expect(world.run(30_000, isAdded)).toBe(false);
+    world.host('b').isSilent = false;
+    expect(world.run(30_000, isAdded)).toBe(true);
+  });
+
   test('can replace every voter without ever having fewer than three', () => {
     const world = grown('abcdef', 'abc');
     const before = world.links.size;
@@ -179,8 +204,7 @@ describe('the voter chain', () => {
   test('lets the next proposer complete a previously accepted change', () => {
     const world = grown('abcd', 'abc');
     world.run(waitMs);
-    world.filter = ({ message, to }) =>
-      message.kind !== 'config' && !(message.kind === 'chain-accepted' && to === host('a'));
+    world.filter = ({ message, to }) => !(message.kind === 'chain-accepted' && to === host('a'));
     want(world, 'a', 'abcd');
     world.run(2_000);
     world.host('a').crash();
