@@ -3,6 +3,7 @@
  * lease away from a host that an operator declares dead.
  */
 import type { HostId } from '../../../crdt/ids.ts';
+import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../errors.ts';
 import type { GuardReply } from '../../lease/guard-api.ts';
 import { votersOf } from '../environments/quorum.ts';
@@ -153,6 +154,7 @@ async function forceActive(
   assertNotLost(world, subject);
   const copies = replicasOfLease(world, subject);
   assertHasFiles(copies, target, { isNamed: given.host !== undefined || given.here, ...given });
+  if (holder?.host !== target.id) assertHasRole(subject, copies, target);
   const plan = [...forcePlan(subject, from, target.name), ...copyLines(copies, target.name)];
   const epoch = holder?.epoch ?? 0;
   if (given.dryRun)
@@ -265,6 +267,17 @@ function assertHasFiles(
   });
 }
 
+/** A lease can be forced onto a host without its role only if that host still has a copy of the storage. */
+function assertHasRole(
+  { title, role }: LeaseSubject,
+  copies: readonly HostReplica[],
+  { id, name, roles }: HostView,
+): void {
+  if (role === null || roles.includes(role) || copies.some(({ host }) => host === id)) return;
+  const reason = `it does not have the role ${role}; add it with \`trellis role add ${role} --host ${name}\``;
+  throw new ClusterError('LEASE_DENIED', { name: title, host: name, reason });
+}
+
 function copyLines(copies: readonly HostReplica[], target: string): string[] {
   if (copies.length === 0) return [];
   const own = copies.find(({ name }) => name === target);
@@ -292,7 +305,10 @@ function declaredDeadHost(
   // The holder of a parked lease may have been removed from the cluster, and a new host may have its name.
   const former = world.node
     .formerHosts()
-    .find((host) => host.id === of || (host.name === of && host.id === holder));
+    .find(
+      (host) =>
+        host.id === of || (host.id === holder && [host.name, hostName(world, holder)].includes(of)),
+    );
   const dead = of === '' ? null : (former ?? findHost(world.node, of)).id;
   if (holder === null || dead === null || holder === dead) return dead;
   const reason = `it is now held by ${hostName(world, holder)}, which was not declared dead`;
