@@ -60,12 +60,18 @@ export function takeoverWarnings(
   return [...node.envView().storage.values()].flatMap((storage) => {
     if (storage.driver !== 'sync') return [];
     const lost = envMembers(node)
-      .filter(({ id, roles }) => isDead(id) && roles.includes(storage.role))
+      .filter((host) => isDead(host.id) && mayHaveHadRole(node, host, storage.role))
       .map(({ name }) => name);
     const best = replicasOf(node, storage).find(({ host, hasFiles }) => hasFiles && !isDead(host));
     if (lost.length === 0 || best === undefined) return [];
     return `storage ${storage.name} may start from the data on ${best.name} (${best.words}); any later writes on ${lost.join(', ')} are lost`;
   });
+}
+
+/** A host keeps its files when it loses a role. Every removed role counts, because it may have been a group of roles. */
+export function mayHaveHadRole(node: NodeApi, { id, roles }: HostView, role: string): boolean {
+  const changes = node.envView().hosts.get(id)?.roles ?? {};
+  return roles.includes(role) || Object.values(changes).includes(false);
 }
 
 /** Compares two replicas. The result is positive if `a` has newer files than `b`. */

@@ -18,7 +18,7 @@ import { isVoterMajority } from '../../../daemon/exclusive/reported-leases.ts';
 import { envDoc } from '../../../daemon/operations/member-access.ts';
 import { hasHeardFromOthers } from '../../../daemon/member/first-contact.ts';
 import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
-import { formatSpan } from '../../../daemon/operations/data/storage-copies.ts';
+import { formatSpan, mayHaveHadRole } from '../../../daemon/operations/data/storage-copies.ts';
 import { leaseNameOf } from '../../../daemon/plan/leases/leases.ts';
 import { reportedInstances } from '../../../daemon/plan/reported.ts';
 import { primaryIncludes, replicaOf } from '../includes-version.ts';
@@ -51,7 +51,9 @@ export async function soleStorageCopies(
     ({ id, role, driver, isShared }) =>
       driver !== 'iscsi' &&
       isShared !== true &&
-      (host.roles.includes(role) || own.storage.some((row) => row.id === id)),
+      (value === null
+        ? mayHaveHadRole(survey.node, host, role)
+        : host.roles.includes(role) || own.storage.some((row) => row.id === id)),
   );
   const needsOthers = storage.length > 0 || own.left !== undefined || own.replicas !== undefined;
   const [containers, statuses] = needsOthers
@@ -131,7 +133,8 @@ async function unknownLeftovers({ survey, host }: Evidence): Promise<readonly So
   const reader = survey.node.reader(envDoc(survey.node));
   const removed = [...rememberedNumbers(survey.node, 'uses').keys()]
     .map((id) => reader.leaves(id as Storage['id']))
-    .filter((one) => one.get('/deleted') === true && host.roles.includes(String(one.get('/role'))));
+    .filter((one) => one.get('/deleted') === true)
+    .filter((one) => mayHaveHadRole(survey.node, host, String(one.get('/role'))));
   if (removed.length === 0) return [];
   const kept = (await survey.others(storageTopic)).flatMap(
     ({ value }) => readStorageFact(value)?.left?.map(({ path }) => path) ?? [],
