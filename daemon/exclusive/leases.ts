@@ -401,7 +401,10 @@ export class Leases implements PlanningLeases {
       clock: this.#options.clock,
       self: self.host,
       planner: plannerLeaseOf(env),
-      hasOthers: this.#others().some(({ liveness }) => liveness === 'alive'),
+      // The other hosts no longer respond to a removed host, so it cannot hand over its vote.
+      hasOthers:
+        this.#options.member.node.exclusion() === null &&
+        this.#others().some(({ liveness }) => liveness === 'alive'),
       signal,
       progress,
       beforeVote: async (kept) => {

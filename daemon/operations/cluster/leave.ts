@@ -7,6 +7,8 @@ import type { NodeApi } from '../../node-api.ts';
 import { reportedInstances } from '../../plan/reported.ts';
 import { lossAuditEntries, lossWarnings } from '../data/sole-copies.ts';
 import { handle } from '../handle.ts';
+import { assertVoteCanMove } from '../hosts/parked-leases.ts';
+import { worldOf } from '../leases/lease-view.ts';
 import type { Operation } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';
@@ -20,6 +22,7 @@ export function leaveOperation(lifecycle: Lifecycle, tools: HostTools | undefine
     if (!force && node.exclusion() === null) {
       for (const hooks of operationHooks) hooks.beforeLeave?.(node);
       refuseToLeave(node, copies);
+      if (self !== undefined) assertVoteCanMove(worldOf(node, context.leases), self);
     }
     const host = self ?? { name: 'this host' };
     const notes = self === undefined ? [] : leaveNotes(node, self);

@@ -1,7 +1,6 @@
 /** `trellis host remove`: previews the consequences, and ends another host's membership. */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
-import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
@@ -24,13 +23,19 @@ import { votersOf, forceCommand, lostMajority, type LostMajority } from '../envi
 import { findHost } from '../find-host.ts';
 import type { ParamsOf } from '../handle.ts';
 import { leaseWorld } from '../leases/lease-commands.ts';
-import { holderOf, type LeaseSubject, type LeaseWorld } from '../leases/lease-view.ts';
+import type { LeaseWorld } from '../leases/lease-view.ts';
 import { nodeOf, sessionOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 import { editAndPlan, refuseUnseen } from '../planning/planning.ts';
 import type { HostTools } from '../tools.ts';
 import { assertCanDepart, drainAndDepart } from './departure.ts';
 import type { HostRemovedAnswer } from './host-answers.ts';
+import {
+  assertNothingParked,
+  assertVoteCanMove,
+  parkedOn,
+  parkedWarning,
+} from './parked-leases.ts';
 import { copySources } from '../data/copy-survey.ts';
 
 type Given = ParamsOf<(typeof hostCommands)['host remove']>;
@@ -47,6 +52,8 @@ export async function removeHost(
   // A host that leaves hands its vote over first.
   const lost = given.drain ? null : lostMajority(world, host.id);
   if (lost !== null && !given.loseMajority) refuseLastVoter(host, lost);
+  if (given.drain) assertNothingParked(world, host);
+  if (given.drain && !given.loseMajority) assertVoteCanMove(world, host);
   const session = sessionOf(context, 'host remove');
   const copies = await soleCopies(copySources(context), host, { willHandOver: given.drain });
   if (!given.force) refuseSoleCopies(host, copies, forcedRemoval(node, host, given));
@@ -124,18 +131,6 @@ function assertRemovable(node: NodeApi, host: HostView, given: Given): void {
       todo: 'use --drain, or run `trellis leave` on it, or use --force',
     });
   }
-}
-
-/** Returns the leases that the host has reserved, and that therefore do not fail over. */
-function parkedOn(world: LeaseWorld, host: HostView): readonly LeaseSubject[] {
-  return world.subjects.filter(({ name, services }) => {
-    const holder = holderOf(world, name);
-    return holder?.host === host.id && holder.state === 'parked' && services.length > 0;
-  });
-}
-
-function parkedWarning({ title, services }: LeaseSubject, { name }: HostView): string {
-  return `no other host starts ${listed(services)}, because ${title} is parked on ${name}: run \`trellis lease force-active ${title}\``;
 }
 
 /** Adds services that stay down without the host. The planner knows neither parked leases nor the age of replicas. */

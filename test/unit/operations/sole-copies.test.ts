@@ -5,6 +5,7 @@ import { publishedFact } from '../../../daemon/member/current-facts.ts';
 import type { AuditEntry } from '../../../daemon/operations/audit/audit-line.ts';
 import { leaveOperation } from '../../../daemon/operations/cluster/leave.ts';
 import type { Lifecycle } from '../../../daemon/operations/cluster/lifecycle.ts';
+import { takeoverWarnings } from '../../../daemon/operations/data/storage-copies.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type {
   HostRemovedAnswer,
@@ -53,6 +54,14 @@ function report(host: string, row: object | null, more: object = {}): void {
 
 function runDatabaseOn(host: string): void {
   node.setInstances(host, [{ instance: 'pg-0', lease: `storage/prod/${id}` }]);
+}
+
+function parkOn(host: string): void {
+  leases.hold(`storage/prod/${id}`, 3, { title: 'storage shop' });
+  const status = leases.status()!;
+  const holder = { owner: { host: node.host(host).id }, state: 'parked', remainMs: 0 };
+  const parked = status.leases.map((lease) => ({ ...lease, state: 'idle', holder }));
+  leases.status = () => ({ ...status, leases: parked }) as never;
 }
 
 async function soleCopiesOn(host: string, options: RunOptions = {}): Promise<string[]> {
@@ -182,11 +191,7 @@ describe('a dead primary', () => {
   });
 
   test('with a parked lease is refused, and the forced preview names the outage and the remedy', async () => {
-    leases.hold(`storage/prod/${id}`, 3, { title: 'storage shop' });
-    const status = leases.status()!;
-    const holder = { owner: { host: node.host('h1').id }, state: 'parked', remainMs: 0 };
-    const parked = status.leases.map((lease) => ({ ...lease, state: 'idle', holder }));
-    leases.status = () => ({ ...status, leases: parked }) as never;
+    parkOn('h1');
     report('h2', { ...replica, lagMs: 60_000, isInSync: false });
     const given = { host: 'h1', dryRun: true };
     await expect(run('host/remove', given)).rejects.toMatchObject(refused);
@@ -204,6 +209,17 @@ describe('a dead primary', () => {
     expect(await soleCopiesOn('h1')).toEqual([shop]);
     report('h2', { ...primary, epoch: 4 });
     expect(await soleCopiesOn('h1')).toEqual([]);
+  });
+
+  test('whose report has expired is not removed after it has lost its role', async () => {
+    const h1 = node.host('h1');
+    const view = node.envView();
+    const settings = { roles: { db: false }, meta: {}, isDrained: false };
+    node.envView = () => ({ ...view, hosts: new Map([[h1.id, settings]]) });
+    Object.assign(h1, { roles: [] });
+    node.factList.delete(`storage ${h1.node}`);
+    expect(await soleCopiesOn('h1')).toEqual([shop]);
+    expect(takeoverWarnings(node, [h1]).join()).toContain('any later writes on h1 are lost');
   });
 
   test('is not removed by a new host that has heard from no other yet', async () => {
@@ -405,5 +421,26 @@ describe('applying removed storage again, when only h1 has files at its path,', 
   test('starts with them if the later writes are on no member', async () => {
     report('h2', null);
     expect(await applyAgain()).toBe('h1');
+  });
+});
+
+describe('a parked lease', () => {
+  beforeEach(() => parkOn('h1'));
+
+  test('stops the drain and removal of its host before it begins', async () => {
+    await expect(drainAndRemove()).rejects.toThrow('`trellis lease unpark shop`');
+  });
+
+  test('keeps a host from leaving if the quorum needs its vote', async () => {
+    const leave = (given = {}) => run('cluster/leave', { dryRun: true, ...given });
+    await expect(leave()).resolves.toHaveProperty('plan');
+    const h1 = Object.assign(node.host('h1'), { liveness: 'dead' });
+    const status = leases.status()!;
+    const voters = status.voters.map((one) => ({ ...one, isReachable: one.host !== h1.id }));
+    leases.status = () => ({ ...status, voters });
+    const advice = '`trellis lease force-active shop`';
+    await expect(leave()).rejects.toThrow(advice);
+    await expect(run('host/remove', { host: 'h2', drain: true })).rejects.toThrow(advice);
+    await expect(leave({ force: true })).resolves.toHaveProperty('plan');
   });
 });
