@@ -73,8 +73,11 @@ export class MoveCommands {
     const wanted = new Set(outlooks.map(({ subject }) => subject.lease));
     // Request the release on every refresh until the lease is gone. Repeating it is harmless, because the guard process
     // ignores duplicates.
-    for (const name of active) {
-      if (isServiceOrStorageLease(name) && !wanted.has(name))
+    for (const { name, state } of status.leases) {
+      if (!isServiceOrStorageLease(name) || wanted.has(name)) continue;
+      // A parked lease never expires, and would keep the voters from changing.
+      if (state === 'parked') this.#sendCommand({ kind: 'unpark', name });
+      if (state === 'active')
         this.#sendCommand({ kind: 'release', name, reason: 'its service or storage was removed' });
     }
   }

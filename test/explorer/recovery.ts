@@ -3,6 +3,7 @@
  * followed, every service runs and every host with its role has a copy. The Writes check makes sure that it runs with its
  * data.
  */
+import type { LeaseRow } from '../../daemon/operations/leases/lease-answers.ts';
 import { suggestedCommands } from './advice.ts';
 import type { Client } from './client.ts';
 import { undoOf } from './commands.ts';
@@ -86,6 +87,7 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     const hosts = await operator.query<{ name: string; roles: string[] }[]>(anyHost(), 'host ls');
     const standbys = hosts?.flatMap(({ name, roles }) => (roles.includes(role) ? name : [])) ?? [];
     problem ??= await untilReplicated(run, client, standbys, limitMs);
+    problem ??= await leftoverPark(run, anyHost());
     if (problem === null) return;
     if (hosts?.every(({ roles }) => !roles.includes(role)) === true)
       await attempt(`role add ${role} --host ${anyHost()} --yes`);
@@ -163,4 +165,16 @@ async function untilReplicated(
       await run.wait(250);
     }
   return null;
+}
+
+/** Describes a member's parked lease that belongs to no project, and so blocks changes of the voters unnoticed. */
+async function leftoverPark({ operator, state }: Run, host: string): Promise<string | null> {
+  const leases = (await operator.query<LeaseRow[]>(host, 'lease ls')) ?? [];
+  const found = leases.find(
+    (lease) =>
+      lease.state === 'parked' &&
+      state.host(lease.holder ?? '')?.isMember === true &&
+      state.setup.projects.every(({ name }) => !lease.title.includes(name)),
+  );
+  return found === undefined ? null : `${found.title} was removed, but is still parked`;
 }
