@@ -47,7 +47,7 @@ export function parkSummary(data: ParkAnswer): string {
   const what =
     data.leases.length === 0 ? `all leases held by ${data.host}` : data.leases.join(', ');
   return data.parked
-    ? `parked ${what}: failover is disabled until you run \`trellis lease unpark\` on ${data.host}`
+    ? `parked ${what}: failover is disabled until you run \`trellis lease unpark\` on ${data.host}, and the voters do not change until then`
     : `unparked ${what}`;
 }
 

@@ -7,7 +7,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { reportedInstances } from '../../plan/reported.ts';
 import { lossAuditEntries, lossWarnings } from '../data/sole-copies.ts';
 import { handle } from '../handle.ts';
-import { assertVoteCanMove } from '../hosts/parked-leases.ts';
+import { assertVoteCanMove, blockedVoteWarnings } from '../hosts/parked-leases.ts';
 import { worldOf } from '../leases/lease-view.ts';
 import type { Operation } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
@@ -19,22 +19,26 @@ export function leaveOperation(lifecycle: Lifecycle, tools: HostTools | undefine
     const { node } = clusterOf(lifecycle);
     const self = node.hosts().find(({ id }) => id === node.self.host);
     const copies = await ownSoleCopies(copySources(context), { willHandOver: true });
+    const world = worldOf(node, context.leases);
     if (!force && node.exclusion() === null) {
       for (const hooks of operationHooks) hooks.beforeLeave?.(node);
       refuseToLeave(node, copies);
-      if (self !== undefined) assertVoteCanMove(worldOf(node, context.leases), self);
+      if (self !== undefined) assertVoteCanMove(world, self);
     }
     const host = self ?? { name: 'this host' };
     const notes = self === undefined ? [] : leaveNotes(node, self);
+    const votes = self === undefined ? [] : blockedVoteWarnings(world, self);
     if (dryRun) {
       const plan = [
         `leave cluster ${node.clusterName}`,
         ...stoppedInstances(node),
         ...lossWarnings(host, copies),
+        ...votes,
         ...notes,
       ];
       return { name: node.clusterName, plan };
     }
+    for (const warning of votes) context.progress(`warning: ${warning}`);
     const { soleCopies, ...outcome } = await lifecycle.leave({ isForced: force }, context);
     for (const entry of lossAuditEntries(context.caller, host, soleCopies)) tools?.audit(entry);
     const files = soleCopies.length === 0 ? [] : [...lossWarnings(host, soleCopies), ...notes];

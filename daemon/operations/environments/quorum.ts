@@ -55,7 +55,9 @@ function voterRow(world: LeaseWorld, host: HostId): VoterRow {
   const hasForgotten = fact?.fact.hasForgotten === true;
   const seen = world.status?.voters.find((voter) => voter.host === host);
   if (seen !== undefined) {
-    const { isReachable, lastHeardMs } = seen;
+    const { lastHeardMs } = seen;
+    // The guard notices only after a timeout that a former member no longer responds.
+    const isReachable = seen.isReachable && world.node.formerHosts().every(({ id }) => id !== host);
     const isSilent = seen.isSilent || hasForgotten;
     const heardMs = lastHeardMs === null ? null : Math.round(lastHeardMs);
     return { host: hostName(world, host), isReachable, isSilent, lastHeardMs: heardMs };

@@ -2,7 +2,7 @@
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../errors.ts';
-import { lostMajority } from '../environments/quorum.ts';
+import { lostMajority, votersOf } from '../environments/quorum.ts';
 import { argumentOf } from '../leases/lease-commands.ts';
 import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from '../leases/lease-view.ts';
 
@@ -28,19 +28,45 @@ export function assertNothingParked(world: LeaseWorld, host: HostView): void {
   });
 }
 
-/** Throws CONFLICT if the quorum depends on the host's vote, and another host's parked lease keeps that vote from moving. */
+/** Throws CONFLICT if the quorum depends on the host's vote, and that vote cannot be handed over. */
 export function assertVoteCanMove(world: LeaseWorld, host: HostView): void {
-  if (lostMajority(world, host.id) === null || lostMajority(world, null) !== null) return;
+  const blocked = blockedVote(world, host);
+  if (blocked?.losesQuorum !== true) return;
+  const reason = `the quorum needs the vote of ${host.name}, and ${blocked.reason}`;
+  throw new ClusterError('CONFLICT', { reason, todo: blocked.todo });
+}
+
+/** Returns a warning for the preview if the host would leave without handing over its vote. */
+export function blockedVoteWarnings(world: LeaseWorld, host: HostView): readonly string[] {
+  const blocked = blockedVote(world, host);
+  if (blocked === null) return [];
+  const effect = blocked.losesQuorum
+    ? 'quorum will be lost'
+    : `${host.name} will count as a failed voter`;
+  return [`${effect}, because ${blocked.reason}: ${blocked.todo}`];
+}
+
+interface BlockedVote {
+  readonly reason: string;
+  readonly todo: string;
+  readonly losesQuorum: boolean;
+}
+
+/** Finds a lease that another host has parked, if this host is one of the voters of a working quorum. */
+function blockedVote(world: LeaseWorld, host: HostView): BlockedVote | null {
+  if (!votersOf(world).includes(host.id) || lostMajority(world, null) !== null) return null;
   for (const subject of world.subjects) {
     const holder = holderOf(world, subject.name);
     if (holder?.state !== 'parked' || holder.host === host.id) continue;
     const [name, lease] = [hostName(world, holder.host), argumentOf(subject)];
-    throw new ClusterError('CONFLICT', {
-      reason: `the quorum needs the vote of ${host.name}, and the voters cannot change while ${subject.title} is parked on ${name}`,
+    return {
+      reason: `the voters cannot change while ${subject.title} is parked on ${name}`,
       todo:
         world.hosts.get(holder.host)?.liveness === 'alive'
           ? `run \`trellis lease unpark ${lease}\``
           : `bring ${name} back online, or if it is permanently down, run \`trellis lease force-active ${lease}\``,
-    });
+      losesQuorum: lostMajority(world, host.id) !== null,
+    };
   }
+  return null;
 }

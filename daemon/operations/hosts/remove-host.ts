@@ -33,6 +33,7 @@ import type { HostRemovedAnswer } from './host-answers.ts';
 import {
   assertNothingParked,
   assertVoteCanMove,
+  blockedVoteWarnings,
   parkedOn,
   parkedWarning,
 } from './parked-leases.ts';
@@ -69,6 +70,7 @@ export async function removeHost(
   const consequences = [
     ...lossWarnings(host, copies),
     ...unconfirmedWrites(node, host),
+    ...(given.drain ? blockedVoteWarnings(world, host) : []),
     ...parked.map((lease) => parkedWarning(lease, host)),
   ];
   refuseUnseen(node, { ...given, without: host.id }, puts());

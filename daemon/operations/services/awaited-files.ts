@@ -9,7 +9,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { leaseNameOf, leaseOf } from '../../plan/leases/leases.ts';
 import { mayRunStorage } from '../data/replicas.ts';
 import { describeVolume, volumeTying } from './host-bound-services.ts';
-import { replicasOf, type HostReplica } from '../data/storage-copies.ts';
+import { mayHaveHadRole, replicasOf, type HostReplica } from '../data/storage-copies.ts';
 import type { AwaitedFiles } from './conditions.ts';
 
 /**
@@ -85,8 +85,22 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
   if (dead !== undefined) return { ...found, host: dead.name, unreported };
   // Without a set of current copies, a host that has just started may still report the latest writes.
   if (listed.length === 0 && silent.some(({ id }) => eligible.includes(id))) return null;
+  // After `down`, the files may be on a host that has lost its role, and so does not report the new storage.
+  const withFiles =
+    listed.length > 0 ? undefined : members.find((host) => hasKept(node, host, storage));
+  if (withFiles?.liveness === 'dead') return { ...found, host: withFiles.name, unreported };
+  if (withFiles !== undefined) return { ...found, host: withFiles.name, missingRole: storage.role };
   const former = node.formerHosts().find(({ id }) => listed.includes(id));
   return { ...found, host: former?.name ?? 'its last primary', absence: 'removed', unreported };
+}
+
+/** Whether a host without the storage's role has, or may have, the files of a removed storage in the same path. */
+function hasKept(node: NodeApi, host: HostView, { role, path }: Storage): boolean {
+  if (host.roles.includes(role)) return false;
+  const fact = storageFactOf(node, host);
+  return fact === null
+    ? host.liveness === 'dead' && mayHaveHadRole(node, host, role)
+    : fact.left?.some((one) => one.path === path) === true;
 }
 
 function reports(node: NodeApi, host: HostId, storage: Storage): boolean {

@@ -419,6 +419,8 @@ export interface AwaitedFiles {
   readonly host: string;
   /** Set if that host is not unreachable, but has been removed or may not run the service. */
   readonly absence?: 'removed' | 'ineligible';
+  /** The role that the host needs before its files can be used. */
+  readonly missingRole?: string;
   /** The reachable host with the most recent replica and a description of its age, or null if there is none. */
   readonly next: { readonly host: string; readonly words: string } | null;
   /** The other hosts that may have a replica, but are offline or starting and have not reported it. */
@@ -466,6 +468,11 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
           ? `${ifNone}start with empty storage: \`${force} HOST --empty\``
           : `give up later writes, and continue from the replica on ${next.host}: \`${force} ${next.host}\``;
   const down = { state: 'down', host: null, isLasting: 'perhaps' } as const;
+  if (files.missingRole !== undefined) {
+    const cause = `${instance} cannot start: ${host} has kept the files in ${path}, but does not have the role ${files.missingRole}`;
+    const todo = `run \`trellis role add ${files.missingRole} --host ${host}\``;
+    return { ...down, cause, todo };
+  }
   if (files.absence === 'ineligible') {
     const cause = `${instance} cannot start: only ${host} has the latest writes to ${path}, but that host is drained, lacks the role or is not allowed by the placement`;
     const todo = `start it there without losing data, after which it moves to an eligible host: \`${force} ${host}\``;

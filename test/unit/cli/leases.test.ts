@@ -290,7 +290,7 @@ test('park explains how to unpark, and unpark confirms the result', async () => 
     'lease/park': () => ({ host: 'h1', leases: [], parked: true }),
   });
   expect(parked.stdout).toContain(
-    'failover is disabled until you run `trellis lease unpark` on h1',
+    'failover is disabled until you run `trellis lease unpark` on h1, and the voters do not change until then',
   );
   const unparked = await cli(['lease', 'unpark', 'db'], {
     'lease/unpark': () => ({ host: 'h1', leases: ['service db'], parked: false }),

@@ -12,6 +12,10 @@ import type {
   SoleCopiesAnswer,
 } from '../../../daemon/operations/hosts/host-answers.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
+import { quorumOf } from '../../../daemon/operations/environments/quorum.ts';
+import { worldOf } from '../../../daemon/operations/leases/lease-view.ts';
+import { awaitedFiles } from '../../../daemon/operations/services/awaited-files.ts';
+import { evaluateWaiting } from '../../../daemon/operations/services/conditions.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { lostWriteProblems } from '../../../plugins/storage/operations/lost-writes.ts';
 import { FakeLeases } from './fake-leases.ts';
@@ -432,8 +436,9 @@ describe('a parked lease', () => {
   });
 
   test('keeps a host from leaving if the quorum needs its vote', async () => {
-    const leave = (given = {}) => run('cluster/leave', { dryRun: true, ...given });
-    await expect(leave()).resolves.toHaveProperty('plan');
+    const leave = (given = {}) =>
+      run<{ plan: string[] }>('cluster/leave', { dryRun: true, ...given });
+    expect((await leave()).plan.join()).toContain('h3 will count as a failed voter');
     const h1 = Object.assign(node.host('h1'), { liveness: 'dead' });
     const status = leases.status()!;
     const voters = status.voters.map((one) => ({ ...one, isReachable: one.host !== h1.id }));
@@ -441,6 +446,23 @@ describe('a parked lease', () => {
     const advice = '`trellis lease force-active shop`';
     await expect(leave()).rejects.toThrow(advice);
     await expect(run('host/remove', { host: 'h2', drain: true })).rejects.toThrow(advice);
-    await expect(leave({ force: true })).resolves.toHaveProperty('plan');
+    expect((await leave({ force: true })).plan.join()).toContain('quorum will be lost');
   });
+});
+
+test('a voter that has left does not count as reachable while the guard still remembers its last response', () => {
+  expect(quorumOf(worldOf(node, leases)).survives).toBe(1);
+  node.formerHosts = () => [node.host('h2')];
+  expect(quorumOf(worldOf(node, leases)).survives).toBe(0);
+});
+
+test('a service waits for the files that a host without its role has kept', () => {
+  const advice = () =>
+    evaluateWaiting('pg-0', awaitedFiles(node, node.envView().services.get('pg')!)!).todo;
+  const h1 = Object.assign(node.host('h1'), { roles: [] });
+  report('h1', null, { left: [{ storage: '0'.repeat(16), path: '/srv/shop' }] });
+  report('h2', { ...replica, isInSync: false });
+  expect(advice()).toBe('run `trellis role add db --host h1`');
+  Object.assign(h1, { liveness: 'dead' });
+  expect(advice()).toMatch(/^bring h1 back online/);
 });
