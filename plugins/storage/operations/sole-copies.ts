@@ -93,7 +93,7 @@ function withRemovalsApplied(node: NodeApi, fact: StorageFact): StorageFact {
   const reader = node.reader(envDoc(node));
   const removed = fact.storage.filter(
     ({ id, hasFiles }) =>
-      hasFiles === true && reader.leaf(id as Storage['id'], '/deleted') === true,
+      hasFiles !== false && reader.leaf(id as Storage['id'], '/deleted') === true,
   );
   if (removed.length === 0) return fact;
   const kept = ({ id, epoch, version }: Row): Leftover => ({
@@ -158,7 +158,8 @@ function currentCopy(storage: Storage, evidence: Evidence): SoleCopy | null {
     const details = `${host.name} may have taken over, and too few voters respond to rule that out`;
     return { what, details, todo: 'bring a majority of the voters back online' };
   }
-  if (row === undefined)
+  // A host reports a storage before it has checked the path for files.
+  if (row === undefined || (row.hasFiles === undefined && row.epoch === 0))
     return isNewestElsewhere(storage, evidence)
       ? null
       : {
@@ -166,7 +167,7 @@ function currentCopy(storage: Storage, evidence: Evidence): SoleCopy | null {
           details: `${host.name} has not reported it, and no other online host has its newest data`,
           todo: ageMs === null ? 'run `trellis storage ls` to see why' : bringBack,
         };
-  if (row.isLost === true || !(row.hasFiles ?? row.epoch > 0)) return null;
+  if (row.isLost === true || row.hasFiles === false) return null;
   if (driver === 'local' || row.epoch === 0) {
     const replicate = `replicate it with \`driver: sync\` and \`trellis apply\`, or move its files off ${host.name}`;
     return { what, details: 'it is not replicated', todo: ageMs === null ? replicate : bringBack };
@@ -190,8 +191,13 @@ function mayHaveTakenOver({ survey, others, ageMs }: Evidence): boolean {
 }
 
 /** Whether another host was the last to use the storage, by the epochs and use counters that all members remember. */
-function isNewestElsewhere({ id, driver }: Storage, { survey, others, ageMs }: Evidence): boolean {
+function isNewestElsewhere(
+  { id, driver, begin }: Storage,
+  { survey, host, others, ageMs }: Evidence,
+): boolean {
   const newest = rememberedNumbers(survey.node, driver === 'sync' ? 'epochs' : 'uses').get(id) ?? 0;
+  // Until its first use, a storage consists of the files on the host that initializes it.
+  if (newest === 0 && begin?.host === host.id) return false;
   const isNewest = (row: Row): boolean =>
     driver === 'sync' ? row.state === 'active' && row.epoch >= newest : (row.use ?? 0) >= newest;
   // A host that has just joined remembers nothing, and learns these numbers only from the other hosts.

@@ -466,3 +466,14 @@ test('a service waits for the files that a host without its role has kept', () =
   Object.assign(h1, { liveness: 'dead' });
   expect(advice()).toMatch(/^bring h1 back online/);
 });
+
+test('a host that has not checked its path yet does not count as having no files', async () => {
+  const unchecked = { ...primary, state: 'absent', epoch: 0, hasFiles: undefined };
+  report('h1', unchecked);
+  expect(await soleCopiesOn('h1')).toEqual([shop]);
+  report('h1', { ...unchecked, hasFiles: false });
+  expect(await soleCopiesOn('h1')).toEqual([]);
+  report('h1', unchecked);
+  await down();
+  expect(await soleCopiesOn('h1')).toEqual(['the files kept in /srv/shop']);
+});
