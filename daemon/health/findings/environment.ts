@@ -199,9 +199,7 @@ export function twoHostFindings({ world, env }: Situation): Draft[] {
   const other = hosts.find((host) => host !== voter);
   const work = world.subjects.filter(({ objects }) => objects.length > 0);
   if (voter === undefined || other === undefined || work.length === 0) return [];
-  const exposed = work
-    .filter(({ name }) => holderOf(world, name)?.host === other.id)
-    .map(({ title }) => title);
+  const exposed = work.filter(({ name }) => holderOf(world, name)?.host === other.id);
   const common = { id: `two-hosts:${env}`, subject: 'two hosts', objects: [] };
   const addHost = 'to survive the failure of any host, add a third host with `trellis invite`';
   const [first] = exposed;
@@ -209,12 +207,16 @@ export function twoHostFindings({ world, env }: Situation): Draft[] {
     const text = `exclusive services and Compose projects survive a failure of ${other.name}, but not of ${voter.name}, the only voter`;
     return [{ ...common, kind: noteKind, rank: ranks.inProgress, text, todo: addHost }];
   }
+  const canSwitch = first.role === null || voter.roles.includes(first.role);
+  const orSwitch = canSwitch
+    ? `run \`trellis lease switch '${first.title}' --to ${voter.name}\`, or `
+    : '';
   return [
     {
       ...common,
       kind: 'two-hosts',
-      text: `${listed(exposed)} on ${other.name} will also stop if ${voter.name} fails, because ${voter.name} is the only voter`,
-      todo: `run \`trellis lease switch '${first}' --to ${voter.name}\`, or move the vote with \`trellis env set voters ${other.name}\`; ${addHost}`,
+      text: `${listed(exposed.map(({ title }) => title))} on ${other.name} will also stop if ${voter.name} fails, because ${voter.name} is the only voter`,
+      todo: `${orSwitch}move the vote with \`trellis env set voters ${other.name}\`; ${addHost}`,
     },
   ];
 }

@@ -1,4 +1,5 @@
 /** How parked leases affect a host that goes away. They are not handed over, and they keep the voters from changing. */
+import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../errors.ts';
@@ -65,8 +66,17 @@ function blockedVote(world: LeaseWorld, host: HostView): BlockedVote | null {
         world.hosts.get(holder.host)?.liveness === 'alive'
           ? `run \`trellis lease unpark ${lease}\``
           : `bring ${name} back online, or if it is permanently down, run \`trellis lease force-active ${lease}\``,
-      losesQuorum: lostMajority(world, host.id) !== null,
+      losesQuorum: lostMajority(withoutLeavingHosts(world), host.id) !== null,
     };
   }
   return null;
+}
+
+/** The hosts that are already leaving cannot hand over their votes either. */
+function withoutLeavingHosts(world: LeaseWorld): LeaseWorld {
+  const staying = [...world.hosts].filter(([, { node }]) => {
+    const fact = world.node.fact('host', node)?.value as HostFact | undefined;
+    return fact?.isLeaving !== true;
+  });
+  return { ...world, hosts: new Map(staying) };
 }

@@ -435,6 +435,13 @@ describe('a parked lease', () => {
     await expect(drainAndRemove()).rejects.toThrow('`trellis lease unpark shop`');
   });
 
+  test('keeps a second voter from leaving while the first still waits to hand over its vote', async () => {
+    node.setHostFact('h2', { isLeaving: true });
+    await expect(run('cluster/leave', { dryRun: true })).rejects.toThrow(
+      'the quorum needs the vote of h3',
+    );
+  });
+
   test('keeps a host from leaving if the quorum needs its vote', async () => {
     const leave = (given = {}) =>
       run<{ plan: string[] }>('cluster/leave', { dryRun: true, ...given });
