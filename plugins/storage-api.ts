@@ -40,8 +40,11 @@ export interface StorageDriver {
    * them. Rejects if the storage has standbys and none does.
    */
   flush(id: ObjectId): Promise<readonly HostId[]>;
-  /** Tells the plugin that all services that use this storage's lease have stopped on this host. */
-  ended(id: ObjectId): void;
+  /**
+   * Tells the plugin that all services that use this storage's lease have stopped on this host. `isFlushed` is true if
+   * they have not run since `flush`.
+   */
+  ended(id: ObjectId, isFlushed?: boolean): void;
   /**
    * Returns why the storage cannot be used on this host, such as a missing directory, or null if it can. Other hosts'
    * data is not considered.

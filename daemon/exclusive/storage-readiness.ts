@@ -71,7 +71,7 @@ export function storageControl(
     activate: (lease, epoch) => driverOf(lease).activate(storageIdOf(lease), epoch),
     lacksCurrentStandby: (lease) => directories?.lacksCurrentStandby(storageIdOf(lease)) === true,
     flush: async (lease) => (await directories?.flush(storageIdOf(lease))) ?? [],
-    ended: (lease) => driverOf(lease).ended(storageIdOf(lease)),
+    ended: (lease, isFlushed) => driverOf(lease).ended(storageIdOf(lease), isFlushed),
     problemOf: (lease) => driverOf(lease).problemOf(storageIdOf(lease)),
     behindOf: (lease) => {
       const { isFit, why } = driverOf(lease).fitness(storageIdOf(lease));

@@ -23,8 +23,11 @@ export interface StorageControl {
   lacksCurrentStandby?(lease: LeaseName): boolean;
   /** Returns the standbys that got the last writes of a workload that has stopped. Rejects if none of them did. */
   flush?(lease: LeaseName): Promise<readonly HostId[]>;
-  /** Called when the lease is no longer held and nothing runs under it. */
-  ended(lease: LeaseName): void;
+  /**
+   * Called when the lease is no longer held and nothing runs under it. `isFlushed` is true if nothing has run since
+   * `flush` either.
+   */
+  ended(lease: LeaseName, isFlushed: boolean): void;
   /** Returns the reason why no workload can start on the storage on this host, or null if one can. */
   problemOf(lease: LeaseName): string | null;
   /** Returns the reason why the local replica is not ready to take over from the current holder, or null if it is. */
@@ -70,6 +73,8 @@ export class LeaseWorkload {
    * state do not remove an entry.
    */
   readonly #restarting = new Set<LeaseName>();
+  /** The leases whose storage was flushed after their containers had stopped, until those may start again. */
+  readonly #flushed = new Set<LeaseName>();
   /** The epoch of each lease whose storage is being promoted to primary. No container starts until that is done. */
   readonly #activating = new Map<LeaseName, Epoch>();
   readonly #activated = new Map<LeaseName, Epoch | null>();
@@ -116,9 +121,11 @@ export class LeaseWorkload {
     for (const lease of this.#activated.keys())
       if (!gates.has(lease)) {
         this.#activated.delete(lease);
-        this.#storageOf(lease)?.ended(lease);
+        this.#storageOf(lease)?.ended(lease, this.#flushed.delete(lease));
       }
-    this.#control?.setGates(this.#open());
+    const open = this.#open();
+    for (const lease of this.#flushed) if (open.get(lease)?.mayStart) this.#flushed.delete(lease);
+    this.#control?.setGates(open);
   }
 
   unpreparedReason(lease: LeaseName): string | null {
@@ -309,6 +316,7 @@ export class LeaseWorkload {
     }
     // Containers that still run may have written since.
     if (why !== '' && copies.length > 0) return await this.#cancelRelease(name, why);
+    if (copies.length > 0 && this.#stopping.has(name)) this.#flushed.add(name);
     // If the daemon is stopping, do not respond. The guard process repeats its request once the daemon has restarted.
     if (!this.#ending.signal.aborted)
       this.#sendCommand({ kind: 'stopped', name, id, isStopped: why === '', why, copies });

@@ -8,12 +8,14 @@ import { makeImage } from '../testbed/image.ts';
 /** Each method has a project of the same name. */
 const methods = ['snapshots', 'rsync'];
 const patiently = { withinMs: 60_000, everyMs: 200 };
+/** One project takes longer to stop, so that the other's lease is released well before the host leaves. */
+const stopSeconds: Record<string, number> = { snapshots: 0, rsync: 3 };
 const composeFile = (method: string): string => `name: ${method}
 x-trellis: { replication: ${method} }
 services:
   writer:
     image: writer:1
-    command: [sh, -c, 'exec >>/data/log; trap "echo stopped; exit" TERM; echo started; while :; do date >>/data/ticks; sleep 0.01; done']
+    command: [sh, -c, 'exec >>/data/log; trap "sleep ${stopSeconds[method]}; echo stopped; exit" TERM; echo started; while :; do date >>/data/ticks; sleep 0.01; done']
     volumes: ['data:/data']
 volumes: { data: }
 `;
@@ -70,7 +72,7 @@ async function restartDaemon(index: number): Promise<void> {
 it('a handover that is requested while the daemon starts is graceful', async () => {
   await expectCleanMove(0, 1, async () => {
     await restartDaemon(0);
-    await cluster.ask(0, 'lease/yield');
+    await cluster.json(0, ['lease', 'yield', '--yes']);
   });
 }, 180_000);
 

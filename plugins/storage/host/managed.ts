@@ -178,6 +178,7 @@ export class ManagedStorage {
    * storage starts. Idempotent.
    */
   async activate(epoch: number): Promise<boolean> {
+    this.#status.isReleased = false;
     if (this.desired.driver === 'local' || this.#status.activeEpoch >= epoch) return false;
     this.#abortTransfer('this host is becoming the primary');
     // The view shares its files with the replica, to which the services are about to write.
@@ -523,6 +524,11 @@ export class ManagedStorage {
     if (!this.#hasPrimaryData) return [];
     await this.#alone(() => this.#replicator.poll(true));
     return await waitForReplicas(this.#parts);
+  }
+
+  /** Records that the lease was released after `flush`, so that the last version stays current without further scans. */
+  markReleased(): void {
+    this.#status.isReleased = true;
   }
 
   get #hasPrimaryData(): boolean {

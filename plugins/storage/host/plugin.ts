@@ -286,7 +286,9 @@ class Storage implements RunningStorage {
     }
   }
 
-  ended(id: ObjectId): void {
+  ended(id: ObjectId, isFlushed = false): void {
+    if (isFlushed) this.#managed.get(id)?.markReleased();
+    this.#publishSoon();
     this.#endedMs.set(id, this.#context.clock.wallMs());
     this.#context.requestReconcile("a storage's services have stopped");
   }

@@ -57,6 +57,8 @@ export class StorageStatus {
   progress: string | null = null;
   /** When the primary's last scan for changes started. Later writes may not have been assigned a version number yet. */
   lookedMs = Number.NEGATIVE_INFINITY;
+  /** True if the primary has released its lease after a final scan, so that nothing can have been written since. */
+  isReleased = false;
   /** True if this host is the primary and its directory is missing. */
   isLost = false;
   /** When the replica last received a version, by the wall clock, or null if unknown. */
@@ -146,6 +148,7 @@ export class StorageStatus {
     const hasNewest = epoch > newest.epoch || (epoch === newest.epoch && version >= newest.version);
     const state = role === 'active' ? 'active' : role === 'none' ? 'absent' : 'replica';
     const lagMs = role === 'active' ? 0 : role === 'none' ? null : this.#known.lagMs(this.state);
+    const isLate = !this.isReleased && nowMs - this.lookedMs > lateMs;
     return {
       name,
       id,
@@ -164,7 +167,7 @@ export class StorageStatus {
       ...(role === 'active' && from !== null ? { from, past: past.slice(1) } : {}),
       ...(role === 'active' && inherited !== undefined ? { inherited } : {}),
       ...(hasNewest && role !== 'none' ? {} : { newest }),
-      ...(role === 'active' && nowMs - this.lookedMs > lateMs ? { isLate: true } : {}),
+      ...(role === 'active' && isLate ? { isLate: true } : {}),
       ...(role === 'active' && this.isLost ? { isLost: true } : {}),
       ...(role === 'active' && failover !== undefined ? { failover } : {}),
       ...(this.progress === null ? {} : { progress: this.progress }),

@@ -80,6 +80,23 @@ describe('replicated storage', () => {
     expect(b.row()).not.toHaveProperty('isLate');
   });
 
+  test.each([true, false])(
+    'keeps its last version current without the lease only after a flush: %s',
+    async (isFlushed) => {
+      await rig.hold(a, 1);
+      put(a, 'one', 'first');
+      await inSync(b);
+      expect(await a.running?.flush(storageId)).toEqual([b.id]);
+      await a.desire({ epoch: null, active: a.id, activeEpoch: 1 });
+      a.running?.ended(storageId, isFlushed);
+      a.aheadMs += 5_000;
+      expect(a.row()?.isLate).toBe(isFlushed ? undefined : true);
+      await rig.hold(a, 2);
+      a.aheadMs += 5_000;
+      expect(a.row()).toMatchObject({ epoch: 2, isLate: true });
+    },
+  );
+
   test('replicates deletions', async () => {
     await rig.hold(a, 1);
     put(a, 'gone', 'x');

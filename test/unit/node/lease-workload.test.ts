@@ -188,6 +188,28 @@ test('the storage plugin is notified when nothing runs under its lease anymore',
   expect(ended).toEqual([lease]);
 });
 
+test.each([
+  ['released', true],
+  ['resumed', false],
+])('the storage plugin learns whether a %s workload ran after the flush', async (how, expected) => {
+  const { workload, gates } = rig({});
+  const ended: boolean[] = [];
+  const control = { startNow: quiet, setGates: quiet, askLater: quiet, stopAll: quiet };
+  const storage = {
+    activate: () => Promise.resolve(),
+    flush: () => Promise.resolve([host]),
+    ended: (_name: string, isFlushed: boolean) => void ended.push(isFlushed),
+  };
+  workload.attach(control as never, storage as never);
+  await nextTick();
+  workload.onNotice({ kind: 'stop', name: lease, id: 'a', to: 'h1' as never });
+  await nextTick();
+  if (how === 'resumed') workload.onNotice({ kind: 'resume', name: lease } as never);
+  gates.clear();
+  workload.gatesChanged();
+  expect(ended).toEqual([expected]);
+});
+
 test('a hung container engine does not block the handover of a lock', async () => {
   const { workload, told: commands } = rig({});
   const asked: string[] = [];
