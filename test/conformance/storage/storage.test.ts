@@ -85,7 +85,7 @@ describe('replicated storage', () => {
     async (isFlushed) => {
       await rig.hold(a, 1);
       put(a, 'one', 'first');
-      await inSync(b);
+      await until(() => expect(b.fact?.storage[0]?.state).toBe('replica'), 15_000);
       expect(await a.running?.flush(storageId)).toEqual([b.id]);
       await a.desire({ epoch: null, active: a.id, activeEpoch: 1 });
       a.running?.ended(storageId, isFlushed);
