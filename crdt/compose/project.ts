@@ -63,6 +63,7 @@ export function projectOf(
     configs: readDeclaredFiles('configs', top.get('configs'), loading),
     vault,
     markedConfigs,
+    mounts: [],
     bound: new Set(),
     missing: new Set(),
     builds: [],

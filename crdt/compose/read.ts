@@ -23,6 +23,7 @@ import { projectOf } from './project.ts';
 import { clusterName, projectName, projectsDir, explicitName } from './project-name.ts';
 import { addSiteHints, type SiteHint } from './proxies/site-hints.ts';
 import { ServiceReading, type Named, type Project } from './reading.ts';
+import type { ComposeMount, ComposeService } from './reading.ts';
 import type { ProjectFiles } from './project-files.ts';
 import type { ComposeWarning } from './warnings.ts';
 import { readReplication, replicationKeys } from './replication.ts';
@@ -93,6 +94,8 @@ export interface ComposeProject {
    * proxy.
    */
   readonly siteHints: readonly SiteHint[];
+  readonly services: readonly ComposeService[];
+  readonly mounts: readonly ComposeMount[];
   /** All volumes that the file declares. */
   readonly volumes: readonly ComposeVolume[];
   /** Variables that are referenced without a default and are not set. */
@@ -188,6 +191,8 @@ export function readCompose(input: ComposeInput): ComposeResult {
       text,
       secrets: { values: secrets, matched: vault?.matched ?? new Set() },
       warnings: masked(loading.warnings, vault),
+      services: composeServices(services, named),
+      mounts: project.mounts,
       volumes: volumesOf(project),
       preferredRole: scalarText(nodeAt(tree, extensionKey, 'role'))?.trim(),
       siteHints: masked(project.siteHints, vault),
@@ -211,6 +216,14 @@ function sitesOf(node: FileNode | undefined, names: Project['services'], key = '
   if (node?.kind !== 'map')
     return node && ((key === 'service' && names.get(node.text)) || node.value);
   return Object.fromEntries(node.entries.map((e) => [e.key, sitesOf(e.value, names, e.key)]));
+}
+
+function composeServices(
+  names: Project['services'],
+  named: readonly Named[],
+): readonly ComposeService[] {
+  const fields = new Map(named);
+  return [...names].map(([name, service]) => ({ name, fields: fields.get(service) ?? {} }));
 }
 
 function volumesOf({ volumes }: Project): readonly ComposeVolume[] {

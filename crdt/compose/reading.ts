@@ -57,6 +57,8 @@ export interface Project extends Loading {
   readonly vault: ProjectSecrets | null;
   /** The configs whose contents include a secret variable. */
   readonly markedConfigs: ReadonlySet<string>;
+  /** The mounts of the services that have been read. */
+  readonly mounts: ComposeMount[];
   /** Host paths and devices that pin the project to one host. */
   readonly bound: Set<string>;
   /**
@@ -69,6 +71,38 @@ export interface Project extends Loading {
 /** The fields of a service in a desired-state file. The reader of a field returns undefined to leave it out. */
 export type DesiredFields = Readonly<Record<string, unknown>>;
 export type Named = readonly [name: string, fields: DesiredFields];
+
+export interface ComposeService {
+  /** The service's key in the Compose file. */
+  readonly name: string;
+  /** The service's fields in the desired-state file. */
+  readonly fields: DesiredFields;
+}
+
+export interface ComposeMount {
+  /** The service's key in the Compose file. */
+  readonly service: string;
+  /** The volume or path, or '' for an anonymous volume. */
+  readonly source: string;
+  readonly target: string;
+  readonly isReadOnly: boolean;
+  /**
+   * 'volume', 'directory' and 'file' are in the project's storage, and 'upload' is a read-only copy of local files.
+   * 'pinned' is a path of one host, 'system' one that every host has, and 'local' and 'shared' are declared in
+   * `x-trellis.paths`. 'share' is an NFS or CIFS volume.
+   */
+  readonly kind:
+    | 'volume'
+    | 'directory'
+    | 'file'
+    | 'upload'
+    | 'pinned'
+    | 'system'
+    | 'local'
+    | 'shared'
+    | 'share'
+    | 'memory';
+}
 
 export class ServiceReading {
   readonly project: Project;

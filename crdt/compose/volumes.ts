@@ -12,7 +12,12 @@ import { isHostSpecific, missingPathWarning } from './host-paths.ts';
 import { scopeOf, type PathScope } from './path-scopes.ts';
 import { plainPath } from './paths.ts';
 import { scalarText, nodeAt, textIn, itemsOf } from './nodes.ts';
-import { unlessEmpty, type DesiredFields, type ServiceReading } from './reading.ts';
+import {
+  unlessEmpty,
+  type ComposeMount,
+  type DesiredFields,
+  type ServiceReading,
+} from './reading.ts';
 import type { ProjectFiles } from './project-files.ts';
 import { modeText } from './file-modes.ts';
 import { parseDockerSize } from './docker-size.ts';
@@ -76,6 +81,7 @@ export function volumesOf(service: ServiceReading): DesiredFields {
     }
     const placed = resolveMount(service, { ...mount, target });
     if (placed === null) continue;
+    service.project.mounts.push(describeMount(service.name, { ...mount, target }, placed));
     if ('carried' in placed) {
       carries[target] = placed.carried;
       if (placed.kept !== undefined) keeps[target] = placed.kept;
@@ -98,6 +104,23 @@ export function volumesOf(service: ServiceReading): DesiredFields {
     networkVolumes: unlessEmpty(networkVolumes),
     tmpfs: unlessEmpty(tmpfs),
   };
+}
+
+function describeMount(service: string, mount: Mount, backing: MountBacking): ComposeMount {
+  const { target, isReadOnly } = mount;
+  const as = (kind: ComposeMount['kind'], source = mount.source): ComposeMount => ({
+    service,
+    source,
+    target,
+    isReadOnly,
+    kind,
+  });
+  if ('carried' in backing) return as(backing.kept === undefined || isReadOnly ? 'upload' : 'file');
+  if ('networkVolume' in backing) return as('share');
+  if ('memory' in backing) return as('memory');
+  if ('part' in backing) return as(backing.part.startsWith('files/') ? 'directory' : 'volume');
+  const [path = ''] = backing.outside.split(':');
+  return as(backing.scope?.[1] ?? (isHostSpecific(path) ? 'pinned' : 'system'), path);
 }
 
 function mountsOf(service: ServiceReading, tmpfs: string[]): Mount[] {

@@ -15,7 +15,7 @@ import { plainText } from './plain-text.ts';
 /** Calls the command's operation with a file. Progress lines that are printed during the call are added to `printed`. */
 export async function callWithFile(
   run: Run,
-  { inFile }: Pick<DesiredInput, 'inFile'>,
+  { inFile, report }: Pick<DesiredInput, 'inFile' | 'report'>,
   params: Params,
   printed?: Set<string>,
 ): Promise<unknown> {
@@ -25,7 +25,8 @@ export async function callWithFile(
     hooks.onProgress(text, plan, code);
   };
   try {
-    return await run.client.call(run.command.call ?? '', params, { onProgress });
+    const answer = await run.client.call(run.command.call ?? '', params, { onProgress });
+    return report === undefined ? answer : { ...(answer as object), ...report };
   } catch (error) {
     throw inFile === undefined ? error : inFile(error);
   }
@@ -37,7 +38,7 @@ export async function callWithFile(
  */
 export async function applyFile(
   run: Run,
-  input: Pick<DesiredInput, 'inFile'>,
+  input: Pick<DesiredInput, 'inFile' | 'report'>,
   params: Params,
   seen: string | undefined,
 ): Promise<void> {

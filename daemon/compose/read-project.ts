@@ -3,6 +3,7 @@
  * Both the CLI and the web UI use it, so it has no direct access to the machine. It is loaded only for Compose files.
  */
 import { readCompose, type ComposeProject, type ComposeInput } from '../../crdt/compose/read.ts';
+import { differencesOf } from '../../crdt/compose/differences.ts';
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import type { Variables } from '../../crdt/compose/variables.ts';
 import type { FileError } from '../../crdt/file/file-tree.ts';
@@ -116,7 +117,10 @@ export async function readProject(
   const uses = { name, role, applied, parts: made.bound, missing: made.missing, said };
   const bound = choosePinnedHost(await withPathChecks(client, info, uses), uses);
   const profiles = isSameValue(previous, reading.profiles) ? {} : { profiles: reading.profiles };
+  const hasOtherHosts = info.hosts.length > 1;
+  const canMove = hasOtherHosts && reading.mayMove && bound === null;
   return {
+    report: { differences: differencesOf({ ...made, hasOtherHosts, canMove }) },
     params: {
       source: name,
       fileName: file.fileName,

@@ -13,7 +13,7 @@ export async function run(run: Run): Promise<number> {
   // Leave out the options that choose the initial role and host. They affect only where things first run, so they are
   // not part of the diff.
   const { firstRole: _role, beginOn: _host, empty: _empty, ...file } = input.params;
-  const data = (await callWithFile(run, input, file)) as DiffAnswer;
+  const data = (await callWithFile(run, { ...input, report: undefined }, file)) as DiffAnswer;
   show(run, data);
   return data.changes.length > 0 || data.secrets !== undefined ? 1 : 0;
 }
