@@ -7,7 +7,6 @@ import { builtName } from './build.ts';
 import { isScaledToZero } from './replicas.ts';
 import { fieldNames } from './fields.ts';
 import { checkIn } from './health.ts';
-import { sharedFields, sharedService } from './namespaces.ts';
 import { textIn, nodeAt, textsOf } from './nodes.ts';
 import { extensionKey, type Loading } from './parse-file.ts';
 import { readPathScopes } from './path-scopes.ts';
@@ -35,9 +34,6 @@ export function projectOf(
       return container === undefined ? [] : [[container, key] as const];
     }),
   );
-  const shared = active.flatMap(({ value }) =>
-    sharedFields.flatMap((field) => sharedService(textIn(value, field), containers) ?? []),
-  );
   return {
     ...loading,
     name,
@@ -54,7 +50,6 @@ export function projectOf(
     ),
     imageChecks,
     checkedImages: new Set(),
-    inhabited: new Set(shared),
     links: linksIn(active, containers),
     volumes: readVolumes(top.get('volumes'), loading),
     pathScopes: readPathScopes(top.get(extensionKey), loading.errors),

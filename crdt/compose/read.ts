@@ -22,7 +22,7 @@ import { mapErrorsToCompose } from './error-mapping.ts';
 import { projectOf } from './project.ts';
 import { clusterName, projectName, projectsDir, explicitName } from './project-name.ts';
 import { addSiteHints, type SiteHint } from './proxies/site-hints.ts';
-import { ServiceReading, type Named, type Project } from './reading.ts';
+import { ServiceReading, type DesiredFields, type Named, type Project } from './reading.ts';
 import type { ComposeMount, ComposeService } from './reading.ts';
 import type { ProjectFiles } from './project-files.ts';
 import type { ComposeWarning } from './warnings.ts';
@@ -258,7 +258,11 @@ function readServices(
   marked: MarkedFiles | null,
 ): readonly Named[] {
   project.vault?.begin(project.name, project.secrets);
-  const read = active.map((entry) => readService(project, entry, active));
+  const single = active.map((entry) => readService(project, entry, active));
+  const all = new Map(single.map(({ name, fields }) => [name, fields]));
+  const read = single.map(({ name, fields, service }): readonly Named[] =>
+    service === null ? [[name, fields]] : expandReplicas(service, fields, all),
+  );
   checkNameCollisions(active, read, project.errors);
   checkDependencyCycles(active, project);
   if (marked !== null) checkOtherFields(project, marked);
@@ -319,20 +323,21 @@ function readService(
   project: Project,
   entry: MapEntry,
   all: readonly MapEntry[],
-): readonly Named[] {
+): { name: string; fields: DesiredFields; service: ServiceReading | null } {
   const path = `services.${entry.key}`;
+  const name = project.services.get(entry.key) ?? entry.key;
   const rules = { ...serviceFields(path), inner: innerFields };
   const fields = isService(entry, all, project.errors)
     ? fieldsOf(entry.value, path, project.errors, rules)
     : null;
   // Return an empty service in place of the invalid one, so that references to it do not cause further errors.
-  if (fields === null) return [[project.services.get(entry.key) ?? entry.key, {}]];
+  if (fields === null) return { name, fields: {}, service: null };
   const service = new ServiceReading(project, entry, fields);
   if (service.node('image') === undefined && service.node('build') === undefined)
     project.errors.add(entry.at, path, `${path} has no image`);
   const desired = readFields(service);
   addSiteHints(service, desired);
-  return expandReplicas(service, desired);
+  return { name, fields: desired, service };
 }
 
 /** Whether a service is enabled. A service with profiles is only enabled if one of them is selected. */

@@ -44,8 +44,6 @@ export interface Project extends Loading {
   readonly looks: Map<string, TagLookupPolicy>;
   /** Maps each `container_name` to its service. */
   readonly containers: ReadonlyMap<string, string>;
-  /** Services whose network, PID or IPC namespace is joined by another service. */
-  readonly inhabited: ReadonlySet<string>;
   /** The aliases that each service gets from other services' `links`. */
   readonly links: ReadonlyMap<string, readonly string[]>;
   readonly volumes: ReadonlyMap<string, DeclaredVolume>;

@@ -3,14 +3,12 @@
  * instances. A project runs on one host. A service that does not depend on that host can spread its instances over the
  * hosts of the role. Otherwise each extra replica becomes a separate service on the project's host.
  */
-import type { ContainerSettings } from '../containers/container-settings.ts';
-import { networkVolumesOf } from '../containers/network-volume.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { perHostMax } from '../kinds/count.ts';
-import { isHostSpecific } from './host-paths.ts';
 import { areSchedulerLabels, isJob, jobOf } from './jobs.ts';
 import { entryOf, itemsOf, textIn, scalarText, nodeAt } from './nodes.ts';
 import { extensionKey } from './parse-file.ts';
+import { pinReason, sharedWriteOf, type ProjectServices } from './pinning.ts';
 import type { DesiredFields, Named, ServiceReading } from './reading.ts';
 import { withoutWriting } from './written-files.ts';
 
@@ -31,9 +29,13 @@ export const deployFields = [
 
 /**
  * Expands a Compose service into one or more cluster services according to its replica count. `fields` is the
- * configuration of one instance.
+ * configuration of one instance, and `all` has that of every service in the project.
  */
-export function expandReplicas(service: ServiceReading, fields: DesiredFields): readonly Named[] {
+export function expandReplicas(
+  service: ServiceReading,
+  fields: DesiredFields,
+  all: ProjectServices,
+): readonly Named[] {
   checkDeploy(service);
   const isGlobal = modeOf(service) === 'global';
   const spread = spreadOf(service);
@@ -45,13 +47,13 @@ export function expandReplicas(service: ServiceReading, fields: DesiredFields): 
   if (count === 0) return [[name, { ...withoutData(whole), count: { perRole: 0 } }]];
   const follower = { follows: service.project.name, ...whole };
   if (!isGlobal && count === 1 && spread !== true) {
-    warnOfOrder(service, fields);
+    warnOfOrder(service, all);
     return [[name, follower]];
   }
   const tie =
     spread === false
       ? 'is restricted to one host by `spread: false`'
-      : (pinReason(service, fields) ?? (spread === true ? null : sharedWriteOf(fields)));
+      : (pinReason(name, all) ?? (spread === true ? null : sharedWriteOf(fields)));
   if (tie === null) {
     const { imageVolumes: _data, ...free } = withoutWriting(service, whole);
     const spreading = isGlobal ? { perHost: 1 } : { perRole: count, ...mostPerHost(service) };
@@ -73,10 +75,10 @@ export function expandReplicas(service: ServiceReading, fields: DesiredFields): 
  * Warns that `start-first` has no effect on a single-instance service of a project, whose old container stops before
  * the new one starts.
  */
-function warnOfOrder(service: ServiceReading, fields: DesiredFields): void {
+function warnOfOrder(service: ServiceReading, all: ProjectServices): void {
   const order = entryOf(service.deploy('update_config'), 'order');
   if (order === undefined || scalarText(order.value) !== 'start-first') return;
-  const tie = pinReason(service, fields);
+  const tie = pinReason(service.service, all);
   const why =
     tie === null
       ? `the service runs as a single instance on the project's host; set \`${extensionKey}: { spread: true }\` to start the new container first`
@@ -174,45 +176,6 @@ function spreadOf(service: ServiceReading): boolean | undefined {
   if (!['true', 'false'].includes(text))
     service.error(declared, `${extensionKey}.spread`, 'must be true or false');
   return text === 'true';
-}
-
-/**
- * Explains why a service must run on its project's host, as a phrase such as 'shares a namespace with db'. Returns null
- * if the service can run anywhere.
- */
-function pinReason(service: ServiceReading, fields: DesiredFields): string | null {
-  const { hostPaths = {}, pathScopes = {}, devices = [] } = fields as ContainerSettings;
-  if (fields['mounts'] !== undefined) return 'mounts project data, which is stored on one host';
-  const modes = ['networkMode', 'pidMode', 'ipcMode'].map((mode) => fields[mode]);
-  const beside = modes.find((mode) => typeof mode === 'string' && mode.startsWith('with:'));
-  if (typeof beside === 'string') return `shares a namespace with ${beside.replace('with:', '')}`;
-  if (service.project.inhabited.has(service.name))
-    return 'shares its namespaces with other services';
-  const places = [...Object.values(hostPaths), ...devices].map((text) => text.split(':')[0] ?? '');
-  const own = places.find((path) => isHostSpecific(path) && pathScopes[path] === undefined);
-  if (own !== undefined) return `uses ${own}, which belongs to one host`;
-  return fields['internal'] === true
-    ? 'uses only `internal` networks, which cannot span hosts'
-    : null;
-}
-
-/**
- * Returns a phrase such as 'writes to /mnt/data; …' if the service writes to storage that hosts share, or null
- * otherwise. Such a service stays on one host unless the Compose file sets `x-trellis.spread`.
- */
-function sharedWriteOf(fields: DesiredFields): string | null {
-  const { hostPaths = {}, pathScopes = {} } = fields as ContainerSettings;
-  const paths = Object.values(hostPaths).flatMap((text) => {
-    const [path = '', options = ''] = text.split(':');
-    return pathScopes[path] === 'shared' && !options.split(',').includes('ro') ? [path] : [];
-  });
-  const devices = networkVolumesOf(fields as ContainerSettings).flatMap(({ device, isReadOnly }) =>
-    isReadOnly ? [] : [device],
-  );
-  const [written] = [...paths, ...devices];
-  return written === undefined
-    ? null
-    : `writes to ${written}; set \`${extensionKey}: { spread: true }\` to let several hosts write to it concurrently`;
 }
 
 /** Removes the mounts, ports and dependencies of a service with zero replicas, so that it reserves nothing. */

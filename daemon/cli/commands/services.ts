@@ -131,7 +131,7 @@ export const serviceCommands = section('services', {
   'service scale': command({
     summary: 'Set the number of instances of a service',
     about:
-      'COUNT is a number (N) or a range (MIN-MAX). It is the total across all hosts of the role, or the number per host with --per-host.',
+      'COUNT is a number (N) or a range (MIN-MAX). It is the total across all hosts of the role, or the number per host with --per-host. A Compose service without data is spread across the hosts, as with `deploy.replicas`.',
     ...changes,
     positionals: [serviceArg, { name: 'COUNT', param: 'count' }],
     flags: [

@@ -2,7 +2,7 @@
  * Looks up services by their name or project. A Compose service can also be found by the short name from its file, if
  * that is unambiguous.
  */
-import { clusterName, isComposeService } from '../../../crdt/compose/project-name.ts';
+import { clusterName } from '../../../crdt/compose/project-name.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { nearest } from '../../../crdt/file/file-tree.ts';
 import { firstOf } from '../../../crdt/listed.ts';
@@ -18,7 +18,7 @@ export function findService(node: NodeApi, name: string): Service {
   const service = services.get(name);
   if (service !== undefined) return service;
   const all = [...services.values()];
-  const [only, ...others] = all.filter((one) => isCalled(one, name));
+  const [only, ...others] = all.filter((one) => isCalled(node, one, name));
   if (only === undefined) throw notFound(name, all);
   if (others.length === 0) return only;
   const names = [only, ...others].map((one) => one.name);
@@ -35,12 +35,13 @@ export function findService(node: NodeApi, name: string): Service {
 export function serviceNamed(node: NodeApi, name: string): string {
   const { services } = node.envView();
   if (services.has(name)) return name;
-  const isKnown = [...services.values()].some((one) => isCalled(one, name));
+  const isKnown = [...services.values()].some((one) => isCalled(node, one, name));
   return isKnown ? findService(node, name).name : name;
 }
 
-function isCalled(service: Service, name: string): boolean {
-  if (!isComposeService(service)) return false;
+function isCalled(node: NodeApi, service: Service, name: string): boolean {
+  // A Compose project has a storage of its own name, even if all of its services are spread across hosts.
+  if (!node.envView().storage.has(service.source)) return false;
   // Check the project-prefixed name first, because a service with host networking has no network aliases.
   if (clusterName(service.source, name) === service.name) return true;
   return Object.values(service.networks ?? {}).some((names) => names.includes(name));

@@ -5,13 +5,10 @@
 import { hideInObject } from '../../../crdt/file/redaction.ts';
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
-import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import type { Range, Service } from '../../../crdt/objects.ts';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { perHostMax, perRoleMax } from '../../../crdt/kinds/count.ts';
 import { ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
-import type { NodeApi } from '../../node-api.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import type { ServiceDetails } from './service-answers.ts';
 import { handle } from '../handle.ts';
@@ -23,7 +20,7 @@ import { latestRollouts, activeRollouts } from './rollout-progress.ts';
 import { findService, serviceName, serviceNamed, servicesOfProject } from './named-service.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { changeServices, workPuts, type Change } from './service-change.ts';
-import { isExclusive } from './service-rows.ts';
+import { scalingOf } from './scale.ts';
 import { displayedServiceRows } from './displayed-status.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { findHost } from '../find-host.ts';
@@ -53,27 +50,21 @@ export const serviceOperations: readonly Operation[] = [
   }),
   handle(serviceCommands['service scale'], {
     params: { count: z.union([z.string().max(20), z.int().min(0).max(perRoleMax)]) },
-    run: (context, given) => {
-      const range = rangeOf(String(given.count), given.perHost ? perHostMax : perRoleMax);
-      const where = given.perHost ? 'perHost' : 'perRole';
-      const put = (key: keyof Range) => ({ pointer: `/count/${where}/${key}`, value: range[key] });
-      const to = ` to ${String(given.count)}${given.perHost ? ' per host' : ''}`;
-      return change(context, given, ['scale', to], (service) => {
-        refuseMany(nodeOf(context, given), service, range);
-        if (!given.perHost) refuseOnEachHost(service, range);
-        return [put('min'), put('max')];
-      });
+    run: async (context, given) => {
+      const { perHost } = given;
+      const range = rangeOf(String(given.count), perHost ? perHostMax : perRoleMax);
+      const service = findService(nodeOf(context, given), given.service);
+      const { puts, warnings } = await scalingOf(context, service, { range, perHost });
+      const message = `scale ${service.name} to ${String(given.count)}${perHost ? ' per host' : ''}`;
+      const scaled = { services: [service], message };
+      const answer = await changeServices(context, given, scaled, () => puts);
+      if (warnings.length === 0) return answer;
+      return { ...answer, warnings: [...(answer.warnings ?? []), ...warnings] };
     },
   }),
-  handle(serviceCommands['service start'], (context, given) =>
-    change(context, given, ['start'], workPuts.start),
-  ),
-  handle(serviceCommands['service stop'], (context, given) =>
-    change(context, given, ['stop'], workPuts.stop),
-  ),
-  handle(serviceCommands['service restart'], (context, given) =>
-    change(context, given, ['restart'], workPuts.restart),
-  ),
+  handle(serviceCommands['service start'], (context, given) => change(context, given, 'start')),
+  handle(serviceCommands['service stop'], (context, given) => change(context, given, 'stop')),
+  handle(serviceCommands['service restart'], (context, given) => change(context, given, 'restart')),
   handle(serviceCommands.ps, (context, given) => {
     const node = memberOf(context, given);
     const host = given.host === undefined ? undefined : findHost(node, given.host);
@@ -136,41 +127,11 @@ export const serviceOperations: readonly Operation[] = [
 function change(
   context: OperationContext,
   given: Change & { readonly service: string },
-  [verb, how = '']: readonly [string, string?],
-  putsOf: (service: Service) => readonly Omit<LeafPut, 'object'>[],
+  verb: keyof typeof workPuts,
 ): Promise<EditAnswer> {
   const service = findService(nodeOf(context, given), given.service);
-  const message = `${verb} ${service.name}${how}`;
-  return changeServices(context, given, { services: [service], message }, putsOf);
-}
-
-/** Throws CONFLICT if an exclusive service would be scaled to anything but one instance. */
-function refuseMany(node: NodeApi, service: Service, range: Range): void {
-  if (!isExclusive(node, service) || (range.min === 1 && range.max === 1)) return;
-  if (isComposeService(service))
-    throw new ClusterError('CONFLICT', {
-      reason: `service ${service.name} is part of the Compose project ${service.source}, which runs one instance of each service`,
-      todo: `add a second service to the Compose file, or stop this one with \`trellis service stop ${service.name}\``,
-    });
-  throw new ClusterError('CONFLICT', {
-    reason: `service ${service.name} is exclusive, so it has exactly one instance`,
-    todo: 'remove `exclusive` and `follows` first, or stop it with `trellis service stop`',
-  });
-}
-
-/** Throws CONFLICT if a total count is set for a service that is scaled per host. */
-function refuseOnEachHost({ name, role, count }: Service, { min }: Range): void {
-  if (count.perHost === undefined || count.perRole !== undefined) return;
-  const { min: fewest, max: most } = count.perHost;
-  const number = fewest === most ? String(fewest) : `${fewest} to ${most}`;
-  const instead =
-    min === 0
-      ? `stop it with \`trellis service stop ${name}\``
-      : `set the count per host with \`trellis service scale ${name} N --per-host\`, or choose the hosts with \`trellis role add ${role} --host HOST\` and \`trellis role rm\``;
-  throw new ClusterError('CONFLICT', {
-    reason: `service ${name} has no total instance count: it runs ${number} on each host with the role ${role}`,
-    todo: instead,
-  });
+  const message = `${verb} ${service.name}`;
+  return changeServices(context, given, { services: [service], message }, workPuts[verb]);
 }
 
 function rangeOf(text: string, most: number): Range {

@@ -4,7 +4,7 @@ import type { Action } from '../actions/action.ts';
 import { drain, undrain } from '../actions/host-actions.ts';
 import { matches } from '../parts/matches.ts';
 import { statusLabel, isDrained } from '../parts/tone.ts';
-import { projectName, projectOf } from '../services/list-order.ts';
+import { mayScale, projectName, projectOf } from '../services/list-order.ts';
 import { projectAction, rollback, serviceAction } from '../services/service-actions.ts';
 
 const foundMax = 12;
@@ -136,13 +136,14 @@ function matchingActions(wanted: string, known: Known): readonly SearchResult[] 
 /** The category label of read-only actions in search results. These actions need only the viewer permission. */
 const readOnlyKind = 'View';
 
-function serviceActions({ name, enabled, exclusive }: Service): readonly SearchResult[] {
+function serviceActions(service: Service): readonly SearchResult[] {
+  const { name, enabled } = service;
   const path = ['services', name];
   const commands = enabled ? (['restart', 'stop'] as const) : (['start'] as const);
   return [
     ...commands.map((command) => serviceAction(command, name)).map((one) => offer(one.title, one)),
     offer(`Roll back ${name}`, rollback(name)),
-    ...(exclusive ? [] : [offer(`Scale ${name}`, { path, query: { do: 'scale' } })]),
+    ...(mayScale(service) ? [offer(`Scale ${name}`, { path, query: { do: 'scale' } })] : []),
     offer(`Edit ${name}`, { path: [...path, 'edit'] }),
     { word: `Logs of ${name}`, kind: readOnlyKind, opens: { path, query: { to: 'log' } } },
   ];

@@ -47,6 +47,11 @@ export function composeProjectOf(service: Pick<LiveService, 'name' | 'source'>):
   return /^[a-z0-9-]+$/.test(source) && name.startsWith(`${source}-`) ? source : null;
 }
 
+/** Whether to offer scaling. For a Compose service, the preview explains if it cannot leave its project's host. */
+export function mayScale(service: Pick<LiveService, 'name' | 'source' | 'exclusive'>): boolean {
+  return !service.exclusive || composeProjectOf(service) !== null;
+}
+
 /** Returns the display name of a project, such as 'site.yaml' for a file path. */
 export function projectName(source: string): string {
   return source.split('/').findLast((part) => part !== '') ?? 'Standalone services';

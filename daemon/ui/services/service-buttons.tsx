@@ -12,7 +12,7 @@ import { Icon } from '../parts/icon.tsx';
 import { Menu } from '../parts/menu.tsx';
 import { at, route, setQuery } from '../route.ts';
 import type { Details } from './details.ts';
-import { composeProjectOf } from './list-order.ts';
+import { composeProjectOf, mayScale } from './list-order.ts';
 import { openPorts } from './open-ports.ts';
 import { askToRemove } from './removal.ts';
 import { serviceAction, scaleTo } from './service-actions.ts';
@@ -25,12 +25,12 @@ interface ServiceButtonsProps {
 }
 
 export function ServiceButtons({ row, details }: ServiceButtonsProps) {
-  const { name, enabled, exclusive } = row;
+  const { name, enabled } = row;
   const project = composeProjectOf(row);
   const isScaling = route.value.query.get('do') === 'scale';
   const not = missingPermission('operator');
   const notScaled =
-    not ?? (exclusive ? 'An exclusive service runs only one instance at a time' : undefined);
+    not ?? (mayScale(row) ? undefined : 'An exclusive service runs only one instance at a time');
   return (
     <div class="buttons">
       {details !== null && <OpenLinks row={row} details={details} />}

@@ -262,27 +262,6 @@ storage:
     await expect(apply(one('demo/blog:3'))).rejects.toThrow(/perRole\/max \(now 2\), .*min/);
   });
 
-  test('refuses to scale a service of a Compose project with storage, and explains why in Compose terms', async () => {
-    const project = (source: string) =>
-      apply(
-        `apiVersion: trellis/v1
-services: { ${source}-web: { role: web, image: x, follows: ${source} } }
-storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, exclusive: true } }
-`,
-        { source },
-      );
-    await project('shop');
-    const scaled = runOperation(
-      serviceOperations,
-      'service/scale',
-      { service: 'shop-web', count: '2' },
-      { node },
-    );
-    await expect(scaled).rejects.toThrow(
-      'service shop-web is part of the Compose project shop, which runs one instance of each service; add a second service to the Compose file',
-    );
-  });
-
   test('refuses to scale a per-host service to a total count', async () => {
     const agent = 'agent: { role: web, image: x, count: { perHost: { min: 1, max: 1 } } }';
     await apply(`apiVersion: trellis/v1\nservices: { ${agent} }\n`);

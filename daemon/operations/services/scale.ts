@@ -1,0 +1,126 @@
+/** Computes the change that `trellis service scale` makes. A Compose service is spread as by `deploy.replicas`. */
+import { pinReason, sharedWriteOf } from '../../../crdt/compose/pinning.ts';
+import { isComposeService } from '../../../crdt/compose/project-name.ts';
+import { writtenFiles } from '../../../crdt/compose/written-files.ts';
+import type { LeafMap, LeafPut } from '../../../crdt/document/leaves.ts';
+import type { Range, Service } from '../../../crdt/objects.ts';
+import { ClusterError } from '../../errors.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { withFiles } from '../data/inspect-path.ts';
+import { envDoc, nodeOf } from '../member-access.ts';
+import type { OperationContext } from '../operation.ts';
+import { isExclusive } from './service-rows.ts';
+
+interface Count {
+  readonly range: Range;
+  readonly perHost: boolean;
+}
+
+interface Scaling {
+  readonly puts: readonly Omit<LeafPut, 'object'>[];
+  readonly warnings: readonly string[];
+}
+
+/** Matches the stored fields that keep a Compose service on its project's host. */
+const projectHostField = /^\/(follows|imageVolumes|keeps)(\/|$)/;
+
+/** Throws CONFLICT if the service cannot have this number of instances. */
+export async function scalingOf(
+  context: OperationContext,
+  service: Service,
+  { range, perHost }: Count,
+): Promise<Scaling> {
+  const node = nodeOf(context);
+  const where = perHost ? 'perHost' : 'perRole';
+  const puts = [
+    { pointer: `/count/${where}/min`, value: range.min },
+    { pointer: `/count/${where}/max`, value: range.max },
+  ];
+  const isOne = range.min === 1 && range.max === 1;
+  const now = node.reader(envDoc(node)).leaves(service.id);
+  const applied = node.readerAtLastApply(envDoc(node), service.source)?.leaves(service.id);
+  const wasWithProject = applied?.get('/follows') === service.source;
+  if (isOne && !perHost && wasWithProject && service.follows === undefined)
+    return { puts: asApplied(now, applied), warnings: [] };
+  if (isComposeService(service) && service.run === undefined && (!isOne || perHost)) {
+    const reason = await stayReason(context, service);
+    if (reason === null) return spread(service, now, puts);
+    if (isExclusive(node, service)) throw pinnedError(service, reason, { range, perHost });
+  }
+  if (!isOne) refuseExclusive(node, service);
+  if (!perHost) refuseOnEachHost(service, range);
+  return { puts, warnings: [] };
+}
+
+function spread(service: Service, now: LeafMap, count: Scaling['puts']): Scaling {
+  const removed = [...now.keys()].filter((pointer) => projectHostField.test(pointer));
+  return {
+    puts: [...count, ...removed.map((pointer) => ({ pointer, value: null }))],
+    warnings: [...writtenFiles({ keeps: service.keeps }).keys()].map(
+      (target) =>
+        `${target} is read-only and has the applied contents while ${service.name} can run on several hosts`,
+    ),
+  };
+}
+
+/** Returns a spread service to its project's host, so that it matches its Compose file again. */
+function asApplied(now: LeafMap, applied: LeafMap): Scaling['puts'] {
+  return [...new Set([...now.keys(), ...applied.keys()])]
+    .filter((pointer) => projectHostField.test(pointer) || pointer.startsWith('/count/'))
+    .map((pointer) => ({ pointer, value: applied.get(pointer) ?? null }));
+}
+
+/** Explains why a Compose service has to stay on its project's host, or returns null if it can be spread. */
+async function stayReason(context: OperationContext, service: Service): Promise<string | null> {
+  const node = nodeOf(context);
+  const { name, source } = service;
+  const { services, storage } = node.envView();
+  const project = new Map([...services].filter(([, one]) => one.source === source));
+  const reason = pinReason(name, project) ?? sharedWriteOf(service);
+  if (reason !== null) return reason;
+  if (project.get(`${name}-2`)?.image === service.image)
+    return `has the replica ${name}-2 on the project's host`;
+  const hosts = node
+    .hosts()
+    .filter(({ liveness, roles }) => liveness === 'alive' && roles.includes(service.role));
+  const full = await withFiles(context, hosts, `${storage.get(source)?.path}/image/${name}`);
+  return full.length === 0
+    ? null
+    : 'has data in a volume that its image declares, which replicas on other hosts would start without';
+}
+
+function pinnedError({ name, source, ports }: Service, reason: string, count: Count): ClusterError {
+  const { range, perHost } = count;
+  const stop = `stop it with \`trellis service stop ${name}\``;
+  const isPublished = ports.some(({ host }) => host !== undefined);
+  const unpublish = isPublished ? ', replace `ports` with `expose` and a site,' : '';
+  const edit = `set \`deploy: { replicas: ${Math.max(range.max, 2)} }\` in the Compose file${unpublish} and apply it`;
+  return new ClusterError('CONFLICT', {
+    reason: `service ${name} cannot ${perHost ? 'run on every host' : 'leave the host'} of the Compose project ${source}: it ${reason}`,
+    todo: range.max === 0 ? stop : `for more instances, ${edit}`,
+  });
+}
+
+function refuseExclusive(node: NodeApi, service: Service): void {
+  if (!isExclusive(node, service)) return;
+  const { name, run } = service;
+  throw new ClusterError('CONFLICT', {
+    reason: `service ${name} is ${run === undefined ? 'exclusive' : 'a job'}, so it has exactly one instance`,
+    todo: `remove ${run === undefined ? '`exclusive` and `follows`' : '`run`'} first, or stop it with \`trellis service stop\``,
+  });
+}
+
+/** Throws CONFLICT if a total count is set for a service that is scaled per host. */
+function refuseOnEachHost({ name, role, count }: Service, { min }: Range): void {
+  if (count.perHost === undefined || count.perRole !== undefined) return;
+  const { min: fewest, max: most } = count.perHost;
+  const number = fewest === most ? String(fewest) : `${fewest} to ${most}`;
+  const instead =
+    min === 0
+      ? `stop it with \`trellis service stop ${name}\``
+      : `set the count per host with \`trellis service scale ${name} N --per-host\`, or choose the hosts with \`trellis role add ${role} --host HOST\` and \`trellis role rm\``;
+  throw new ClusterError('CONFLICT', {
+    reason: `service ${name} has no total instance count: it runs ${number} on each host with the role ${role}`,
+    todo: instead,
+  });
+}
