@@ -2,7 +2,7 @@
  * Calls operations that take a file's text, and maps the daemon's validation errors back to the file that the user
  * wrote.
  */
-import type { DesiredInput } from '../compose/file-input.ts';
+import type { Desired, DesiredInput } from '../compose/file-input.ts';
 import { progressHooks, show } from './show.ts';
 import type { ApplyAnswer } from '../operations/desired/desired-answers.ts';
 import type { ApplyNotes } from '../operations/desired/apply-answers.ts';
@@ -57,11 +57,39 @@ export async function applyFile(
 /** Prints a plan or dry run with the images that would be built. Throws FILE_INVALID if a build context is missing. */
 export async function previewFile(run: Run, input: DesiredInput, params: Params): Promise<void> {
   const { images } = input;
-  const lookups = imageLookupsBeforeBuild(input);
+  const uploads = await plannedUploads(run, input, params);
+  if (uploads.length > 0)
+    printNotes(run, [`${uploads.join(', ')} would be uploaded from this machine`]);
+  const lookups = imageLookupsBeforeBuild(input, uploads);
   const answer = (await callWithFile(run, input, { ...params, ...lookups })) as Partial<ApplyNotes>;
   if (images === undefined || images.builds.length === 0) return show(run, answer);
   const { withPlannedBuilds } = await import('../compose/build-images.ts');
-  show(run, withPlannedBuilds(answer, images));
+  show(run, withPlannedBuilds(run, answer, images));
+}
+
+/** In a context, lists the file's images that the cluster must get from the Docker on this machine. */
+export async function plannedUploads(
+  run: Run,
+  input: DesiredInput,
+  params: Params,
+): Promise<readonly string[]> {
+  if (run.options.context === undefined || params['text'] === undefined) return [];
+  const { imagesToUpload } = await import('../compose/local-images.ts');
+  return await imagesToUpload(run, await existingImages(run, input, params), input.images);
+}
+
+/** Lists the images that a file uses without always building them. */
+async function existingImages(run: Run, input: DesiredInput, params: Params): Promise<string[]> {
+  if (input.images === undefined) {
+    // Only the daemon can read a desired-state file, and it reports only the images that it lacks.
+    const preview = run.command.call === 'desired/apply' ? { ...params, dryRun: true } : params;
+    const { unseenImages = [] } = (await callWithFile(run, input, preview)) as Partial<ApplyNotes>;
+    return unseenImages.map(({ image }) => image);
+  }
+  const { services = {} } = JSON.parse(String(params['text'])) as Desired;
+  const built = input.images.builds.flatMap(({ image, isFallback }) => (isFallback ? [] : image));
+  const images = Object.values(services).map(({ image }) => String(image));
+  return images.filter((image) => !built.includes(image));
 }
 
 export function printNotes({ terminal }: Run, notes: readonly string[]): void {
@@ -69,12 +97,19 @@ export function printNotes({ terminal }: Run, notes: readonly string[]): void {
 }
 
 /**
- * Returns the API parameters that tell the daemon how to look up each image. Images that have not been built yet are
- * marked to be resolved later.
+ * Returns the API parameters that tell the daemon how to look up each image. Images that have not been built or
+ * uploaded yet are marked to be resolved later.
  */
-export function imageLookupsBeforeBuild({ images }: Pick<DesiredInput, 'images'>): Params {
-  if (images === undefined) return {};
-  const later = images.builds.filter(({ isFallback }) => !isFallback);
-  const looks = [...images.looks, ...later.map(({ image }) => [image, 'later'] as const)];
-  return looks.length === 0 ? {} : { looks: Object.fromEntries(looks) };
+export function imageLookupsBeforeBuild(
+  { images }: Pick<DesiredInput, 'images'>,
+  uploads: readonly string[],
+): Params {
+  const looks = new Map<string, unknown>(images?.looks);
+  for (const { image, isFallback } of images?.builds ?? []) {
+    if (!isFallback) looks.set(image, 'later');
+    // The daemon refuses a missing image that it may not pull, but this one can be built.
+    else if (looks.get(image) === 'never') looks.delete(image);
+  }
+  for (const image of uploads) looks.set(image, 'later');
+  return looks.size === 0 ? {} : { looks: Object.fromEntries(looks) };
 }

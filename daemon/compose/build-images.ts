@@ -7,35 +7,42 @@ import { accessSync, constants, statSync } from 'node:fs';
 import path from 'node:path';
 import { isRemoteContext } from '../../crdt/compose/build.ts';
 import type { ImageBuild } from '../../crdt/compose/image-build.ts';
-import { progressHooks } from '../cli/show.ts';
 import type { Run } from '../cli/spec.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
-import type { ImagesFound, ApplyNotes, ImageToBuild } from '../operations/desired/apply-answers.ts';
+import type { ApplyNotes, ImageToBuild } from '../operations/desired/apply-answers.ts';
 import type { ProjectImages } from './file-input.ts';
+import { findImages, localImage } from './local-images.ts';
 import { spawn, spawnSync } from 'node:child_process';
 import type { Terminal } from '../cli/terminal.ts';
 
 /**
- * Builds the required images and returns their names. Rejects like `buildImage`, or if this user or host cannot build
- * images.
+ * Builds the required images and returns their names, with those that were pulled instead. Rejects like `buildImage`,
+ * or if this user or host cannot build images.
  */
 export async function buildImages(
   run: Run,
-  { builds, fileName, directory }: Omit<ProjectImages, 'looks'>,
+  project: ProjectImages,
+  uploads: readonly string[],
 ): Promise<readonly string[]> {
-  const images = builds.filter(({ isFallback }) => isFallback).map(({ image }) => image);
-  const env = run.params['env'] === undefined ? {} : { env: run.params['env'] };
-  const params = { ...env, images: [...new Set(images)] };
-  const answer = await run.client.call('image/find', params, progressHooks(run));
-  const { endpoint, found, architecture } = answer as ImagesFound;
-  const there = new Set(found.map(({ image }) => image));
-  const wanted = builds.filter(({ isFallback, image }) => !isFallback || !there.has(image));
+  const { looks, directory } = project;
+  const builds = project.builds.filter(({ image }) => !uploads.includes(image));
+  const optional = builds.filter(({ isFallback }) => isFallback).map(({ image }) => image);
+  const { endpoint, found, architecture } = await findImages(run, optional);
+  const places = new Map(found.map(({ image, at }) => [image, at]));
+  const mayPull = (image: string): boolean => looks.get(image) !== 'never';
+  const isAvailable = (build: ImageBuild): boolean => {
+    const at = build.isFallback ? places.get(build.image) : undefined;
+    if (at === 'registry') return mayPull(build.image);
+    return at !== undefined && !isMissingLocally(run, build, directory);
+  };
+  const wanted = builds.filter((build) => !isAvailable(build));
+  const there = new Set(builds.filter((one) => !wanted.includes(one)).map(({ image }) => image));
   if (there.size > 0)
     run.terminal.note(
       `note: ${[...there].join(', ')} ${there.size === 1 ? 'is' : 'are'} already available and not rebuilt; run \`trellis apply --build\` to rebuild`,
     );
   if (wanted.length === 0) return [];
-  checkBuildSources({ builds: wanted, fileName, directory });
+  checkBuildSources({ ...project, builds: wanted });
   // In a context, the user's own Docker builds the images, for the CPU architecture of the hosts.
   const engine =
     run.options.context === undefined
@@ -45,10 +52,30 @@ export async function buildImages(
             run.terminal.env['DOCKER_DEFAULT_PLATFORM'] ?? `linux/${architecture ?? 'amd64'}`,
         };
   for (const build of wanted) {
-    run.terminal.note(`building ${build.image} from ${formatBuildContext(build)}`);
+    // The host has not asked the registry for an image that it found itself.
+    const { image, isFallback } = build;
+    if (isFallback && places.has(image) && mayPull(image) && pullImage(run, image, engine))
+      continue;
+    run.terminal.note(`building ${image} from ${formatBuildContext(build)}`);
     await buildImage(run, build, directory, engine);
   }
   return [...new Set(wanted.map(({ image }) => image))];
+}
+
+/**
+ * Whether a machine outside the cluster has an image's sources but not the image, as a new CI runner does. Docker
+ * Compose then pulls or builds it, so the version from an earlier deployment must not count.
+ */
+function isMissingLocally(run: Run, build: ImageBuild, directory: string): boolean {
+  if (run.options.context === undefined || missingOf(build, directory) !== null) return false;
+  return localImage(run, build.image) === null;
+}
+
+/** Returns whether the image could be pulled. */
+function pullImage({ terminal }: Run, image: string, engine: Terminal['env']): boolean {
+  terminal.note(`this machine does not have ${image}; trying to pull it`);
+  const env = { ...terminal.env, ...engine };
+  return spawnSync('docker', ['pull', '--', image], { env, stdio: 'ignore' }).status === 0;
 }
 
 /** Throws FILE_INVALID, listing every build whose context or Dockerfile is missing. */
@@ -109,6 +136,7 @@ function usableEndpoint(endpoint: string | null): string {
  * that the daemon could not find (`unseenImages`). The daemon cannot do this because it has no access to the sources.
  */
 export function withPlannedBuilds(
+  run: Run,
   answer: Partial<ApplyNotes>,
   images: ProjectImages,
 ): Partial<ApplyNotes> & { readonly toBuild: readonly ImageToBuild[] } {
@@ -117,9 +145,15 @@ export function withPlannedBuilds(
   const { unseenImages = [] } = answer;
   const unseen = new Set(unseenImages.map(({ image }) => image));
   const toBuild = builds
-    .filter(({ isFallback, image }) => !isFallback || unseen.has(image))
+    .filter(
+      (build) =>
+        !build.isFallback ||
+        unseen.has(build.image) ||
+        isMissingLocally(run, build, images.directory),
+    )
     .map((build) => {
-      const { service, image, isFallback } = build;
+      const { service, image } = build;
+      const isFallback = build.isFallback && images.looks.get(image) !== 'never';
       return { service, image, from: formatBuildContext(build), isFallback };
     });
   const known = new Set(toBuild.map(({ image }) => image));

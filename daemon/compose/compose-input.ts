@@ -28,8 +28,8 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
     call: (name, params) => run.client.call(name, params),
     placeOf: (ground, made, services) => {
       const directory = file.isPipe ? null : file.directory;
-      const project = projectInput(ground, made, { directory, services }, isRemote);
-      return { project, refusal: renamedProjectError(made.name, project) };
+      const project = projectInput(ground, made, { directory, services }, run);
+      return { project, refusal: renamedProjectError(made, project) };
     },
   } satisfies Parameters<typeof readProject>[0];
   const made = await readProject(client, {
@@ -70,11 +70,14 @@ function projectInput(
   info: ProjectGround,
   project: Made,
   here: Here,
-  isRemote: boolean,
+  { options, params }: Run,
 ): ProjectInput {
-  const origin = otherOrigin(info.project, project, here.directory, isRemote);
-  if (origin === null)
-    return { ...here, isOthers: false, ...previousProject(info, project, here.directory) };
+  const origin = otherOrigin(info.project, project, here.directory, options.context !== undefined);
+  if (origin === null) {
+    const isRequested = params['project'] !== undefined;
+    const previous = isRequested ? {} : previousProject(info, project, here.directory);
+    return { ...here, isOthers: false, ...previous };
+  }
   const { directory, host } = origin;
   return {
     ...here,
@@ -84,27 +87,36 @@ function projectInput(
 }
 
 /**
- * Looks for an existing project that was applied from this directory under another name, for example before the
- * directory was renamed. An uncertain match only produces a warning, and an explicit project name skips the check.
+ * Looks for an existing project that was applied from this directory under another name, because the directory was
+ * renamed or the source of the name has changed. An uncertain match only produces a warning.
  */
 function previousProject(
-  { others = [] }: ProjectGround,
+  { others = [], othersElsewhere = [] }: ProjectGround,
   made: Made,
   directory: string | null,
 ): Pick<ProjectInput, 'formerly' | 'warning'> {
-  if (made.isNamed || directory === null || others.length === 0) return {};
-  const now = imagesIn(made);
-  const found = others.flatMap((other) => {
-    if (!isSameDirectory(other.directory, directory)) return [];
-    const likeness = similarityOf(now, other.images ?? {});
-    return likeness === 'none' ? [] : [{ ...other, likeness }];
-  });
-  const sure = found.find((one) => one.likeness === 'whole' || !isGone(one.directory));
+  if (directory === null) return {};
+  const found = [
+    ...others.filter((other) => isSameDirectory(other.directory, directory)),
+    ...othersElsewhere.filter((other) => other.directory === directory),
+  ].map((other) => ({
+    ...other,
+    isMoved: isGone(other.directory),
+    likeness: similarityOf(imagesIn(made, other.name), other.images ?? {}),
+  }));
+  const sure = found.find(({ isMoved, likeness }) =>
+    isMoved ? likeness === 'whole' && !made.isNamed : likeness !== 'none',
+  );
   if (sure !== undefined) return { formerly: { name: sure.name, directory: sure.directory } };
-  const [maybe] = found;
+  const maybe = found.find(
+    ({ isMoved, likeness }) => !isMoved || likeness === 'whole' || likeness === 'most',
+  );
   if (maybe === undefined) return {};
+  const hint = maybe.isMoved
+    ? `it resembles ${maybe.name}, whose directory ${maybe.directory} no longer exists`
+    : `project ${maybe.name} was also applied from this directory`;
   return {
-    warning: `${made.name} is a new project; it resembles ${maybe.name}, whose directory ${maybe.directory} no longer exists: if you renamed it, use \`--project ${maybe.name}\` to keep its data`,
+    warning: `${made.name} is a new project; ${hint}: if you renamed it, use \`--project ${maybe.name}\` to keep its data`,
   };
 }
 
@@ -112,41 +124,48 @@ function previousProject(
  * Maps Compose service names to images, without tags and without the project prefix that services and built images
  * have.
  */
-function imagesIn({ name, text }: Made): ReadonlyMap<string, string> {
+function imagesIn({ name, text }: Made, previousName = name): ReadonlyMap<string, string> {
   const { services = {} } = JSON.parse(text) as { services?: Record<string, { image: string }> };
   const own = (one: string): string => one.replace(`${name}-`, '');
   return new Map(
     Object.entries(services).map(([service, { image }]) => [
       own(service),
-      own(imageWithoutTag(image)),
+      imageWithoutTag(image).replace(new RegExp(`(${name}|${previousName})-`), ''),
     ]),
   );
 }
 
 /**
  * Compares two projects by service name and image, since names such as `db` are common. 'whole' means that all services
- * match and there are at least two; 'most' means that more than half match.
+ * match and there are at least two, 'most' that more than half match, and 'some' that at least one does.
  */
 function similarityOf(
   now: ReadonlyMap<string, string>,
   images: Readonly<Record<string, string>>,
-): 'whole' | 'most' | 'none' {
+): 'whole' | 'most' | 'some' | 'none' {
   const before = new Map(Object.entries(images));
   const shared = [...now].filter(([name, image]) => before.get(name) === image).length;
   const larger = Math.max(now.size, before.size);
   if (shared > 1 && shared === larger) return 'whole';
-  return shared * 2 > larger ? 'most' : 'none';
+  if (shared === 0) return 'none';
+  return shared * 2 > larger ? 'most' : 'some';
 }
 
 /**
  * Returns an error if applying a renamed project would create an empty second project while the original keeps running,
  * or else null.
  */
-function renamedProjectError(name: string, { formerly }: ProjectInput): ClusterError | null {
+function renamedProjectError(
+  { name, isNamed }: Made,
+  { formerly }: ProjectInput,
+): ClusterError | null {
   if (formerly === undefined) return null;
+  const setName = isNamed
+    ? `change \`name:\` or COMPOSE_PROJECT_NAME to ${formerly.name}`
+    : `set \`name: ${formerly.name}\` in the file`;
   return new ClusterError('CONFLICT', {
     reason: `${describeMatch(formerly)}; applying it as ${name} would create a second project with no data`,
-    todo: `if it is the same project, use --project ${formerly.name} or set \`name: ${formerly.name}\` in the file; otherwise create a new one with --project ${name}`,
+    todo: `if it is the same project, use --project ${formerly.name} or ${setName}; otherwise create a new one with --project ${name}`,
   });
 }
 
@@ -170,7 +189,7 @@ function otherOrigin(
   const isOther =
     images !== undefined &&
     isGone(origin.directory) &&
-    similarityOf(imagesIn(made), images) === 'none';
+    ['none', 'some'].includes(similarityOf(imagesIn(made), images));
   if (isOther) return origin;
   return (origin.isSelf || isRemote) && isSameDirectory(origin.directory, directory)
     ? null

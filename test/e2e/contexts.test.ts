@@ -120,6 +120,21 @@ describe('a context', slow, () => {
     );
   });
 
+  test('uploads an image that only this machine has, and builds a missing one like a new runner', async () => {
+    const deploy = (page: string, build: string) =>
+      shell(`mkdir -p ../app; cd ../app; echo ${page} >page
+        printf 'FROM demo/base:1\\nCOPY page /\\n' >Dockerfile; ${build}
+        trellis apply --role lb --wait --watch 0s; trellis exec app-web -- cat /page`);
+    const file = (fields: string) =>
+      `echo 'services: { web: { image: "localhost:1/app:1", ${fields} } }' >compose.yaml`;
+    const byHand = `${file('pull_policy: never')}; docker build -qt localhost:1/app:1 .`;
+    expect(await deploy('first', byHand)).toMatch(/first\n$/);
+    expect(await deploy('second', byHand)).toMatch(/second\n$/);
+    const newRunner = `${file('build: .')}; docker rmi localhost:1/app:1`;
+    expect(await deploy('third', newRunner)).toMatch(/third\n$/);
+    await shell('trellis down app --yes');
+  });
+
   test('refuses commands for the local machine, and a host of another cluster', async () => {
     await expect(shell('trellis leave --yes --context ssh')).rejects.toThrow(
       'cannot run through context ssh',

@@ -169,6 +169,13 @@ export const fileFlags = [
   emptyFlag,
 ] as const;
 
+const buildFlag = {
+  name: 'build',
+  kind: 'boolean',
+  summary: 'Build all images that have a `build` section, even if they already exist',
+  only: 'cli',
+} as const;
+
 export const desiredCommands = section('desired state', {
   apply: command({
     summary: 'Apply a Compose or desired-state file to the cluster',
@@ -191,12 +198,7 @@ export const desiredCommands = section('desired state', {
         kind: 'boolean',
         summary: 'Fail instead of pushing local images to the cluster',
       },
-      {
-        name: 'build',
-        kind: 'boolean',
-        summary: 'Build all images that have a `build` section, even if they already exist',
-        only: 'cli',
-      },
+      buildFlag,
       {
         name: 'pull',
         kind: 'boolean',
@@ -312,6 +314,7 @@ export const desiredCommands = section('desired state', {
       setFlag,
       emptyFlag,
       initOnFlag,
+      { ...buildFlag, summary: 'Plan as if `apply --build` were run' },
       {
         name: 'without',
         kind: 'string',

@@ -10,6 +10,7 @@ import {
   callWithFile,
   imageLookupsBeforeBuild,
   applyFile,
+  plannedUploads,
   previewFile,
   printNotes,
 } from '../file-call.ts';
@@ -64,22 +65,24 @@ async function applyInput(run: Run, input: DesiredInput): Promise<void> {
 }
 
 /**
- * Builds the images that a Compose file needs, and returns the parameters that tell the daemon how to resolve each
+ * Builds and uploads the images that a file needs, and returns the parameters that tell the daemon how to resolve each
  * image.
  */
 async function withImages(run: Run, input: DesiredInput, params: Params): Promise<Params> {
   const { images } = input;
-  const before = imageLookupsBeforeBuild(input);
-  if (images === undefined || images.builds.length === 0) return before;
-  const looks: Record<string, unknown> = Object.fromEntries(images.looks);
-  // Builds can be slow, so validate the file with a dry run first.
+  const uploads = params['noPush'] === true ? [] : await plannedUploads(run, input, params);
+  const before = imageLookupsBeforeBuild(input, uploads);
+  const hasBuilds = images !== undefined && images.builds.length > 0;
+  if (!hasBuilds && uploads.length === 0) return before;
+  const looks: Record<string, unknown> = Object.fromEntries(images?.looks ?? []);
+  // Builds and uploads can be slow, so validate the file with a dry run first.
   await callWithFile(run, input, { ...params, ...before, dryRun: true });
   const { buildImages } = await import('../../compose/build-images.ts');
-  const built = await buildImages(run, images);
+  const built = hasBuilds ? await buildImages(run, images, uploads) : [];
   if (run.options.context !== undefined) {
     const { uploadImage } = await import('../../compose/upload-image.ts');
     const uploaded: Record<string, string> = {};
-    for (const image of built) uploaded[image] = await uploadImage(run, image);
+    for (const image of [...built, ...uploads]) uploaded[image] = await uploadImage(run, image);
     return { looks, uploaded };
   }
   for (const image of built) looks[image] = 'built';

@@ -120,6 +120,8 @@ export interface ImagesFound {
   readonly found: readonly {
     readonly image: string;
     readonly at: 'host' | 'cluster' | 'registry';
+    /** The version that the cluster stores. Omitted if it is unknown. */
+    readonly stored?: { readonly imageId: string; readonly createdMs: number };
   }[];
 }
 

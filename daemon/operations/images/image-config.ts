@@ -13,6 +13,8 @@ import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { equalLeaves, pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
 import { decodeManifest } from '../../../plugins/docker/images/manifest.ts';
 import { asClusterError, reasonOf } from '../../errors.ts';
+import type { ImageEntry } from '../../../crdt/objects.ts';
+import type { ImagesFound } from '../desired/apply-answers.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 import { hasHealthCheck } from '../../../crdt/containers/image-health.ts';
@@ -44,7 +46,8 @@ export async function withImagePorts(
   const reader = node.reader(envDoc(node));
   const found: LeafPut[] = [];
   for (const [image, manifest] of manifests) {
-    const value = await portsOf(context, manifest, image);
+    // If no host can provide the config now, the next apply tries again.
+    const value = await readConfig(context, { manifest, reference: image }, portsInConfig);
     const pointer = pointerOf('exposed', image);
     if (value !== null && !equalLeaves(reader.leaf('settings', pointer), value))
       found.push({ object: 'settings', pointer, value });
@@ -79,25 +82,35 @@ async function localPorts(
   }
 }
 
-/**
- * Reads the exposed ports from the config of an image stored in the cluster. Returns null if no host can provide it
- * now; the next apply then tries again.
- */
-async function portsOf(
+/** Reads the config of an image stored in the cluster. Returns null if no host can provide it now. */
+async function readConfig<Result>(
   { blobs, signal, log }: OperationContext,
-  manifest: Hash,
-  image: string,
-): Promise<readonly string[] | null> {
-  const read = async (hash: Hash): Promise<Uint8Array> =>
+  { manifest, reference: image }: Pick<ImageEntry, 'manifest' | 'reference'>,
+  parse: (config: Buffer) => Result,
+): Promise<Result | null> {
+  const read = async (hash: Hash): Promise<Buffer> =>
     await readFile(blobs.path(hash) ?? (await blobs.fetch(hash, { signal })));
   try {
     const decoded = decodeManifest(await read(manifest));
-    return decoded === null ? null : portsInConfig(await read(decoded.config.hash));
+    return decoded === null ? null : parse(await read(decoded.config.hash));
   } catch (error) {
     signal.throwIfAborted();
-    log.info('image.ports-unknown', { image, reason: asClusterError(error).message });
+    log.info('image.config-unknown', { image, reason: asClusterError(error).message });
     return null;
   }
+}
+
+export async function storedVersion(
+  context: OperationContext,
+  entry: ImageEntry | undefined,
+): Promise<Pick<ImagesFound['found'][number], 'stored'>> {
+  const config = entry && (await readConfig(context, entry, parseConfig));
+  if (!entry || !config) return {};
+  return { stored: { imageId: entry.imageId, createdMs: Date.parse(config.created ?? '') || 0 } };
+}
+
+function parseConfig(bytes: Buffer): { created?: string } {
+  return JSON.parse(bytes.toString()) as ReturnType<typeof parseConfig>;
 }
 
 /** Returns whether each image defines a health check. Images that are not available on this host are omitted. */

@@ -10,7 +10,7 @@ import { asClusterError, ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ImageRow } from './image-answers.ts';
 import type { ImagesFound } from '../desired/apply-answers.ts';
-import { withImagePorts, expectedImage } from './image-config.ts';
+import { withImagePorts, expectedImage, storedVersion } from './image-config.ts';
 import { uploadedImage } from './convert-image.ts';
 import { commonArchitecture } from './image-hosts.ts';
 import { handle } from '../handle.ts';
@@ -86,7 +86,11 @@ async function findImages(
     return (await runtime.atRegistry(image)) === null ? null : 'registry';
   };
   const found = await Promise.all(
-    given.images.map(async (image) => ({ image, at: await at(image) })),
+    given.images.map(async (image) => ({
+      image,
+      at: await at(image),
+      ...(await storedVersion(context, held.get(image))),
+    })),
   );
   return {
     endpoint: runtime === null ? null : (await runtime.engine()).endpoint,

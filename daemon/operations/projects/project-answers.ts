@@ -71,6 +71,8 @@ export interface ProjectGround {
   readonly volumes?: readonly UnmanagedVolume[];
   /** Other projects that were last applied from this host. Omitted if the project already exists. */
   readonly others?: readonly FormerProject[];
+  /** Like `others`, for the other hosts. Omitted by older releases. */
+  readonly othersElsewhere?: readonly FormerProject[];
   /** The directory names of a new project's volumes that already contain files on this host. */
   readonly begun?: readonly string[];
 }

@@ -85,13 +85,13 @@ function imagesOf(
   );
 }
 
-/** Returns the projects that were last applied from a directory on this host. */
-export function projectsFromHere(node: NodeApi): readonly FormerProject[] {
+/** Returns the projects that were last applied from a directory on this host, or else on the other hosts. */
+export function projectsFrom(node: NodeApi, { isSelf }: { isSelf: boolean }): FormerProject[] {
   const { storage } = node.envView();
   const reader = node.reader(envDoc(node));
   return [...storage.values()].flatMap(({ id, name, source }) => {
     const origin = originOf(reader.leaf(id, originPointer));
-    if (origin?.host !== node.self.host) return [];
+    if (origin === null || (origin.host === node.self.host) !== isSelf) return [];
     const images = imagesOf(node, { name, source });
     return [{ name, directory: origin.directory, services: Object.keys(images), images }];
   });

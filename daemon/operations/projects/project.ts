@@ -29,7 +29,7 @@ import { instancesOf } from '../hosts/host-rows.ts';
 import { declaredPorts, imageChecks } from '../images/image-config.ts';
 import { worldOf } from '../leases/lease-view.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { originRow, projectsFromHere } from './project-origin.ts';
+import { originRow, projectsFrom } from './project-origin.ts';
 import { roleRows } from '../hosts/role.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { isHome } from '../environments/access.ts';
@@ -89,7 +89,10 @@ export const projectOperations: readonly Operation[] = [
         })),
         ...(given.checks === undefined ? {} : { checks: await imageChecks(context, given.checks) }),
         ...(asked.length === 0 ? {} : { declared: Object.fromEntries(asked) }),
-        ...(storage === undefined ? { others: projectsFromHere(node) } : {}),
+        ...(storage === undefined && {
+          others: projectsFrom(node, { isSelf: true }),
+          othersElsewhere: projectsFrom(node, { isSelf: false }),
+        }),
         ...(volumes === null ? {} : { volumes, begun: begun?.full ?? [] }),
       };
     },

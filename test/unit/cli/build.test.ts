@@ -142,6 +142,24 @@ test('builds an image that exists or can be pulled only with --build', async () 
   expect((await run(['apply'])).calls).toContain('--tag demo/web:1 ./web');
 });
 
+test('builds a missing image that has `pull_policy: never`, even if a registry has it', async () => {
+  write('compose.yaml', 'services: { web: { image: "own:1", build: ./web, pull_policy: never } }');
+  const found = [{ image: 'own:1', at: 'registry' }];
+  const { calls, applied } = await run(['apply'], {
+    'image/find': () => ({ endpoint: 'tcp://engine.test:1', found }),
+  });
+  expect(calls).toContain('--tag own:1 ./web');
+  // The daemon would refuse the dry run if it had `never` for an image that does not exist yet.
+  expect(applied.map(({ params }) => params['looks'])).toEqual([undefined, { 'own:1': 'built' }]);
+});
+
+test('plan --build lists the images that exist already', async () => {
+  write('compose.yaml', 'services: { web: { image: "demo/web:1", build: ./web } }');
+  const plan = { 'plan/show': () => ({ id: 'a1', steps: [], warnings: [], unplaceable: [] }) };
+  expect((await run(['plan'], plan)).out).not.toContain('built');
+  expect((await run(['plan', '--build'], plan)).out).toContain('would be built from ./web');
+});
+
 test('a failed build reports its last output lines and changes nothing', async () => {
   command('echo Step 1; echo "no such file: app.js" >&2; exit 3');
   const { code, applied, out } = await run(['apply', '--json']);

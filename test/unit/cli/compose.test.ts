@@ -573,9 +573,11 @@ describe('a renamed directory', () => {
 
   test('is a new project if only its service names match another project', async () => {
     write('docker-compose.yml', 'services: { db: { image: "redis:7" } }');
-    for (const directory of [`${dir}-before`, dir])
-      for (const images of [{ db: 'postgres' }, { db: 'redis', web: 'wiki' }, {}])
-        expect(await applied(directory, images)).not.toContain('old');
+    for (const images of [{ db: 'postgres' }, { db: 'redis', web: 'wiki' }, {}])
+      expect(await applied(`${dir}-before`, images)).not.toContain('old');
+    const beside = await applied(dir, { db: 'postgres' });
+    expect(beside).toContain('project old was also applied from this directory');
+    expect(beside).not.toContain('would fail');
     const ground = withOther(`${dir}-before`, { db: 'postgres' });
     const { params } = await sentBy('apply', 'desired/apply', ground, []);
     expect(params['source']).toBe('shop');
@@ -591,6 +593,26 @@ describe('a renamed directory', () => {
     const most = await applied(`${dir}-before`, { ...whole, cache: 'redis' });
     expect(most).toContain('shop is a new project');
     expect(most).not.toContain('would fail');
+  });
+
+  test.each([
+    ['`name:`', 'name: store\n', ''],
+    ['COMPOSE_PROJECT_NAME', 'name: old\n', 'COMPOSE_PROJECT_NAME=store'],
+  ])('is refused like a project that %s renames', async (_, name, dotEnv) => {
+    write('docker-compose.yml', `${name}services: { db: { image: old-db }, web: { image: new } }`);
+    write('.env', dotEnv);
+    const { others } = withOther(dir, { db: 'db', web: 'previous' });
+    for (const known of [{ others }, { othersElsewhere: others }]) {
+      const ground = { ...bare, ...known };
+      const refused = await sentBy('apply', 'desired/apply', ground, []);
+      expect([refused.code, refused.params]).toEqual([3, {}]);
+      expect(refused.said).toContain('change `name:` or COMPOSE_PROJECT_NAME to old');
+      expect((await diff(ground)).said).toContain('apply would fail: project old was applied');
+      expect((await diff(ground, '--project', 'store')).said).not.toContain('old');
+      const answers = { 'desired/apply': () => ({ pruned: [] }) };
+      const down = await sentBy('down', 'desired/export', ground, [], answers);
+      expect(down.said).toContain('run `trellis down old`');
+    }
   });
 
   test('makes `down` suggest the original project if the services match', async () => {
