@@ -9,6 +9,7 @@ import { carriedFilesOf } from './secrets-and-configs.ts';
 import { commandsOf } from './command.ts';
 import { environmentOf, fromFiles } from './environment.ts';
 import { durationMs, healthOf } from './health.ts';
+import { warnOfIgnoredInService } from './ignored.ts';
 import { limitFields, limitsOf } from './limits.ts';
 import { modeFields, modesOf } from './namespaces.ts';
 import { nameServiceFields, nameServiceOf } from './dns.ts';
@@ -93,7 +94,7 @@ const readers: readonly Reader[] = [
  */
 const serviceLevelFields = ['deploy', 'profiles', 'scale', extensionKey] as const;
 
-/** Fields that have no meaning in a cluster and are ignored silently. */
+/** Fields that no reader uses; `ignored.ts` decides which of them get a warning. */
 const ignored = ['annotations', 'attach', 'develop'] as const;
 
 /** Fields that are ignored with a warning, because the container can run without them. */
@@ -160,6 +161,7 @@ export function readFields(service: ServiceReading): DesiredFields {
         name === 'carries' || name === 'keeps'
           ? { ...(whole[name] as object | undefined), ...(value as object) }
           : value;
+  warnOfIgnoredInService(service);
   return whole;
 }
 

@@ -4,6 +4,7 @@
  * host.
  */
 import { join, type MapEntry } from '../file/file-tree.ts';
+import { warnOfIgnored } from './ignored.ts';
 import { itemsOf, textIn, scalarText, nodeAt } from './nodes.ts';
 import { warnAt } from './warnings.ts';
 import { readDeclarations, nonEmptyEntry } from './top.ts';
@@ -53,6 +54,10 @@ export function readNetworks(
       const words = `${path}.driver_opts is ignored: the network uses the default options`;
       warnAt(warnings, options.at, join(path, 'driver_opts'), words);
     }
+    warnOfIgnored(warnings, 'network', own.value, path);
+    const ipv4 = fields.get('enable_ipv4');
+    if (ipv4 !== undefined && scalarText(ipv4.value) === 'false')
+      warnAt(warnings, ipv4.at, join(path, 'enable_ipv4'), `${path}.enable_ipv4 is ignored`);
     const external = nonEmptyEntry(fields, 'external');
     const engineName =
       textIn(own.value, 'name') ?? (external && (textIn(external.value, 'name') ?? own.key));
@@ -92,12 +97,13 @@ function subnetIn(entry: MapEntry | undefined, path: string, { warnings }: Loadi
   const subnets = ranges.flatMap((range) => textIn(range, 'subnet') ?? []);
   const [subnet = null, ...others] = subnets.filter((text) => !text.includes(':'));
   const unused = [
+    ...((textIn(entry.value, 'driver') ?? 'default') === 'default' ? [] : ['driver']),
     ...subnets.filter((text) => text.includes(':')),
     ...others,
     ...ranges.flatMap((range) =>
       ['ip_range', 'aux_addresses', 'gateway'].filter(
         (field) =>
-          textIn(range, field) !== undefined && !isFirst(textIn(range, field) ?? '', subnet),
+          nodeAt(range, field) !== undefined && !isFirst(textIn(range, field) ?? '', subnet),
       ),
     ),
   ];

@@ -10,6 +10,7 @@ import {
   type NetworkVolume,
 } from '../containers/network-volume.ts';
 import { join, type MapEntry } from '../file/file-tree.ts';
+import { warnOfIgnored } from './ignored.ts';
 import { textIn, scalarText } from './nodes.ts';
 import type { ProjectFiles } from './project-files.ts';
 import { warnAt } from './warnings.ts';
@@ -40,6 +41,7 @@ export function readVolumes(
   const { errors, warnings } = loading;
   return readDeclarations('volumes', entry, { errors, known }, (fields, own, path) => {
     const explicitName = textIn(own.value, 'name') || null;
+    warnOfIgnored(warnings, 'volume', own.value, path);
     const driver = fields.get('driver');
     if (driver !== undefined && !['local', undefined].includes(scalarText(driver.value)))
       errors.notSupported(
