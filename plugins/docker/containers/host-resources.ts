@@ -5,6 +5,7 @@
 import { existsSync } from 'node:fs';
 import type { DeviceRequest, HostConfig } from 'dockerode';
 import type { ContainerSettings } from '../../../crdt/containers/container-settings.ts';
+import { gpuDevices } from '../../../crdt/containers/gpus.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
 import { escapesThroughLink, isSystemPath } from '../../../crdt/privileges/host-paths.ts';
 import { PluginError, type DesiredMount } from '../../api.ts';
@@ -77,9 +78,6 @@ function deviceOf(text: string): Record<string, string> {
   const access = more.find((part) => !isPath(part)) ?? 'rwm';
   return { PathOnHost: outside, PathInContainer: inside, CgroupPermissions: access };
 }
-
-/** Device files that indicate a GPU that engines can pass to containers. */
-const gpuDevices = ['/dev/nvidiactl', '/dev/dxg', '/dev/kfd'];
 
 /**
  * Returns which requested device this host is missing, or null if none appears to be. A daemon in a container cannot

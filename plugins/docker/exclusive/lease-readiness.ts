@@ -2,6 +2,7 @@
  * Determines whether a lease's containers could start on this host now, from the desired state and the last observed
  * state. No side effects.
  */
+import { missingDevice } from '../containers/host-resources.ts';
 import type { DesiredInstance, DesiredView } from '../../api.ts';
 import { joinedIds, joinedText, needsOneOf } from '../containers/joined-containers.ts';
 import { label } from '../labels.ts';
@@ -37,6 +38,7 @@ export function isReadyButForFaults(
   lease: string,
   parts: Known & { readonly failingMs: (instance: string) => number },
   faultMs: number,
+  isThere?: (path: string) => boolean,
 ): boolean {
   const view = parts.view();
   if (view === null) return false;
@@ -47,8 +49,14 @@ export function isReadyButForFaults(
   });
   const failing = missing.filter(({ instance }) => parts.failingMs(instance) >= faultMs);
   const isHeldBack = wanted.some(({ exclusive }) => exclusive?.heldBackBy !== undefined);
+  // A GPU does not appear later as an image or a disk may, so the project would stay incomplete on this host.
+  const lacksGpu = failing.some(
+    ({ settings: { gpus } = {} }) =>
+      gpus !== undefined && missingDevice({ gpus }, isThere) !== null,
+  );
   return (
     !isHeldBack &&
+    !lacksGpu &&
     missing.length < wanted.length &&
     missing.every((one) => failing.includes(one) || needsOneOf(one, failing))
   );

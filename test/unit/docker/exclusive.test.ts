@@ -8,6 +8,7 @@ import { startFailuresIn } from '../../../daemon/exclusive/start-failures.ts';
 import type { DesiredInstance, DesiredView } from '../../../plugins/api.ts';
 import { type GateState, type Observed, diff } from '../../../plugins/docker/containers/diff.ts';
 import { Exclusive } from '../../../plugins/docker/exclusive/exclusive.ts';
+import { isReadyButForFaults } from '../../../plugins/docker/exclusive/lease-readiness.ts';
 import { Gates } from '../../../plugins/docker/exclusive/gates.ts';
 import { containerNameOf, label } from '../../../plugins/docker/labels.ts';
 import {
@@ -384,6 +385,20 @@ test('treats the other containers as ready after one has failed to be created fo
   expect([client, joining].map((one) => isReady([db, side, one], faults))).toEqual([false, true]);
   // The lease is not ready if none of its containers could run.
   expect(isReady([side], 30_000)).toBe(false);
+});
+
+test('never runs a project without its GPU service on a host that has no GPU', () => {
+  const graphics = { ...db, service: 'ml', instance: 'ml-0', settings: { gpus: 'all' } };
+  const parts = {
+    view: () => ({ instances: [db, graphics] }) as unknown as DesiredView,
+    seen: (instance: string) =>
+      instance === db.instance ? { ...container('created'), isRunning: false } : null,
+    bindOf: () => 'b',
+    failingMs: () => 30_000,
+  };
+  const isReadyWith = (device: string): boolean =>
+    isReadyButForFaults(lease, parts, 1_000, (path) => path === device);
+  expect(['/dev/null', '/dev/nvidiactl'].map(isReadyWith)).toEqual([false, true]);
 });
 
 test('treats storage without services as ready as soon as it is known', () => {
