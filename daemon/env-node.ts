@@ -11,7 +11,7 @@ import type { Planning } from './plan/planning.ts';
 import { operatorPrivileges } from './replication/access/operator-privileges.ts';
 import { changesBy } from './replication/changes-by.ts';
 import { eventsTopic, type EventLog } from './replication/event-log.ts';
-import { createdTogether, listConflicts } from './replication/history.ts';
+import { createdTogether, listConflicts, readerOfPromotions } from './replication/history.ts';
 import type { KnownHosts } from './replication/known-hosts.ts';
 import { PastEdits } from './replication/past-edits.ts';
 import { approvalState } from './replication/plans/approvals.ts';
@@ -67,7 +67,8 @@ export abstract class EnvNode {
 
   reader: NodeApi['reader'] = (doc) => this.parts.replica.documents.document(doc);
   readerAtLastApply: NodeApi['readerAtLastApply'] = (doc, source) =>
-    this.parts.replica.documents.lastApply(doc, source);
+    this.parts.replica.documents.lastApply(doc, source) ??
+    readerOfPromotions(this.parts.replica, doc, { view: this.envView(), source });
   createdTogether: NodeApi['createdTogether'] = (doc, source) =>
     createdTogether(this.parts.replica, doc, source);
   edit: NodeApi['edit'] = (session, doc, edit, done) =>

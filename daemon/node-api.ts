@@ -260,7 +260,10 @@ export interface NodeApi {
   publishFact(topic: string, value: unknown): void;
 
   reader(doc: DocName): LeafSource;
-  /** Returns the configuration as it was just after `source` (such as a file) was last applied, or null if it never was. */
+  /**
+   * Returns the configuration as it was just after `source` (such as a file) was last applied. If it never was, returns
+   * its promoted objects, or null.
+   */
   readerAtLastApply(doc: DocName, source: string): LeafReader | null;
   /** Lists the objects that were created each time `source` (such as a file) was applied, oldest first. */
   createdTogether(doc: DocName, source: string): readonly (readonly ObjectId[])[];

@@ -23,6 +23,9 @@ export interface LeafPut {
   readonly value: LeafValue;
 }
 
+/** The `source` of an edit that promotes changes from another environment. */
+export const promotionSource = 'trellis promote';
+
 export interface Edit {
   /** A one-line summary for `trellis history`. */
   readonly message: string;

@@ -1,10 +1,14 @@
 /**
- * Queries the edit history for unresolved conflicts and for objects that were created together. See `past-edits.ts` for the
- * author of each change.
+ * Queries the edit history for unresolved conflicts, and for objects that were promoted or created together. See
+ * `past-edits.ts` for the author of each change.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { LeafRef, TrellisDocument } from '../../crdt/document/document.ts';
+import { promotionSource, type LeafReader, type LeafValue } from '../../crdt/document/leaves.ts';
 import type { HostId, ObjectId, SessionId } from '../../crdt/ids.ts';
+import { objectKinds, objectsOf } from '../../crdt/kinds/kinds.ts';
+import { commandSource } from '../../crdt/kinds/object.ts';
+import type { EnvView } from '../../crdt/model.ts';
 import type { ConflictEntry, DocName } from '../node-api.ts';
 import type { Replica } from './replica.ts';
 
@@ -48,6 +52,41 @@ function toConflict(
   const subject = subjectOf(documents.document(doc), ref, hostName);
   const id = documents.conflictId(doc, ref);
   return { id, doc, object: ref.container, subject, pointer: ref.pointer, values };
+}
+
+/**
+ * Returns the objects of `source` as promotions delivered them, without other edits. Its first apply in an environment
+ * compares against this. Returns null if the source has no objects.
+ */
+export function readerOfPromotions(
+  replica: Replica,
+  doc: DocName,
+  { view, source }: { readonly view: EnvView; readonly source: string },
+): LeafReader | null {
+  const { documents } = replica;
+  const own = objectKinds
+    .flatMap((kind) => [...objectsOf(view, kind).values()])
+    .filter((object) => object.source === source);
+  if (own.length === 0 || source === commandSource) return null;
+  // `env create --before` and the promotions of earlier releases also create objects, and are not marked.
+  const creations = new Set(
+    own
+      .flatMap(({ id }) => documents.document(doc).writesOf({ container: id, pointer: '/kind' }))
+      .map((op) => documents.entryOfOp(doc, op)),
+  );
+  const objects = new Map<string, Map<string, LeafValue>>(own.map(({ id }) => [id, new Map()]));
+  for (const entry of documents.entries(doc)) {
+    if (entry.source !== promotionSource && !creations.has(entry)) continue;
+    for (const op of documents.change(entry)?.ops ?? []) {
+      const leaves = objects.get(documents.leafOf(doc, op)?.container ?? '');
+      if (op.value === null) leaves?.delete(op.key);
+      else leaves?.set(op.key, op.value);
+    }
+  }
+  return {
+    leaf: (object, pointer) => objects.get(object)?.get(pointer) ?? null,
+    leaves: (object) => objects.get(object) ?? new Map(),
+  };
 }
 
 /** Returns the objects that were created each time `source` (such as a file) was applied. */

@@ -1,6 +1,6 @@
 /** Applies the rules of promotion to other commands, and reports hotfixes that the previous environment lacks. */
 import { firstOf } from '../../crdt/listed.ts';
-import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
+import { defineHooks, type ApplyValues } from '../../daemon/operations/operation-hooks.ts';
 import { previousOf } from './chain.ts';
 import { ledgerOf } from './model/ledger.ts';
 import { hotfixesOf } from './operations/differences.ts';
@@ -10,20 +10,37 @@ import { seedEnvironment } from './operations/seed.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { variablesPointer } from '../../crdt/file/project-origin.ts';
 import { equalLeaves } from '../../crdt/document/pointer.ts';
-import { renamed, snapshotOf } from './model/fields.ts';
+import { localVariables, renamed, snapshotOf } from './model/fields.ts';
+import type { LeafPut } from '../../crdt/document/leaves.ts';
+import type { DesiredFile } from '../../crdt/file/desired-file.ts';
+import type { EnvView } from '../../crdt/model.ts';
+
+/** Records which variables of a Compose project came from outside its file. */
+function localVariablePuts(
+  view: EnvView,
+  file: DesiredFile,
+  given: ApplyValues,
+): readonly LeafPut[] {
+  const found = given.localVariables;
+  // An edited export has only literal values, and does not show where they came from.
+  if (found === undefined || given.was !== undefined) return [];
+  return file.services.flatMap(({ name, env }) => {
+    if (env === undefined && view.services.has(name)) return [];
+    // A removed variable stays listed, because a rollback can bring it back.
+    const removed = localVariables(view, name).filter((one) => !Object.hasOwn(env ?? {}, one));
+    const own = Object.hasOwn(found, name) ? found[name]! : [];
+    const [pointer, value] = [variablesPointer(name), [...own, ...removed].toSorted()];
+    const isSame = equalLeaves(view.promotion?.get(pointer) ?? null, value);
+    return isSame ? [] : { object: 'settings', pointer, value };
+  });
+}
 
 export default defineHooks({
   settings,
   beforeEdit,
   seedEnvironment,
-  prepareApply: (context, _file, { localVariables = {} }) => {
-    const { promotion } = nodeOf(context).envView();
-    const puts = Object.entries(localVariables)
-      .map(
-        ([service, value]) =>
-          ({ object: 'settings', pointer: variablesPointer(service), value }) as const,
-      )
-      .filter(({ pointer, value }) => !equalLeaves(promotion?.get(pointer) ?? null, value));
+  prepareApply: (context, file, given) => {
+    const puts = localVariablePuts(nodeOf(context).envView(), file, given);
     return Promise.resolve({ puts, write: () => Promise.resolve() });
   },
   checks: [

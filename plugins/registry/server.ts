@@ -59,7 +59,7 @@ export function registryMount(host: HostContext, uploads: Uploads): Mount {
   return (exchange) =>
     serve(exchange).catch(async (error: unknown) => {
       const { request, response } = exchange;
-      const { code, message } = asClusterError(error);
+      const { code, message } = forDockerClient(asClusterError(error), node.env);
       if (code === 'INTERNAL') host.log.warn('registry.failed', { path: request.url, message });
       // Clients show the response only if they could send the whole request.
       await Promise.allSettled([finished(request.resume())]);
@@ -70,6 +70,27 @@ export function registryMount(host: HostContext, uploads: Uploads): Mount {
       const named = { 400: invalid, 401: 'UNAUTHORIZED', 429: 'TOOMANYREQUESTS' }[status as number];
       refuse(response, status, named ?? 'DENIED', message);
     });
+}
+
+/** Replaces advice that names flags of the CLI, which `docker push` does not have. */
+function forDockerClient(error: ClusterError, env: string): ClusterError {
+  const { previous, isDirectEdit } = error.details;
+  if (error.code !== 'UNTESTED_CHANGE' && isDirectEdit !== true) return error;
+  const update = 'trellis service update SERVICE --image IMAGE';
+  const [why, next] =
+    isDirectEdit === true
+      ? [
+          `${env} does not allow you direct edits`,
+          `run \`${update} --draft NAME\` and \`trellis promote NAME\``,
+        ]
+      : [
+          `this image has not run in ${String(previous)}`,
+          `run \`${update}\` and confirm its warnings; or deploy it in ${String(previous)} and run \`trellis promote\``,
+        ];
+  return new ClusterError('CONFLICT', {
+    reason: `the tag was not changed, because a service in ${env} uses it and ${why}`,
+    todo: `push the image under a new tag, then ${next}`,
+  });
 }
 
 /** Serves only what belongs to images of this name, because the blob store also holds configuration files. */

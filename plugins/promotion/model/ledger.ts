@@ -15,6 +15,7 @@ import {
 } from './fields.ts';
 import { isCovered } from './paths.ts';
 import { entrySchema, labeledSchema, unpack, type Entry, type Labeled } from './records.ts';
+import { isSupported, withoutApiSites } from './sites.ts';
 import type { Change } from './change.ts';
 
 export interface Ledger {
@@ -105,7 +106,8 @@ export const baselineOf = memoized((view: EnvView): Snapshot => {
 /** Returns the fields that have not been published yet. */
 export const waitingOf = memoized((view: EnvView): Fields => {
   const { stays } = ledgerOf(view);
-  return where(difference(baselineOf(view), snapshotOf(view)), (path) => !isCovered(path, stays));
+  const all = withoutApiSites(view, difference(baselineOf(view), snapshotOf(view)));
+  return where(all, (path) => !isCovered(path, stays) && isSupported(view, path));
 });
 
 /** Returns the drafts, and the labeled edits reduced to the fields that are still waiting, by name. */

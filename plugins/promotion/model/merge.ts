@@ -14,6 +14,8 @@ import { imagePrefix, isCovered, ownerOf, travels } from './paths.ts';
 
 export interface MergeInput {
   readonly target: Snapshot;
+  /** The target's values of its local variables. */
+  readonly own?: Snapshot;
   /** The fields of each change, oldest first. */
   readonly steps: readonly Fields[];
   /** Paths for which the new value wins, and for which the target's value wins. */
@@ -95,8 +97,8 @@ class Merge {
   #field(path: string): void {
     const [from, to] = this.#all.get(path)!;
     if (equalLeaves(this.#current(path), to) || this.#keeps(path)) return;
-    // A field that becomes local keeps the target's value.
-    if (isLocal(to)) return this.#write(path);
+    // The target's value stays the same if the field becomes local, or stops being local and already has the new value.
+    if (isLocal(to) || this.#input.own?.get(path) === to) return this.#write(path);
     // The source has never seen the value behind a local field.
     const replacesOwn = to !== null && isLocal(this.#current(path));
     if (!replacesOwn && this.#isSeen(path)) return this.#write(path);

@@ -1,7 +1,8 @@
 /** Merges changes into an environment and deploys the result like `apply`. `promote` and `change revert` both end here. */
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { promotionSource, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import { listed } from '../../../crdt/listed.ts';
+import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { parse } from '../../../daemon/operations/desired/compare-file.ts';
 import { applyParsed } from '../../../daemon/operations/desired/run-apply.ts';
@@ -15,14 +16,16 @@ import type { PromoteAnswer, Question } from '../answers.ts';
 import type commands from '../commands.ts';
 import { digestOf } from '../model/change.ts';
 import { fieldRows, rowsMax } from '../model/display.ts';
-import { snapshotOf, type Fields } from '../model/fields.ts';
-import { ledgerOf } from '../model/ledger.ts';
+import { compose, ownValues, renamedPath, snapshotOf, type Fields } from '../model/fields.ts';
+import { ledgerOf, siteNames } from '../model/ledger.ts';
 import { merge, type Merged } from '../model/merge.ts';
 import { isCovered, ownerOf, travels } from '../model/paths.ts';
 import { settingPut, type Offer } from '../model/records.ts';
+import { apiSitesIn } from '../model/sites.ts';
 import { refusal } from '../refusal.ts';
 import type { Source } from '../sources.ts';
 import { MergedFile } from './merged-file.ts';
+import { newObjectWarnings, withOwnHosts } from './new-objects.ts';
 import { fetchBlobs, obstacleQuestions, withExamples } from './questions.ts';
 
 export type MergeParams = Omit<ParamsOf<(typeof commands)['change revert']>, 'names'>;
@@ -32,8 +35,12 @@ export interface Deployment {
   readonly offers: readonly Offer[];
   /** The fields to merge, with the names that the target uses. */
   readonly steps: readonly Fields[];
+  /** The target's paths for sites, including those that `--site` gives. */
+  readonly sites?: ReadonlyMap<string, string>;
   /** For a revert, the target's earlier values of local fields. */
   readonly restored?: ReadonlyMap<string, string>;
+  /** Set if the changes come from another environment, unlike a draft or a revert. */
+  readonly isIncoming?: boolean;
   dependencyOf(this: void, path: string): string | undefined;
   /** Returns the records to write together with the fields, and what else the operator must know or answer. */
   review(merged: Merged): {
@@ -59,38 +66,40 @@ export async function deploy(
   given: MergeParams,
   deployment: Deployment,
 ): Promise<PromoteAnswer> {
-  const { source, offers, steps, dependencyOf } = deployment;
+  const { source, offers, isIncoming = false } = deployment;
   const node = nodeOf(context);
   const view = node.envView();
   const isViewer = context.isViewer === true;
-  const choices = choicesOf(given, ledgerOf(view).stays, steps);
-  const merged = merge({ target: snapshotOf(view), steps, dependencyOf, ...choices });
+  const choices = choicesOf(given, view, deployment);
+  const [target, own] = [snapshotOf(view), ownValues(view)];
+  const found = merge({ ...deployment, ...choices, target, own });
+  const pins = withOwnHosts(node, found.writes, given.set);
+  const merged = { ...found, writes: pins.writes };
   const newId = objectIds(context, node);
-  const objects = new MergedFile(view, merged.writes, given.set, newId, deployment.restored);
+  const objects = new MergedFile(view, merged.writes, pins.set, newId, deployment.restored);
   const { rows, set, secrets } = objects.values();
   const review = deployment.review(merged);
   const questions = [
     ...(review.questions ?? []),
     ...obstacleQuestions(view, merged.obstacles, isViewer),
+    ...pins.questions,
     ...withExamples(objects.questions, source),
   ];
   questions.push(
     ...(await fetchBlobs(source, merged.writes, given.dryRun || questions.length > 0)),
   );
   const changes = offers.map(({ change }) => change.name);
+  const stays = staying(view, deployment, objects.owners, merged);
   const answer: PromoteAnswer = {
     from: source.name,
     to: node.env,
     changes,
     authors: [...new Set(offers.flatMap(({ authors }) => authors))].toSorted(),
     ...fieldRows(merged.writes, isViewer),
-    stays: [...merged.kept, ...staying(context, source, objects.owners, merged.writes)].slice(
-      0,
-      rowsMax,
-    ),
+    stays: stays.slice(0, rowsMax),
     values: isViewer ? rows.map(({ name, state }) => ({ name, state })) : rows,
     questions,
-    warnings: review.warnings ?? [],
+    warnings: [...(review.warnings ?? []), ...newObjectWarnings(node, merged.writes, stays)],
     digest: digestOf([...merged.writes]),
     plan: null,
     hash: null,
@@ -102,12 +111,8 @@ export async function deploy(
   const [text, fileName] = [objects.text(), `the result of ${listed(changes)} in ${node.env}`];
   await parse(context, node, { text, fileName, set });
   const images = objects.puts.filter(({ pointer }) => pointer.startsWith('/images/'));
-  const extraPuts = [
-    ...objects.puts,
-    ...(await withImagePorts(context, images)),
-    ...choices.puts,
-    ...review.puts,
-  ];
+  const imagePuts = await withImagePorts(context, images);
+  const extraPuts = [...objects.puts, ...imagePuts, ...choices.puts, ...review.puts];
   const { plan, hash } = await applyParsed(
     context,
     { ...given, ...applyOptions, text, fileName, set, secrets, extraPuts },
@@ -116,7 +121,8 @@ export async function deploy(
       hasImages: true,
       beforeWrite: async (edit) => {
         tryDocument(context, edit);
-        return { ...edit, isAtomic: true, message: await review.start() };
+        const mark = isIncoming && { source: promotionSource };
+        return { ...edit, ...mark, isAtomic: true, message: await review.start() };
       },
     },
   );
@@ -126,9 +132,10 @@ export async function deploy(
 /** Combines the operator's choices with those that the environment remembers. `--take` ends an earlier `--stay`. */
 function choicesOf(
   { take, keep, stay }: MergeParams,
-  stays: ReadonlySet<string>,
-  steps: readonly Fields[],
+  view: EnvView,
+  { steps, isIncoming = false }: Deployment,
 ): { take: ReadonlySet<string>; keep: ReadonlySet<string>; puts: readonly LeafPut[] } {
+  const { stays } = ledgerOf(view);
   for (const path of [...take, ...keep, ...stay]) {
     const prefixes = new Set([path]);
     if (take.includes(path) && [...keep, ...stay].includes(path))
@@ -144,9 +151,10 @@ function choicesOf(
       });
   }
   const ended = new Set(take).intersection(stays);
+  const apiSites = isIncoming ? apiSitesIn(view, compose(steps)) : [];
   return {
     take: new Set(take),
-    keep: new Set([...stays.difference(ended), ...keep, ...stay]),
+    keep: new Set([...stays.difference(ended), ...keep, ...stay, ...apiSites]),
     puts: [
       ...stay.map((path) => settingPut(true, 'stays', path)),
       ...[...ended].map((path) => settingPut(null, 'stays', path)),
@@ -154,18 +162,20 @@ function choicesOf(
   };
 }
 
-/** Lists the fields of the promoted objects that differ from the source because they are never promoted. */
+/** Lists the fields of the promoted objects that were kept, or differ from the source and are never promoted. */
 function staying(
-  context: OperationContext,
-  source: Source,
+  view: EnvView,
+  { source, sites }: Deployment,
   owners: ReadonlySet<string>,
-  writes: Fields,
+  { writes, kept }: Merged,
 ): readonly string[] {
-  if (source.context === undefined) return [];
-  const [here, there] = [
-    snapshotOf(nodeOf(context).envView()),
-    snapshotOf(nodeOf(source.context).envView()),
-  ];
+  if (source.context === undefined) return kept;
+  const original = nodeOf(source.context).envView();
+  const names = new Map([...siteNames(view, original, sites)].map(([own, other]) => [other, own]));
+  const here = snapshotOf(view);
+  const there = new Map(
+    [...snapshotOf(original)].map(([path, value]) => [renamedPath(path, names), value]),
+  );
   const paths = [...here.keys(), ...there.keys()].filter(
     (path) =>
       owners.has(ownerOf(path)) &&
@@ -174,7 +184,7 @@ function staying(
       !path.endsWith('/source') &&
       !equalLeaves(here.get(path) ?? null, there.get(path) ?? null),
   );
-  return [...new Set(paths.map((path) => path.split('/', 3).join('/')))];
+  return [...new Set([...kept, ...paths.map((path) => path.split('/', 3).join('/'))])];
 }
 
 function refuseUnexpected(given: MergeParams, answer: PromoteAnswer): void {

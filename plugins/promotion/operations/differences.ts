@@ -1,4 +1,5 @@
 /** Compares two environments, for `env diff` and for the notice about hotfixes. */
+import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import { memoized } from '../../../crdt/memoized.ts';
@@ -51,7 +52,9 @@ export function differences(
       ].flat();
       let cause = found.join('; ') || 'changes were promoted in a different order';
       if (isCovered(path, stays)) cause = 'kept with --stay';
-      if (!travels(path) || own.every((one) => one.has(path))) cause = 'set in each environment';
+      const isApiSite = [a, b].some((one) => one.get(`${owner}/service`) === apiService);
+      if (!travels(path) || own.every((one) => one.has(path)) || (isApiSite && found.length === 0))
+        cause = 'set in each environment';
       return { ...fieldRow(path, values, isViewer), cause };
     })
     .toSorted((x, y) => compareText(x.path, y.path));

@@ -188,10 +188,12 @@ export class MergedFile {
     for (const [path, [, to]] of fields) {
       const [, , field, variable = ''] = segmentsOf(`/${path}`);
       if (field === 'env' && isLocal(to)) names.add(variable);
-      else if (field === 'env') names.delete(variable);
+      // A removed variable stays listed, because a rollback can bring it back.
+      else if (field === 'env' && to !== null) names.delete(variable);
     }
     const after = [...names].toSorted();
-    if (fields.keys().some((path) => path.split('/')[2] === 'env'))
+    const isNew = !this.#view.services.has(service);
+    if (isNew || fields.keys().some((path) => path.split('/')[2] === 'env'))
       this.#setting(variablesPointer(service), after);
   }
 

@@ -83,7 +83,8 @@ export async function promote(
       },
     };
   };
-  return await deploy(context, given, { source, offers, steps, dependencyOf, review });
+  const deployment = { source, offers, steps, sites, dependencyOf, review };
+  return await deploy(context, given, { ...deployment, isIncoming: source.name !== node.env });
 }
 
 async function choose(context: OperationContext, tools: HostTools, given: Given): Promise<Chosen> {

@@ -75,7 +75,12 @@ function obstacleQuestion(obstacle: Obstacle, env: string, isViewer: boolean): Q
       };
     case 'conflict': {
       const { from, to } = fieldRow(subject, obstacle.values, isViewer);
-      const text = `${subject} is ${formatValue(from)} in ${env}, and the change would overwrite it with ${formatValue(to)}`;
+      const [current, wanted] = [formatValue(from), formatValue(to)];
+      // Values that are hidden or shortened can look the same.
+      const text =
+        current === wanted
+          ? `${subject} has a different value in ${env}, which the change would overwrite`
+          : `${subject} is ${current} in ${env}, and the change would overwrite it with ${wanted}`;
       return { kind: 'conflict', subject, text, todo };
     }
   }
@@ -123,18 +128,26 @@ export function siteQuestions(
   writes: Fields,
   known: ReadonlySet<string>,
 ): readonly Question[] {
-  return [...writes.keys()].flatMap((path): Question[] => {
+  return [...writes.keys()].flatMap((path): readonly Question[] => {
     const place = placeOf(path);
-    if (
-      place?.kind !== 'site' ||
-      place.pointer !== '' ||
-      known.has(path) ||
-      snapshotOf(view).has(path)
-    )
-      return [];
+    if (place?.kind !== 'site' || place.pointer !== '' || snapshotOf(view).has(path)) return [];
+    if (known.has(path)) return certificateQuestions(view, `${path}/tls`, writes);
     const text = `${view.env} has no domain for site ${place.name}`;
-    return [{ kind: 'site', subject: place.name, text, todo: `add --site ${place.name}=DOMAIN` }];
+    const todo = `add --site ${place.name}=DOMAIN, or --stay ${path} to leave it out`;
+    return [{ kind: 'site', subject: place.name, text, todo }];
   });
+}
+
+function certificateQuestions(
+  { env, siteSettings }: EnvView,
+  subject: string,
+  writes: Fields,
+): readonly Question[] {
+  const name = String(writes.get(subject)?.[1] ?? 'acme');
+  if (['acme', 'off', ...Object.keys(siteSettings?.certificates ?? {})].includes(name)) return [];
+  const text = `${subject} is the certificate ${name}, which ${env} does not have`;
+  const todo = `run \`trellis cert put ${name} CHAIN KEY\` in ${env}, or add --keep ${subject} to use ACME`;
+  return [{ kind: 'absent', subject, text, todo }];
 }
 
 /** Brings the images and files to this host, and reports those that are not available. */

@@ -18,6 +18,7 @@ import {
 import { ledgerOf, openEditsOf } from '../model/ledger.ts';
 import { isCovered, ownerOf, objectPath } from '../model/paths.ts';
 import { labeledPut } from '../model/records.ts';
+import { isSupported } from '../model/sites.ts';
 import { refuseTakenName } from '../operations/publish.ts';
 import { confirmUntested, untestedIn } from './untested.ts';
 import { approvesChangesPointer, directPointer } from '../schema.ts';
@@ -53,7 +54,10 @@ export function beforeEdit(context: OperationContext, edit: Edit): Edit {
   if (call === undefined || exemptCalls.has(call) || (!hasRules && (change ?? draft) === undefined))
     return edit;
   const all = difference(snapshotOf(view), snapshotOf(viewAfter(node, edit.puts)));
-  const fields = where(all, (path) => !isCovered(path, ledgerOf(view).stays));
+  const fields = where(
+    all,
+    (path) => !isCovered(path, ledgerOf(view).stays) && isSupported(view, path),
+  );
   if (draft !== undefined) {
     if (change !== undefined)
       throw new ClusterError('INVALID', { reason: '--change and --draft cannot be combined' });
@@ -80,6 +84,7 @@ export function beforeEdit(context: OperationContext, edit: Edit): Edit {
     throw new ClusterError('CONFLICT', {
       reason: `${node.env} accepts no direct edits${view.direct === 'admin' ? ' except from admins' : ''}, and this one changes ${firstOf([...ruled.keys()])}`,
       todo: 'promote it from the previous environment, or add --draft NAME and run `trellis promote NAME`',
+      isDirectEdit: true,
     });
   const labels =
     change === undefined || fields.size === 0 ? [] : [label(context, change, false, fields)];

@@ -15,6 +15,7 @@ import { fieldRows } from '../model/display.ts';
 import { renamed, snapshotOf, where, type Fields, renamedPath } from '../model/fields.ts';
 import { ledgerOf, siteNames } from '../model/ledger.ts';
 import { ownerOf, travels } from '../model/paths.ts';
+import { withoutApiSites } from '../model/sites.ts';
 import { recentEdits, writesOf } from '../operations/past-writes.ts';
 import { rolloutFields, servicesOf } from '../operations/states.ts';
 
@@ -29,7 +30,7 @@ export function untestedIn(
 ): Fields {
   if (previousName(node) === null) return new Map();
   const all = where(
-    fields,
+    withoutApiSites(node.envView(), fields),
     (path, [from, to]) =>
       travels(path) &&
       !equalLeaves(from, to) &&

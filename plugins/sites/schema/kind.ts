@@ -146,7 +146,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     tls: {
       title: 'certificate',
-      promotion: 'stays',
+      promotion: 'initial',
       about:
         "The source of the site's certificate: `acme` to obtain and renew it automatically, `off` for plain HTTP, or the name of a certificate uploaded with `trellis cert put`. Defaults to the setting of other sites on the domain, or else `acme`.",
       example: "'off'",
