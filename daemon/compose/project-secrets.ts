@@ -103,7 +103,7 @@ export function secretNotes(
   const added = all.flatMap(([name, value]) =>
     value === null || Object.hasOwn(stored, name) ? [] : name,
   );
-  const before = formerlyReadable(JSON.parse(made.text) as Desired, applied);
+  const before = formerlyReadable(made, applied);
   const exposed = added.filter((name) => before.has(name));
   const note = (names: readonly string[], text: (list: string) => string): string[] =>
     names.length === 0 ? [] : [text(listed(names, namedMax))];
@@ -123,7 +123,12 @@ export function secretNotes(
 }
 
 /** Lists the secrets that replace something that the applied services have in readable form. */
-function formerlyReadable({ services = {} }: Desired, applied: Desired): ReadonlySet<string> {
+function formerlyReadable(made: ComposeProject, applied: Desired): ReadonlySet<string> {
+  const { services = {} } = JSON.parse(made.text) as Desired;
+  const isIn = (was: unknown, secret: string): boolean => {
+    const value = new TextDecoder().decode(made.secrets.values.get(secret) ?? undefined);
+    return value !== '' && JSON.stringify(was).includes(JSON.stringify(value).slice(1, -1));
+  };
   const names = Object.entries(services).flatMap(([name, now]) => {
     const old = applied.services?.[name] ?? {};
     const entry = (of: typeof now, field: string, key: string): unknown =>
@@ -137,7 +142,9 @@ function formerlyReadable({ services = {} }: Desired, applied: Desired): Readonl
     ];
     return [
       ...pairs.flatMap(([text, was = '']) =>
-        was !== '' && secretsIn(was).length === 0 ? secretsIn(text) : [],
+        secretsIn(text).filter(
+          (one) => was !== '' && (secretsIn(was).length === 0 || isIn(was, one)),
+        ),
       ),
       ...secretMountsOf(now).flatMap((mount) =>
         entry(old, 'carries', mountPathOf(mount)) === undefined ? [] : mount.secret,

@@ -1,4 +1,5 @@
-/** Guesses which variables hold secrets. It has no imports, because the web UI's forms also load it. */
+/** Guesses which variables hold secrets. Keep the imports light, because the web UI's forms also load it. */
+import { replaceTokens } from './tokens.ts';
 
 /** Words that indicate a secret, unless a later word names one of its properties. They may end a longer word, as in PGPASSWORD. */
 const strongWord =
@@ -55,7 +56,7 @@ const expandedLater = /^(\$[A-Za-z_]\w*$|\$\{\w+(\}$|:?[-?])|\$\(|`|\{\{|%\w+%$|
 const passwordHash =
   /\$(?:[1567y]|2[abxy]?|gy|apr1|argon2(?:id|i|d)|scrypt|pbkdf2[a-z\d-]{0,10})\$(?:[\w=,./+-]{1,128}\$){1,3}[A-Za-z\d./+=]{16,256}/g;
 
-/** Replaces password hashes, and the passwords in URLs and connection strings. */
+/** Replaces password hashes, keys and tokens, and the passwords in URLs and connection strings. */
 export function replacePasswords(text: string, replace: (password: string) => string): string {
   const replaced = text.replaceAll(
     password,
@@ -64,7 +65,8 @@ export function replacePasswords(text: string, replace: (password: string) => st
       return expandedLater.test(value) || isHarmlessValue(value) ? whole : head + replace(value);
     },
   );
-  return replaced.replaceAll(passwordHash, (hash) => replace(hash));
+  const withoutHashes = replaced.replaceAll(passwordHash, (hash) => replace(hash));
+  return replaceTokens(withoutHashes, replace);
 }
 
 export function hasPassword(text: string): boolean {

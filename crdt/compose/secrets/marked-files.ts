@@ -8,12 +8,13 @@ import type { Project } from '../reading.ts';
 import { readDeclaredFiles } from '../top-files.ts';
 import { warnAt } from '../warnings.ts';
 import { ProjectSecrets, type SecretOptions } from './project-secrets.ts';
+import { hasToken } from './tokens.ts';
 
 export interface MarkedFiles {
   readonly tree: FileNode | undefined;
   /** Its errors and warnings are discarded, because reading with the real values reports them. */
   readonly loading: Loading;
-  /** The configs whose contents include a secret variable. */
+  /** The configs whose contents include a secret variable, a key or a token. */
   readonly configs: ReadonlySet<string>;
 }
 
@@ -60,7 +61,7 @@ export function loadMarked(
   const tree = loadFiles(texts, loading) ?? undefined;
   const section = entriesOf(tree).find(({ key }) => key === 'configs');
   const configs = [...readDeclaredFiles('configs', section, loading)].flatMap(([name, { from }]) =>
-    'text' in from && vault.markers.areIn(from.text) ? name : [],
+    'text' in from && (vault.markers.areIn(from.text) || hasToken(from.text)) ? name : [],
   );
   return { tree, loading, configs: new Set(configs) };
 }
