@@ -53,7 +53,11 @@ function sharedNamespaceMode(service: ServiceReading, field: string): string | n
   if (cluster !== undefined) return `with:${cluster}`;
   const there = [...(kind === 'service' ? services : containers).keys()].join(', ');
   const known = there === '' ? 'no service has a `container_name`' : `available: ${there}`;
-  service.fieldError(field, `refers to ${text}, which is not defined in this file; ${known}`);
+  const todo = "to use a container of another project, add that project's file with `include`";
+  service.fieldError(
+    field,
+    `refers to ${text}, which is not defined in this file; ${known}; ${todo}`,
+  );
   return null;
 }
 

@@ -12,14 +12,13 @@ export type ProjectServices = ReadonlyMap<string, ContainerSettings>;
  */
 export function pinReason(name: string, project: ProjectServices): string | null {
   const service = project.get(name) ?? {};
-  const { hostPaths = {}, pathScopes = {}, devices = [], networks = {} } = service;
+  const { networks = {} } = service;
   if (service.mounts !== undefined) return 'mounts project data, which is stored on one host';
   const [joined] = namespaceOwners(service);
   if (joined !== undefined) return `shares a namespace with ${joined}`;
   if ([...project.values()].some((other) => namespaceOwners(other).includes(name)))
     return 'shares its namespaces with other services';
-  const places = [...Object.values(hostPaths), ...devices].map((text) => text.split(':')[0] ?? '');
-  const own = places.find((path) => isHostSpecific(path) && pathScopes[path] === undefined);
+  const [own] = hostSpecificPaths(service);
   if (own !== undefined) return `uses ${own}, which belongs to one host`;
   const internalOnly = 'uses only `internal` networks, which cannot span hosts';
   if (service.internal === true) return internalOnly;
@@ -29,6 +28,13 @@ export function pinReason(name: string, project: ProjectServices): string | null
       return `shares a network with ${otherName}, and that service ${internalOnly}`;
   }
   return null;
+}
+
+/** Lists the directories and devices that the service uses and that exist on only one host. */
+export function hostSpecificPaths(service: ContainerSettings): readonly string[] {
+  const { hostPaths = {}, pathScopes = {}, devices = [] } = service;
+  const places = [...Object.values(hostPaths), ...devices].map((text) => text.split(':')[0] ?? '');
+  return places.filter((path) => isHostSpecific(path) && pathScopes[path] === undefined);
 }
 
 /** Lists the services whose network, PID or IPC namespace a service joins. */

@@ -26,6 +26,7 @@ export function projectOf(
     readonly idle: readonly MapEntry[];
     readonly imageChecks: ReadonlyMap<string, boolean>;
   },
+  projectNetworks: readonly string[],
 ): Project {
   const { name, loading, services, active, idle, imageChecks, vault, markedConfigs } = found;
   const containers = new Map(
@@ -44,7 +45,12 @@ export function projectOf(
     containers,
     idle: new Map(idle.map(({ key, value }) => [key, textsOf(nodeAt(value, 'profiles'))])),
     off: new Set(active.flatMap(({ key, value }) => (isScaledToZero(value) ? [key] : []))),
-    checks: new Map(active.map(({ key, value }) => [key, checkIn(nodeAt(value, 'healthcheck'))])),
+    checks: new Map(
+      active.map(({ key, value }) => [
+        key,
+        nodeAt(value, extensionKey, 'health') ? 'own' : checkIn(nodeAt(value, 'healthcheck')),
+      ]),
+    ),
     images: new Map(
       active.map(({ key, value }) => [key, textIn(value, 'image') ?? builtName(name, key)]),
     ),
@@ -53,7 +59,11 @@ export function projectOf(
     links: linksIn(active, containers),
     volumes: readVolumes(top.get('volumes'), loading),
     pathScopes: readPathScopes(top.get(extensionKey), loading.errors),
-    networks: readNetworks(name, top.get('networks'), loading),
+    networks: withDeclaredNames(
+      name,
+      readNetworks(name, top.get('networks'), loading),
+      projectNetworks,
+    ),
     secrets: readDeclaredFiles('secrets', top.get('secrets'), loading),
     configs: readDeclaredFiles('configs', top.get('configs'), loading),
     vault,
@@ -64,6 +74,27 @@ export function projectOf(
     builds: [],
     looks: new Map(),
   };
+}
+
+/**
+ * Gives the networks of other projects the names that those use. The Docker name `my_shop_back` alone does not say where
+ * the project's name ends.
+ */
+function withDeclaredNames(
+  project: string,
+  networks: Project['networks'],
+  declared: readonly string[],
+): Project['networks'] {
+  const flat = (name: string): string => name.replace('.', '-');
+  return new Map(
+    [...networks].map(([key, network]) => {
+      const isOwn = network.name === `${project}.${key.toLowerCase().replaceAll('_', '-')}`;
+      if (isOwn || !network.name.includes('.')) return [key, network];
+      const matches = declared.filter((one) => flat(one) === flat(network.name));
+      const name = matches.includes(network.name) ? network.name : (matches[0] ?? network.name);
+      return [key, { ...network, name }];
+    }),
+  );
 }
 
 /**

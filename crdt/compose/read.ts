@@ -13,6 +13,7 @@ import { inBuildOrder } from './build.ts';
 import type { ImageBuild, TagLookupPolicy } from './image-build.ts';
 import { checkDependencyCycles } from './dependency-cycles.ts';
 import { expandReplicas, waitingForAll } from './replicas.ts';
+import { withExtension } from './extension.ts';
 import { readFields, serviceFields, fieldAlternatives } from './fields.ts';
 import { fieldsOfServices, innerFields, isService } from './indentation.ts';
 import { loadFiles } from './load.ts';
@@ -27,6 +28,7 @@ import type { ComposeMount, ComposeService } from './reading.ts';
 import type { ProjectFiles } from './project-files.ts';
 import type { ComposeWarning } from './warnings.ts';
 import { readReplication, replicationKeys } from './replication.ts';
+import { isEmptyValue } from './top.ts';
 import type { Variables } from './variables.ts';
 import { volumePart } from './volumes.ts';
 import { withWriters } from './written-files.ts';
@@ -39,6 +41,7 @@ import {
 import type { SecretOptions, SecretValues } from './secrets/project-secrets.ts';
 import { withReferences } from './secrets/references.ts';
 import { withExternalSecrets } from './secrets/uses.ts';
+import { withWrittenReferences } from './secrets/written-references.ts';
 import { localVariablesOf } from './local-variables.ts';
 
 export interface ComposeInput extends ComposeText {
@@ -66,6 +69,8 @@ export interface ComposeInput extends ComposeText {
   readonly mayMove: boolean;
   /** Whether each image defines a health check. Omitted if the images have not been inspected. */
   readonly imageChecks?: ReadonlyMap<string, boolean>;
+  /** The networks that the cluster's projects declare, such as 'shop.back'. */
+  readonly projectNetworks?: readonly string[];
   /** Omitted if the cluster cannot store secrets, in which case all values stay in the converted file. */
   readonly secrets?: SecretOptions | undefined;
 }
@@ -75,6 +80,7 @@ export interface ComposeVolume {
   readonly name: string;
   /** The Docker volume name set in the file, or null if none is set. */
   readonly engineName: string | null;
+  readonly isExternal: boolean;
   /** The volume's path within the project's storage. */
   readonly part: string;
 }
@@ -98,6 +104,7 @@ export interface ComposeProject {
   readonly mounts: readonly ComposeMount[];
   /** All volumes that the file declares. */
   readonly volumes: readonly ComposeVolume[];
+  readonly containerNames: readonly string[];
   /** Variables that are referenced without a default and are not set. */
   readonly unset: readonly string[];
   /** Variables that should be passed through to containers but are not set. */
@@ -169,20 +176,20 @@ export function readCompose(input: ComposeInput): ComposeResult {
   const { imageChecks = new Map() } = input;
   const markedConfigs = marked?.configs ?? new Set();
   const found = { name, loading, services, active, idle, imageChecks, vault, markedConfigs };
-  const project = projectOf(top, found);
+  const project = projectOf(top, found, input.projectNetworks ?? []);
   const named = readServices(project, active, marked);
-  const sites = nodeAt(tree, extensionKey, 'sites');
+  const extension = nodeAt(tree, extensionKey);
   const settings = {
     ...storageSettings(top.get(extensionKey), errors),
-    sites: sitesOf(sites, services),
+    sites: sitesOf(nodeAt(extension, 'sites'), services),
   };
   const secrets = vault?.values ?? new Map();
   const text = JSON.stringify(desiredFile(input, { name, named, secrets, ...settings }), null, 1);
-  const parsed = parseDesiredFile(
-    vault === null ? text : withExternalSecrets(text),
-    input.fileName,
-  );
-  const later = 'errors' in parsed ? mapErrorsToCompose(parsed.errors, project, active, sites) : [];
+  const parsed = parseDesiredFile(withExternalSecrets(text), input.fileName);
+  const later =
+    'errors' in parsed
+      ? mapErrorsToCompose(parsed.errors, project, active, nodeAt(extension, 'sites'))
+      : [];
   if (errors.count > 0) return refused(withLater(errors, later));
   if (later.length > 0) return refused(later);
   return {
@@ -193,7 +200,8 @@ export function readCompose(input: ComposeInput): ComposeResult {
       warnings: masked(loading.warnings, vault),
       services: composeServices(services, named),
       mounts: project.mounts,
-      volumes: volumesOf(project),
+      volumes: volumesOf(project, nodeAt(tree, 'volumes')),
+      containerNames: [...project.containers.keys()],
       preferredRole: scalarText(nodeAt(tree, extensionKey, 'role'))?.trim(),
       siteHints: masked(project.siteHints, vault),
       isNamed: explicitName(input, top.get('name')) !== undefined,
@@ -205,7 +213,8 @@ export function readCompose(input: ComposeInput): ComposeResult {
       missing: [...project.missing],
       images: { builds: inBuildOrder(project), looks: project.looks },
       idleProfiles: [...new Set([...project.idle.values()].flat())],
-      inFile: (found) => masked(mapErrorsToCompose(found, project, active, sites), vault),
+      inFile: (found) =>
+        masked(mapErrorsToCompose(found, project, active, nodeAt(extension, 'sites')), vault),
     },
   };
 }
@@ -226,10 +235,11 @@ function composeServices(
   return [...names].map(([name, service]) => ({ name, fields: fields.get(service) ?? {} }));
 }
 
-function volumesOf({ volumes }: Project): readonly ComposeVolume[] {
+function volumesOf({ volumes }: Project, section: FileNode | undefined): readonly ComposeVolume[] {
   return [...volumes].map(([name, { engineName }]) => ({
     name,
     engineName,
+    isExternal: itemsOf(nodeAt(section, name, 'external')).some((node) => !isEmptyValue(node)),
     part: volumePart(name),
   }));
 }
@@ -267,7 +277,13 @@ function readServices(
   checkDependencyCycles(active, project);
   if (marked !== null) checkOtherFields(project, marked);
   const copies = marked === null ? read : withReferences(project, marked, active, read);
-  return withWriters(waitingForAll(copies));
+  const extended = single.map(({ service }, i) => {
+    const own = copies[i] ?? [];
+    if (service === null || own[0] === undefined) return own;
+    const fields = withExtension(service, withWrittenReferences(service, own[0][1]));
+    return own.map(([name]): Named => [name, fields]);
+  });
+  return withWriters(waitingForAll(extended));
 }
 
 function masked<T extends { readonly message: string }>(
@@ -299,13 +315,13 @@ function desiredFile(
   },
 ): Record<string, unknown> {
   const { name, named, copied } = project;
-  const { volume, ...replication } = project.replication;
+  const { volume, lease, placement, ...replication } = project.replication;
   const secrets = [...project.secrets.keys()].toSorted().map((secret) => [secret, {}] as const);
   const storage = {
     role,
     path: `${projectsDir}/${name}`,
     ...(mayMove && copied ? { driver: 'sync' } : {}),
-    ...(mayMove ? { exclusive: true } : {}),
+    ...(mayMove ? { exclusive: true, lease, placement } : {}),
     ...(volume === undefined ? {} : { driver: 'iscsi', exclusive: true, size: volume }),
     ...(volume === undefined || copied ? {} : { copies: 1 }),
     ...replication,

@@ -5,6 +5,7 @@
  */
 import type { FileNode } from '../file/file-tree.ts';
 import { perHostMax } from '../kinds/count.ts';
+import { countField, passedFields } from './extension.ts';
 import { areSchedulerLabels, isJob, jobOf } from './jobs.ts';
 import { entryOf, itemsOf, textIn, scalarText, nodeAt } from './nodes.ts';
 import { extensionKey } from './parse-file.ts';
@@ -58,6 +59,12 @@ export function expandReplicas(
     const { imageVolumes: _data, ...free } = withoutWriting(service, whole);
     const spreading = isGlobal ? { perHost: 1 } : { perRole: count, ...mostPerHost(service) };
     return [[name, { ...free, count: spreading }]];
+  }
+  const counted = countField(service);
+  if (counted !== undefined) {
+    const words = `needs a service that can run on any host, but it ${tie}`;
+    service.error(service.at(extensionKey), `${extensionKey}.${counted}`, words);
+    return [[name, whole]];
   }
   const refusal =
     isGlobal || count === 1 ? 'cannot run on every host' : colocationError(count, fields);
@@ -169,10 +176,17 @@ function countOf(service: ServiceReading): number {
 function spreadOf(service: ServiceReading): boolean | undefined {
   const declared = service.node(extensionKey);
   if (declared === undefined) return undefined;
-  const known = ['allow', 'carries', 'keeps', 'run', 'spread', 'timeZone'];
+  const known = ['allow', 'carries', 'keeps', 'run', 'spread', 'timeZone', ...passedFields];
   service.fieldsIn(declared, extensionKey, known);
   const text = textIn(declared, 'spread');
-  if (text === undefined) return undefined;
+  const counted = countField(service);
+  if (counted !== undefined && text === 'false')
+    service.error(
+      declared,
+      `${extensionKey}.${counted}`,
+      'cannot be combined with `spread: false`',
+    );
+  if (text === undefined) return counted === undefined ? undefined : true;
   if (!['true', 'false'].includes(text))
     service.error(declared, `${extensionKey}.spread`, 'must be true or false');
   return text === 'true';

@@ -1,12 +1,14 @@
 /**
- * Reads and exports the replication and backup settings of a project's storage, which are in the top-level `x-trellis`
+ * Reads and exports the replication, backup and failover settings of a project's storage, which are in the top-level `x-trellis`
  * of a Compose file.
  */
 import { FieldReader } from '../file/field-reader.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import type { Form } from '../kinds/field.ts';
+import { isEmpty } from '../kinds/group.ts';
 import { storageKind } from '../kinds/storage.ts';
 import type { Storage } from '../objects.ts';
+import { plainValue } from './extension.ts';
 import { extensionKey } from './parse-file.ts';
 
 /** Maps keys in the file to storage fields. */
@@ -18,6 +20,8 @@ const fields = {
   keepDaily: 'keepDaily',
   dataDisk: 'dataDisk',
   backup: 'backup',
+  lease: 'lease',
+  placement: 'placement',
 } as const;
 
 export const replicationKeys = Object.keys(fields);
@@ -28,27 +32,27 @@ export function readReplication(
   errors: FileErrors,
 ): Record<string, unknown> {
   const beside = new FieldReader(entries, extensionKey, errors);
-  return printed((key, field) => {
+  const valid = Object.entries(fields).flatMap(([key, field]) => {
     const node = entries.get(key)?.value;
-    return node && formOf(field).read(node, `${extensionKey}.${key}`, errors, beside);
+    const value = node && formOf(field).read(node, `${extensionKey}.${key}`, errors, beside);
+    if (node === undefined || value === undefined) return [];
+    // A lease or placement can only be printed once its defaults are filled in.
+    const isPartial = field === 'lease' || field === 'placement';
+    return [[key, isPartial ? plainValue(node) : formOf(field).print(value, {})] as const];
   });
+  return Object.fromEntries(valid);
 }
 
 export function printReplication(storage: Partial<Storage> = {}): Record<string, unknown> {
-  return printed((_key, field) => storage[field]);
+  const all = Object.entries(fields).flatMap(([key, field]) => {
+    const value = storage[field];
+    return value === undefined ? [] : [[key, formOf(field).print(value, {})] as const];
+  });
+  return Object.fromEntries(all.filter(([, value]) => !isEmpty(value)));
 }
 
 type Field = (typeof fields)[keyof typeof fields];
 
 function formOf(field: Field): Form {
   return storageKind.fields[field].form;
-}
-
-function printed(valueOf: (key: string, field: Field) => unknown): Record<string, unknown> {
-  return Object.fromEntries(
-    Object.entries(fields).flatMap(([key, field]) => {
-      const value = valueOf(key, field);
-      return value === undefined ? [] : [[key, formOf(field).print(value, {})]];
-    }),
-  );
 }

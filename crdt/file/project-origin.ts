@@ -30,6 +30,10 @@ export const profilesPointer = '/profiles';
 /** The `--secret` and `--plain` flags that a project remembers, as a list such as ['plain API_KEY']. */
 export const secretChoicesPointer = '/secretChoices';
 
+/** The `name` of each volume that has one in the Compose file, as a list such as ['data shared-data']. */
+export const volumeNamesPointer = '/volumeNames';
+export const volumeNamesLevel = 8;
+
 /** Parses a project's profiles or choices. Returns an empty list if they are unset or in a format from a later release. */
 export function namesIn(value: LeafValue): readonly string[] {
   const all: readonly unknown[] = Array.isArray(value) ? value : [];

@@ -113,7 +113,12 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
   about: 'Directories on the hosts of a role. Services use them through `follows`.',
   countMax: storageMax,
   storedLast: ['lease'],
-  notes: { origin: { level: 2 }, profiles: { level: 4 }, secretChoices: { level: 7 } },
+  notes: {
+    origin: { level: 2 },
+    profiles: { level: 4 },
+    secretChoices: { level: 7 },
+    volumeNames: { level: 8 },
+  },
   fields: {
     role: {
       title: 'role',

@@ -7,6 +7,7 @@ import { composeText, type Exported } from '../../crdt/compose/export/project.ts
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
 import type { Params } from '../cli/client.ts';
 import { ClusterError } from '../errors.ts';
+import type { ProjectGround, ProjectResources } from '../operations/projects/project-answers.ts';
 import type { Desired } from './file-input.ts';
 
 interface Selection {
@@ -16,6 +17,8 @@ interface Selection {
 
 interface Cluster {
   call(name: string, params: Params): Promise<unknown>;
+  /** Fetched with `call` if omitted. */
+  readonly resources?: readonly ProjectResources[];
 }
 
 export async function composeExport(cluster: Cluster, of: Selection): Promise<string> {
@@ -35,7 +38,8 @@ export async function projectText(cluster: Cluster, name: string): Promise<strin
 async function exportedOf(cluster: Cluster, { env, source }: Selection): Promise<Exported> {
   const scope = { ...(env === undefined ? {} : { env }), format: 'json' };
   const whole = (await cluster.call('desired/export', scope)) as Desired;
-  const all = objectsIn(JSON.stringify(whole));
+  // A site can only be validated in the cluster, and not at all if its `include` is redacted.
+  const all = objectsIn(JSON.stringify({ ...whole, sites: undefined }));
   const projects = projectsIn(all);
   const name = typeof source === 'string' ? source : onlyOf(projects);
   const own =
@@ -51,7 +55,16 @@ async function exportedOf(cluster: Cluster, { env, source }: Selection): Promise
       list: 'trellis project ls',
     });
   const storage = all.storage.find((one) => projects.includes(one.name) && one.name === name);
-  return { project: storage?.name ?? projectOf(name), services, storage };
+  const project = storage?.name ?? projectOf(name);
+  if (storage === undefined) return { project, services, storage };
+  const params = { ...(env === undefined ? {} : { env }), project };
+  const { resources = [] } =
+    cluster.resources === undefined
+      ? ((await cluster.call('project/ground', params)) as ProjectGround)
+      : cluster;
+  const { volumes = [] } = resources.find((one) => one.project === project) ?? {};
+  const volumeNames = new Map(volumes.map((volume) => [volume.key, volume.name]));
+  return { project, services, storage, volumeNames, sites: own.sites };
 }
 
 /** Lists the Compose projects, identified by the storage that they created. */

@@ -51,4 +51,5 @@ export interface ProjectInput {
 export interface Desired {
   readonly services?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   readonly storage?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
+  readonly sites?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 }

@@ -183,6 +183,6 @@ export function pinToHost(text: string, name: string, host: string): string {
 }
 
 function hostsIn(placement: unknown): readonly string[] {
-  const { hosts } = (placement ?? {}) as { readonly hosts?: unknown };
-  return Array.isArray(hosts) ? hosts.map(String) : [];
+  const { policy, hosts } = (placement ?? {}) as Readonly<Record<string, unknown>>;
+  return policy === 'pinned' && Array.isArray(hosts) ? hosts.map(String) : [];
 }

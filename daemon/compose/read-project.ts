@@ -34,6 +34,7 @@ import {
   type FilePlace,
 } from './file-messages.ts';
 import { firstHost, noFailoverReason, leftoverVolumesError } from './first-host.ts';
+import { checkSharing, volumeNamesParam } from './shared-resources.ts';
 import { withoutNewLimits } from './older-hosts.ts';
 import type { DesiredInput, ProjectInput, Desired } from './file-input.ts';
 import type { Params } from '../cli/client.ts';
@@ -103,6 +104,7 @@ export async function readProject(
     mayMove: info.project?.mayMove ?? stay === null,
     profiles: requested ?? previous,
     imageChecks: new Map(Object.entries(info.checks ?? {})),
+    projectNetworks: (info.resources ?? []).flatMap(({ networks }) => networks),
   };
   const made = reader.whole(reading);
   const known = withoutNewLimits(made.text, info.level);
@@ -126,6 +128,7 @@ export async function readProject(
       fileName: file.fileName,
       text: bound === null ? begun.text : pinToHost(begun.text, name, bound.host),
       ...secretsParam(made),
+      ...volumeNamesParam(made, info),
       ...((info.level ?? 0) >= environmentsLevel && { localVariables: made.localVariables }),
       ...startParams(info, role, first),
       ...(info.takesEmpty === true && client.params['empty'] === true && { empty: true }),
@@ -142,6 +145,7 @@ export async function readProject(
       ...secretNotes(made, info, applied, keepFrom !== undefined),
       ...(stay === null ? [] : [stay]),
       ...notes,
+      ...checkSharing(client, { made, info, directory: project.directory, host: bound?.host }),
       ...(bound?.notes ?? []).concat(isUnpinShown(client, info, stay) ? unpinNotes(uses) : []),
       ...begun.notes,
       ...writableMountNotes({ name, files }, desired, applied),
@@ -225,7 +229,10 @@ async function fetchProjectInfo(
   return info;
 }
 
-type ReadingAs = Pick<ComposeInput, 'role' | 'mayMove' | 'profiles' | 'imageChecks'>;
+type ReadingAs = Pick<
+  ComposeInput,
+  'role' | 'mayMove' | 'profiles' | 'imageChecks' | 'projectNetworks'
+>;
 
 /** Converts the same Compose files repeatedly with different options. */
 class Reader {

@@ -5,19 +5,25 @@
 import { stringify } from 'yaml';
 import type { Service, Storage } from '../../objects.ts';
 import { extensionKey } from '../parse-file.ts';
+import { hostSpecificPaths } from '../pinning.ts';
 import { clusterName } from '../project-name.ts';
 import { printReplication } from '../replication.ts';
 import { readCompose } from '../read.ts';
 import type { ExportContext } from './data.ts';
+import { withEscapedDollars } from './extension.ts';
 import { objectsIn } from './objects.ts';
 import { composeService } from './service.ts';
-import { unlessEmpty, withoutUndefined } from '../reading.ts';
+import { unlessEmpty, withoutUndefined, type DesiredFields } from '../reading.ts';
 
 export interface Exported {
   readonly project: string;
   readonly services: readonly Service[];
   /** The storage that holds the project's data, or undefined if the services did not come from a Compose file. */
   readonly storage: Storage | undefined;
+  /** The `name` of each volume that has one, by key. */
+  readonly volumeNames?: ReadonlyMap<string, string | null>;
+  /** The sites that the project's file declares, in the syntax of the desired-state file. */
+  readonly sites?: Readonly<Record<string, DesiredFields>> | undefined;
 }
 
 const secretsComment = `Secrets are not included. Trellis uses the stored values for external secrets, and for the variables under \`${extensionKey}.secrets\` that are not set.`;
@@ -38,14 +44,22 @@ export function composeText(exported: Exported): string {
     const copies = 1 + services.filter((other) => isReplicaOf(other, service)).length;
     return [[context.keyOf(service.name), composeService(service, context, copies)] as const];
   });
+  for (const [key, name] of exported.volumeNames ?? [])
+    if (name !== null && context.volumes.has(key)) context.volumes.set(key, { name });
   const networks = [...context.networks].filter(([, fields]) => Object.keys(fields).length > 0);
   const others = [...context.networks].filter(([key]) => key !== 'default');
   const declared = new Map([...others, ...networks]);
   const isCopied = storage?.copies !== 1 && (storage?.driver !== 'local' || !storage.isExclusive);
   const scopes = services.flatMap(({ pathScopes = {} }) => Object.entries(pathScopes));
+  const sites = Object.entries(exported.sites ?? {}).map(
+    ([name, site]) => [name, { ...site, service: context.keyOf(String(site['service'])) }] as const,
+  );
   const own = withoutUndefined({
     copies: isCopied ? undefined : 0,
     ...printReplication(storage),
+    // `apply` pins a project that uses the paths of one host.
+    ...(services.flatMap(hostSpecificPaths).length > 0 && { placement: undefined }),
+    sites: unlessEmpty(withEscapedDollars(Object.fromEntries(sites))),
     paths: scopes.length === 0 ? undefined : Object.fromEntries(scopes),
     secrets: unlessEmpty(Object.fromEntries(context.variables)),
   });

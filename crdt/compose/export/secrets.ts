@@ -16,19 +16,22 @@ export function secretMountsIn(
   { secrets = [] }: Service,
   context: ExportContext,
 ): readonly (string | DesiredFields)[] {
-  return secrets.map((mount) => {
-    const name = shortName(mount.secret, context.project).replaceAll(':', '_');
-    const source = keyFor(mount.secret, name, context.secrets);
-    const { uid, gid } = rightsOf(mount);
-    const target = mountPathOf(mount);
-    const fields = withoutUndefined({
-      target: target === `/run/secrets/${source}` ? undefined : target,
-      uid: uid?.toString(),
-      gid: gid?.toString(),
-      mode: mount.mode,
+  // Compose has no field for `onChange`, so such mounts are exported under `x-trellis`.
+  return secrets
+    .filter(({ onChange }) => onChange === undefined)
+    .map((mount) => {
+      const name = shortName(mount.secret, context.project).replaceAll(':', '_');
+      const source = keyFor(mount.secret, name, context.secrets);
+      const { uid, gid } = rightsOf(mount);
+      const target = mountPathOf(mount);
+      const fields = withoutUndefined({
+        target: target === `/run/secrets/${source}` ? undefined : target,
+        uid: uid?.toString(),
+        gid: gid?.toString(),
+        mode: mount.mode,
+      });
+      return Object.keys(fields).length === 0 ? source : { source, ...fields };
     });
-    return Object.keys(fields).length === 0 ? source : { source, ...fields };
-  });
 }
 
 function shortName(secret: string, project: string): string {

@@ -41,9 +41,11 @@ export function isSecretName(name: string): boolean {
   return at >= 0 && !stems.slice(at + 1).some((word) => propertyWord.test(word));
 }
 
-/** Whether a value cannot be a secret: it is empty, a switch, a duration or the path of a file. */
+/** Whether a value cannot be a secret: it is empty, a switch, a duration, the path of a file or a reference. */
 export function isHarmlessValue(value: string): boolean {
-  return harmlessValue.test(value) || filePath.test(value);
+  return (
+    harmlessValue.test(value) || filePath.test(value) || /^\{\{secret\.[\w.:-]+\}\}$/.test(value)
+  );
 }
 
 /** The password in `scheme://user:password@host`, in `password=…` and in `--password=…`. */

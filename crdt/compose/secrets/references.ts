@@ -90,7 +90,7 @@ function markTexts(project: Project, { key, at }: MapEntry, real: Texts, marked:
     if (found === undefined) return hide(name, text);
     if (markers.get(found) !== undefined || choice === 'plain') return found;
     const isLikely = isSecretName(name) && !isHarmlessValue(text) && !vault.isPlainValue(text);
-    if (choice === 'secret' || isLikely) return hide(name, found);
+    if (choice === 'secret' || (isLikely && !found.includes('{{secret.'))) return hide(name, found);
     return replacePasswords(found, (password) =>
       markers.get(password) !== undefined || vault.isPlainValue(password)
         ? password

@@ -14,6 +14,6 @@ export async function run(run: Run): Promise<number> {
   // not part of the diff.
   const { firstRole: _role, beginOn: _host, empty: _empty, ...file } = input.params;
   const data = (await callWithFile(run, { ...input, report: undefined }, file)) as DiffAnswer;
-  show(run, data);
+  show({ ...run, params: { ...run.params, isCompose: input.project !== undefined } }, data);
   return data.changes.length > 0 || data.secrets !== undefined ? 1 : 0;
 }

@@ -17,6 +17,7 @@ import {
   shellQuote,
   summaryLines,
 } from './parts.ts';
+import { composeFieldPath } from '../../../crdt/compose/field-names.ts';
 import { count, listed } from '../../../crdt/listed.ts';
 import type { ViewContext } from '../view.ts';
 
@@ -25,7 +26,7 @@ const valueCharsMax = 60;
 export function applyReport(data: ApplyAnswer, { style, params }: ViewContext): string {
   const { powers = [], ...plan } = data.plan ?? {};
   const lines = privilegeLines({ powers }, style);
-  if (data.dryRun) lines.push(...changeLines(data, style));
+  if (data.dryRun) lines.push(...changeLines(data, style, 'differences' in data));
   if (data.madeRole !== undefined)
     lines.push(
       `created role ${data.madeRole.name} and assigned it to ${data.madeRole.hosts.join(', ')}`,
@@ -57,7 +58,7 @@ export function applyReport(data: ApplyAnswer, { style, params }: ViewContext): 
 
 export function diffReport(data: DiffAnswer, { style, params }: ViewContext): string {
   const secrets = (data.secrets ?? []).map((name) => style.warn(`~ secrets/${name}: new value`));
-  const lines = [...changeLines(data, style), ...secrets];
+  const lines = [...changeLines(data, style, params['isCompose'] === true), ...secrets];
   return [
     ...(lines.length === 0 ? ['no differences'] : lines),
     ...foreignLines(data.foreign, style),
@@ -205,8 +206,9 @@ function flagsOf(params: Readonly<Record<string, unknown>>): string {
 function changeLines(
   { changes, more = 0 }: Pick<DiffAnswer, 'changes'> & Partial<Pick<DiffAnswer, 'more'>>,
   style: Style,
+  isCompose: boolean,
 ): string[] {
-  const lines = changes.map((change) => changeLine(change, style));
+  const lines = changes.map((change) => changeLine(inFile(change, isCompose), style));
   return more === 0 ? lines : [...lines, `and ${count(more, 'more change')}`];
 }
 
@@ -227,16 +229,16 @@ function appliedLine(data: ApplyAnswer, isNow: boolean): string {
   return `applied: ${count(data.changed, 'field')} changed (change ${data.hash.slice(0, 12)})`;
 }
 
-/** Converts a field change to the field names and value syntax of the desired-state file. */
-function inFile(change: FieldChange): FieldChange {
+/** Converts a field change to the field names and value syntax of the user's file. */
+function inFile(change: FieldChange, isCompose: boolean): FieldChange {
   const [, object, field] = /^([^/]+\/[^/]+)\/(.+)$/s.exec(change.path) ?? [];
   if (object === undefined || field === undefined) return change;
   const { from, to, field: name } = inFileSyntax({ ...change, object, field });
-  return { path: `${object}/${name}`, from, to };
+  const path = `${object}/${name}`;
+  return { path: isCompose ? composeFieldPath(path) : path, from, to };
 }
 
-function changeLine(made: FieldChange, style: Style): string {
-  const change = inFile(made);
+function changeLine(change: FieldChange, style: Style): string {
   if (change.from === null) return style.good(`+ ${change.path}: ${short(change.to)}`);
   if (change.to === null) return style.bad(`- ${change.path}: ${short(change.from)}`);
   return style.warn(`~ ${change.path}: ${short(change.from)} -> ${short(change.to)}`);

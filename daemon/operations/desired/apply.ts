@@ -63,6 +63,11 @@ const fileShape = {
     .record(nameSchema, z.array(z.string().max(256)).max(512))
     .optional()
     .describe('The variables of each service that are not promoted to other environments.'),
+  volumeNames: z
+    .array(z.string().max(600))
+    .max(1_000)
+    .optional()
+    .describe("The volumes of a Compose project that have a `name`, as 'KEY NAME'."),
   secrets: z
     .record(z.string().max(200), z.base64())
     .optional()

@@ -67,6 +67,7 @@ export interface FileParams {
   readonly profiles?: readonly string[] | undefined;
   /** The `--secret` and `--plain` flags for the project to remember. If omitted, they are unchanged. */
   readonly secretChoices?: readonly string[] | undefined;
+  readonly volumeNames?: readonly string[] | undefined;
 }
 
 /**
@@ -95,13 +96,13 @@ export function compare(
     options: { prune: given.prune, overwrite: given.overwrite },
     newId,
   });
-  if (compared.stale.length > 0) throw staleError(given, compared.stale);
+  if (compared.stale.length > 0) throw staleError(given, compared.stale, view.storage.has(source));
   const role = firstRole(node, given.firstRole, newId);
   const own = setPuts(node, compared.edit.puts, given.set);
   const wanted = [...(role?.puts ?? []), ...compared.edit.puts, ...own, ...(given.extraPuts ?? [])];
-  const { directory, profiles, secretChoices } = given;
+  const { directory, profiles, secretChoices, volumeNames } = given;
   const changed = { puts: wanted, after: viewAfter(node, wanted) };
-  const isProject = (directory ?? profiles ?? secretChoices) !== undefined;
+  const isProject = (directory ?? profiles ?? secretChoices ?? volumeNames) !== undefined;
   const origin = isProject ? originPuts(node, { ...given, source }, changed) : [];
   const puts = origin.length === 0 ? wanted : [...wanted, ...origin];
   const result = { ...compared, edit: { ...compared.edit, puts } };

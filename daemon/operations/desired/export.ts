@@ -10,6 +10,7 @@ import { objectKinds, objectsOf, tableOf } from '../../../crdt/kinds/kinds.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation } from '../operation.ts';
+import { projectResources } from '../projects/project-resources.ts';
 import { handle } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
 
@@ -21,12 +22,10 @@ export const exportOperations: readonly Operation[] = [
     if (format === 'compose') {
       // Loaded on demand, because no other part of the daemon handles Compose files.
       const { composeExport } = await import('../../compose/compose-export.ts');
-      // Leave out sites (load balancer entries). Compose files cannot describe them, and a site whose `include`
-      // setting was redacted would fail to parse during the conversion.
-      const rest = { ...view, sites: new Map() };
       const call = (_name: string, asked: { readonly source?: unknown }) =>
-        Promise.resolve(exportFile(ofSource(rest, asked.source as string | undefined)));
-      return { format, text: await composeExport({ call }, { source }) };
+        Promise.resolve(exportFile(ofSource(view, asked.source as string | undefined)));
+      const resources = projectResources(nodeOf(context, given));
+      return { format, text: await composeExport({ call, resources }, { source }) };
     }
     const value = exportFile(ofSource(view, source));
     return format === 'json' ? value : { format, text: stringify(value) };

@@ -1,6 +1,7 @@
 /** Builds the errors for a rejected desired state file, with a message for users and all error locations for scripts. */
 import type { StaleField } from '../../../crdt/file/apply-result.ts';
 import { arePortsTaken } from '../../../crdt/addresses/cluster-ports.ts';
+import { composeFieldPath } from '../../../crdt/compose/field-names.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { segmentsOf } from '../../../crdt/document/pointer.ts';
 import { andMore } from '../../../crdt/listed.ts';
@@ -43,6 +44,7 @@ function takenIn(errors: readonly FileError[]): { readonly isTaken?: true } {
 export function staleError(
   given: { readonly fileName: string; readonly was?: string | undefined },
   stale: readonly StaleField[],
+  isCompose: boolean,
 ): ClusterError {
   const fields = stale.map(({ object, name, pointer, current }) => ({
     path: pathOf(object, name, pointer),
@@ -54,7 +56,8 @@ export function staleError(
     if (pointer === '/deleted') return `${place} (which would be removed)`;
     const field = segmentsOf(pointer).join('/');
     const now = inFileSyntax({ object: place, field, from: null, to: current });
-    return `${place}/${now.field} (now ${JSON.stringify(now.to)})`;
+    const path = `${place}/${now.field}`;
+    return `${isCompose ? composeFieldPath(path) : path} (now ${JSON.stringify(now.to)})`;
   });
   const more = andMore(fields.length - named.length);
   // If the conflict is about removing an object, suggest `trellis history` and not `trellis diff`, because `trellis

@@ -29,6 +29,8 @@ export interface ProjectGround {
     /** The host that holds the project's lease. Omitted if the project has no lease or no host holds it. */
     readonly runsOn?: string;
   } | null;
+  /** What each Compose project has that Docker would share by name or path. Omitted by older releases. */
+  readonly resources?: readonly ProjectResources[];
   /** Set if `apply` accepts the parameter `empty`. Omitted by older releases. */
   readonly takesEmpty?: true;
   /** The source of each secret that has a value and whose name starts with the project's. Omitted if there are none. */
@@ -75,6 +77,22 @@ export interface ProjectGround {
   readonly othersElsewhere?: readonly FormerProject[];
   /** The directory names of a new project's volumes that already contain files on this host. */
   readonly begun?: readonly string[];
+}
+
+export interface ProjectResources {
+  readonly project: string;
+  /** The directory from which the project was last applied, or null unless that was on this host. */
+  readonly directory: string | null;
+  /** The mounted volumes. `name` is null unless the Compose file sets one. */
+  readonly volumes: readonly { readonly key: string; readonly name: string | null }[];
+  /** The directories on this host of which the project has a writable copy. */
+  readonly copied: readonly string[];
+  /** The host that the project is pinned to, and the paths that it mounts there. */
+  readonly pinnedTo: string | null;
+  readonly hostPaths: readonly string[];
+  /** The project's own networks, and its containers' names other than the service names. */
+  readonly networks: readonly string[];
+  readonly aliases: readonly string[];
 }
 
 export interface ProjectRow {

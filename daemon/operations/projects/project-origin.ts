@@ -12,6 +12,7 @@ import {
   namesIn,
   profilesPointer,
   secretChoicesPointer,
+  volumeNamesPointer,
 } from '../../../crdt/file/project-origin.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -32,18 +33,20 @@ export function originPuts(
     readonly directory?: string | undefined;
     readonly profiles?: readonly string[] | undefined;
     readonly secretChoices?: readonly string[] | undefined;
+    readonly volumeNames?: readonly string[] | undefined;
   },
   { after, puts }: { readonly after: EnvView; readonly puts: readonly LeafPut[] },
 ): readonly LeafPut[] {
   const storage = after.storage.get(project.source);
   if (storage === undefined) return [];
   const reader = overlay(node.reader(envDoc(node)), node.envView(), puts);
-  const { directory, profiles, secretChoices } = project;
+  const { directory, profiles, secretChoices, volumeNames } = project;
   const origin = directory === undefined ? null : originLeaf({ host: node.self.host, directory });
   const wanted: readonly (readonly [pointer: string, value: LeafValue | undefined])[] = [
     [originPointer, origin ?? undefined],
     [profilesPointer, profiles?.length === 0 ? null : profiles],
     [secretChoicesPointer, secretChoices?.length === 0 ? null : secretChoices],
+    [volumeNamesPointer, volumeNames?.length === 0 ? null : volumeNames],
   ];
   return wanted.flatMap(([pointer, value]) => {
     if (value === undefined || equalLeaves(reader.leaf(storage.id, pointer), value)) return [];

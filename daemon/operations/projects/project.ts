@@ -30,6 +30,7 @@ import { declaredPorts, imageChecks } from '../images/image-config.ts';
 import { worldOf } from '../leases/lease-view.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { originRow, projectsFrom } from './project-origin.ts';
+import { projectResources } from './project-resources.ts';
 import { roleRows } from '../hosts/role.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { isHome } from '../environments/access.ts';
@@ -73,6 +74,7 @@ export const projectOperations: readonly Operation[] = [
                 ...holderRow(node, storage),
               },
         takesEmpty: true as const,
+        resources: projectResources(node),
         ...secretsRow(node, given.project),
         roles: roleRows(node).map(({ name, hosts: carriers }) => ({ name, hosts: carriers })),
         hosts: hosts.map((host) => ({

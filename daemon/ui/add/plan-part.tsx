@@ -1,4 +1,5 @@
 /** The parts that all forms for adding or editing services share: the plan, and the buttons that compute and apply it. */
+import { composeFieldPath } from '../../../crdt/compose/field-names.ts';
 import { useEffect, useRef } from 'preact/hooks';
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { missingPermission } from '../data/permissions.ts';
@@ -128,7 +129,7 @@ function PlanPreview({ looked, look }: PlanPreviewProps) {
       ))}
       <Absent looked={looked} look={look} />
       {answer.plan !== null && <Plan plan={answer.plan} />}
-      <Changes answer={answer} />
+      <Changes looked={looked} />
     </div>
   );
 }
@@ -174,7 +175,9 @@ function Absent({ looked, look }: PlanPreviewProps) {
   );
 }
 
-function Changes({ answer: { changes, more } }: { readonly answer: ApplyAnswer }) {
+function Changes({ looked: { answer, brought } }: { readonly looked: Preview }) {
+  const { changes, more } = answer;
+  const isCompose = brought.inFile !== undefined;
   const total = changes.length + more;
   if (total === 0) return null;
   return (
@@ -183,7 +186,7 @@ function Changes({ answer: { changes, more } }: { readonly answer: ApplyAnswer }
       <ul class="changes">
         {changes.slice(0, changesShown).map(({ path, from, to }) => (
           <li key={path}>
-            <code>{path}</code>{' '}
+            <code>{isCompose ? composeFieldPath(path) : path}</code>{' '}
             <span>
               {from !== null && <>{formatValue(from, valueCharsMax)} → </>}
               {to === null ? <span class="muted">not set</span> : formatValue(to, valueCharsMax)}

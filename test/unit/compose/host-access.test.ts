@@ -63,7 +63,7 @@ describe('network_mode', () => {
 
   test('rejects a container that is not in the file', () => {
     expect(beside('container:other').errors).toEqual([
-      '3: services.client.network_mode refers to container:other, which is not defined in this file; available: my-vpn',
+      "3: services.client.network_mode refers to container:other, which is not defined in this file; available: my-vpn; to use a container of another project, add that project's file with `include`",
     ]);
     expect(beside('some_network').errors[0]).toContain('use host or none');
     expect(beside('host', ', networks: [default]').errors[0]).toContain('mutually exclusive');
