@@ -10,7 +10,6 @@ import { pathsOverlap } from '../../crdt/storage-path.ts';
 import type { Params } from '../cli/client.ts';
 import { ClusterError } from '../errors.ts';
 import type { ProjectGround, ProjectResources } from '../operations/projects/project-answers.ts';
-import type { ComposeClient } from './read-project.ts';
 
 interface Problem {
   readonly reason: string;
@@ -33,7 +32,10 @@ const toShare =
   'to share files, run both in one project with `include`, or mount an NFS volume or the same absolute path in both';
 
 /** Returns warnings. Throws CONFLICT for the first refusal, except in a preview. */
-export function checkSharing(client: ComposeClient, checked: Checked): readonly string[] {
+export function checkSharing(
+  client: { readonly params: Params; readonly isApplied: boolean },
+  checked: Checked,
+): readonly string[] {
   const { made, info } = checked;
   const all = info.resources ?? [];
   const own = all.find(({ project }) => project === made.name);

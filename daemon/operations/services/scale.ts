@@ -49,7 +49,10 @@ export async function scalingOf(
   }
   if (!isOne) refuseExclusive(node, service);
   if (!perHost) refuseOnEachHost(service, range);
-  return { puts, warnings: [] };
+  const isDisabled =
+    applied?.get('/count/perRole/max') === 0 && node.envView().storage.has(service.source);
+  const warning = `${service.name} has \`replicas: 0\` in its Compose file, so it runs without its volumes, ports and \`depends_on\`; to get those, change the number in the file and apply it`;
+  return { puts, warnings: isDisabled && range.max > 0 ? [warning] : [] };
 }
 
 function spread(service: Service, now: LeafMap, count: Scaling['puts']): Scaling {

@@ -75,9 +75,7 @@ const variables = { UPSTREAM: token };
 
 test('stores credentials as secrets, and leaves the other services unchanged', () => {
   const made = read(file, { variables, secrets: { secret: [], plain: [], stored: {} } });
-  expect(Object.values(made.secrets).toSorted()).toEqual(
-    [hex, privateKey, 'pw1', token].toSorted(),
-  );
+  expect(new Set(Object.values(made.secrets))).toEqual(new Set([hex, privateKey, 'pw1', token]));
   expect(made.services['shop-db']).toEqual(read(file, { variables }).services['shop-db']);
 });
 

@@ -61,6 +61,12 @@ describe('a Compose service without data', () => {
     expect(await apply('')).toMatchObject({ changed: 0 });
   });
 
+  test('warns that it lacks its ports if its file disables it', async () => {
+    await apply("scale: 0, ports: ['80:80']");
+    const warnings = [expect.stringContaining('runs without its volumes, ports')];
+    expect(await scale('web', 1)).toMatchObject({ warnings });
+  });
+
   test('stays spread at 1 if its file spreads it', async () => {
     await apply('scale: 3');
     await scale('web', 1);
