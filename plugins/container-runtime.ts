@@ -152,6 +152,8 @@ export interface ImageHints {
   readonly ports: readonly string[];
   readonly volumes: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
+  /** The image's `USER`. Omitted or empty for root. */
+  readonly user?: string;
 }
 
 export interface EngineProblem {

@@ -108,6 +108,8 @@ export function areSchedulerLabels(labels: FileNode): boolean {
 
 /** Warns about Ofelia labels, which run a command in an existing container or in a new container with another image. */
 function warnOfCommands(service: ServiceReading): void {
+  // A project that runs Ofelia itself needs no replacement.
+  if ([...service.project.images.values()].some((image) => /\bofelia\b/.test(image))) return;
   for (const [label, schedule] of schedulerLabels(service)) {
     const [, kind, name] = /^ofelia\.(job-[a-z-]+)\.([^.]+)\.schedule$/.exec(label) ?? [];
     if (kind === undefined || name === undefined) continue;

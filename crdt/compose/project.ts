@@ -68,6 +68,7 @@ export function projectOf(
     configs: readDeclaredFiles('configs', top.get('configs'), loading),
     vault,
     markedConfigs,
+    privateFiles: [],
     mounts: [],
     bound: new Set(),
     missing: new Set(),

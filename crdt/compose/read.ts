@@ -11,6 +11,7 @@ import { fieldsOf, FileErrors } from '../file/file-tree.ts';
 import type { FileError, FileNode, MapEntry } from '../file/file-tree.ts';
 import { inBuildOrder } from './build.ts';
 import type { ImageBuild, TagLookupPolicy } from './image-build.ts';
+import { withComposeLabels } from './compose-labels.ts';
 import { checkDependencyCycles } from './dependency-cycles.ts';
 import { expandReplicas, waitingForAll } from './replicas.ts';
 import { withExtension } from './extension.ts';
@@ -29,9 +30,10 @@ import type { ProjectFiles } from './project-files.ts';
 import type { ComposeWarning } from './warnings.ts';
 import { readReplication, replicationKeys } from './replication.ts';
 import { isEmptyValue } from './top.ts';
+import type { PrivateFile } from './unreadable-files.ts';
 import type { Variables } from './variables.ts';
 import { volumePart } from './volumes.ts';
-import { withWriters } from './written-files.ts';
+import { withSharedDirectories, withWriters } from './written-files.ts';
 import {
   checkOtherFields,
   loadMarked,
@@ -102,6 +104,7 @@ export interface ComposeProject {
   readonly siteHints: readonly SiteHint[];
   readonly services: readonly ComposeService[];
   readonly mounts: readonly ComposeMount[];
+  readonly privateFiles: readonly PrivateFile[];
   /** All volumes that the file declares. */
   readonly volumes: readonly ComposeVolume[];
   readonly containerNames: readonly string[];
@@ -177,19 +180,18 @@ export function readCompose(input: ComposeInput): ComposeResult {
   const markedConfigs = marked?.configs ?? new Set();
   const found = { name, loading, services, active, idle, imageChecks, vault, markedConfigs };
   const project = projectOf(top, found, input.projectNetworks ?? []);
-  const named = readServices(project, active, marked);
   const extension = nodeAt(tree, extensionKey);
+  const sites = nodeAt(extension, 'sites');
+  const labeling = { name: explicitName(input, top.get('name')), extension };
+  const named = withComposeLabels(readServices(project, active, marked), project, labeling);
   const settings = {
     ...storageSettings(top.get(extensionKey), errors),
-    sites: sitesOf(nodeAt(extension, 'sites'), services),
+    sites: sitesOf(sites, services),
   };
   const secrets = vault?.values ?? new Map();
   const text = JSON.stringify(desiredFile(input, { name, named, secrets, ...settings }), null, 1);
   const parsed = parseDesiredFile(withExternalSecrets(text), input.fileName);
-  const later =
-    'errors' in parsed
-      ? mapErrorsToCompose(parsed.errors, project, active, nodeAt(extension, 'sites'))
-      : [];
+  const later = 'errors' in parsed ? mapErrorsToCompose(parsed.errors, project, active, sites) : [];
   if (errors.count > 0) return refused(withLater(errors, later));
   if (later.length > 0) return refused(later);
   return {
@@ -199,12 +201,13 @@ export function readCompose(input: ComposeInput): ComposeResult {
       secrets: { values: secrets, matched: vault?.matched ?? new Set() },
       warnings: masked(loading.warnings, vault),
       services: composeServices(services, named),
-      mounts: project.mounts,
+      mounts: withSharedDirectories(project, named),
+      privateFiles: project.privateFiles,
       volumes: volumesOf(project, nodeAt(tree, 'volumes')),
       containerNames: [...project.containers.keys()],
       preferredRole: scalarText(nodeAt(tree, extensionKey, 'role'))?.trim(),
       siteHints: masked(project.siteHints, vault),
-      isNamed: explicitName(input, top.get('name')) !== undefined,
+      isNamed: labeling.name !== undefined,
       unset: [...loading.unset],
       unpassed: [...project.unpassed],
       localVariables: localVariablesOf(active, services, 'ok' in parsed ? parsed.ok.services : []),
@@ -213,8 +216,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
       missing: [...project.missing],
       images: { builds: inBuildOrder(project), looks: project.looks },
       idleProfiles: [...new Set([...project.idle.values()].flat())],
-      inFile: (found) =>
-        masked(mapErrorsToCompose(found, project, active, nodeAt(extension, 'sites')), vault),
+      inFile: (found) => masked(mapErrorsToCompose(found, project, active, sites), vault),
     },
   };
 }
@@ -371,7 +373,7 @@ function storageSettings(
 ): { readonly copied: boolean; readonly replication: Record<string, unknown> } {
   if (entry === undefined) return { copied: true, replication: {} };
   const fields = fieldsOf(entry.value, extensionKey, errors, {
-    known: ['copies', 'paths', 'secrets', 'role', 'sites', ...replicationKeys],
+    known: ['composeLabels', 'copies', 'paths', 'secrets', 'role', 'sites', ...replicationKeys],
   });
   const role = fields?.get('role');
   if (role !== undefined) label(role.value, `${extensionKey}.role`, errors);

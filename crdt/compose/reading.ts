@@ -11,6 +11,7 @@ import type { DeclaredVolume } from './top-volumes.ts';
 import type { Variables } from './variables.ts';
 import { warnAt, type ComposeWarning } from './warnings.ts';
 import { variablesAt, type Loading } from './parse-file.ts';
+import type { PrivateFile } from './unreadable-files.ts';
 import type { ProjectSecrets } from './secrets/project-secrets.ts';
 
 /** The source of a service's health check. `image` means the image's check, which may not exist. */
@@ -55,6 +56,7 @@ export interface Project extends Loading {
   readonly vault: ProjectSecrets | null;
   /** The configs whose contents include a secret variable. */
   readonly markedConfigs: ReadonlySet<string>;
+  readonly privateFiles: PrivateFile[];
   /** The mounts of the services that have been read. */
   readonly mounts: ComposeMount[];
   /** Host paths and devices that pin the project to one host. */

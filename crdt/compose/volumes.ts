@@ -328,9 +328,13 @@ function resolveProjectPath(
     } as const;
     return { carried: packed.hash, kept: formatStoragePart(kept) };
   }
-  if (packed !== null && kind === 'directory' && isReadOnly) return { carried: packed.hash };
   const part = `files/${partPath(source)}`;
-  return { part, isReadOnly, begin: packed === null ? 'nothing' : { blob: packed.hash } };
+  if (packed === null) return { part, isReadOnly, begin: 'nothing' };
+  const stored = { part, isReadOnly, begin: { blob: packed.hash } };
+  // `withWriters` chooses between the upload and the storage.
+  return kind === 'directory' && isReadOnly
+    ? { carried: packed.hash, kept: formatStoragePart(stored) }
+    : stored;
 }
 
 /** Suggests an alternative for a mounted file or directory that is too large to upload to the cluster. */

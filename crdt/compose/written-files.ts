@@ -5,7 +5,8 @@
 import type { FileNode, Place } from '../file/file-tree.ts';
 import { parseStoragePart } from '../containers/mount-text.ts';
 import { itemsOf, textIn, scalarText } from './nodes.ts';
-import type { DesiredFields, Named, ServiceReading } from './reading.ts';
+import { unlessEmpty, withoutUndefined } from './reading.ts';
+import type { ComposeMount, DesiredFields, Named, Project, ServiceReading } from './reading.ts';
 
 /**
  * The directory in a project's storage that contains individually mounted files. They are not put into mounted
@@ -24,19 +25,43 @@ export function writtenFiles({ keeps = {} }: DesiredFields): ReadonlyMap<string,
 }
 
 /**
- * Decides which read-only file mounts use the copy in the project's storage: only those that another service of the
- * project writes to, so that the reader sees the changes. All others mount the uploaded original.
+ * Decides which read-only mounts of files and directories use the copy in the project's storage: only those that
+ * another service of the project writes to, so that the reader sees the changes. All others mount the uploaded original.
  */
 export function withWriters(services: readonly Named[]): readonly Named[] {
-  const written = new Set(services.flatMap(([, fields]) => [...writtenFiles(fields).values()]));
+  const parts = services
+    .flatMap(([, { keeps, mounts }]) => [...entriesOf(keeps), ...entriesOf(mounts)])
+    .flatMap(([, text]) => parseStoragePart(text) ?? []);
+  const written = new Set(parts.filter(({ isReadOnly }) => !isReadOnly).map(({ part }) => part));
   return services.map(([name, fields]): Named => {
-    const { keeps, ...others } = fields;
-    if (keeps === undefined) return [name, fields];
-    const shared = Object.entries(keeps as Readonly<Record<string, string>>).filter(([, text]) =>
+    const shared = entriesOf(fields['keeps']).filter(([, text]) =>
       written.has(parseStoragePart(text)?.part ?? ''),
     );
-    return [name, shared.length === 0 ? others : { ...others, keeps: Object.fromEntries(shared) }];
+    const directories = new Map(shared.filter(([, text]) => text.startsWith('files/')));
+    const files = (entries: Entries): unknown =>
+      unlessEmpty(Object.fromEntries(entries.filter(([target]) => !directories.has(target))));
+    const mounts = unlessEmpty(
+      Object.fromEntries([...entriesOf(fields['mounts']), ...directories]),
+    );
+    const carries = files(entriesOf(fields['carries']));
+    return [name, withoutUndefined({ ...fields, mounts, carries, keeps: files(shared) })];
   });
+}
+
+/** Returns a project's mounts, with the read-only directories that `withWriters` has moved to the storage. */
+export function withSharedDirectories(project: Project, named: readonly Named[]): ComposeMount[] {
+  const fields = new Map(named);
+  return project.mounts.map((mount) => {
+    const { mounts } = fields.get(project.services.get(mount.service) ?? '') ?? {};
+    const isStored = entriesOf(mounts).some(([target]) => target === mount.target);
+    return mount.kind === 'upload' && isStored ? { ...mount, kind: 'directory' } : mount;
+  });
+}
+
+type Entries = readonly (readonly [target: string, text: string])[];
+
+function entriesOf(field: unknown = {}): Entries {
+  return Object.entries(field as Readonly<Record<string, string>>);
 }
 
 /**

@@ -16,10 +16,7 @@ import { ClusterError, reasonOf } from '../errors.ts';
 import type { Run } from '../cli/spec.ts';
 import { Salting, type ProjectSalt } from './salt.ts';
 import { sendBlob } from './send-blob.ts';
-import { tarOf, type TarEntry } from './tar.ts';
-
-/** The maximum total size of the local files that one project uploads to the cluster. */
-const packedBytesMax = 16 << 20;
+import { archiveBytesMax, tarOf, type TarEntry } from './tar.ts';
 
 interface ProjectDirectory extends ProjectFiles {
   /**
@@ -43,7 +40,7 @@ export function projectDirectory(directory: string, isRemote = false): ProjectDi
   };
   const pack = (name: string, rights?: FilePermissions): { readonly hash: string } | PackError => {
     const sizes = [...bytes.values()].reduce((sum, one) => sum + one.length, 0);
-    const bytesLeft = packedBytesMax - sizes;
+    const bytesLeft = archiveBytesMax - sizes;
     const archive =
       rights === undefined || Object.keys(rights).length === 0
         ? (isRemote ? portableArchiveOf : archiveOf)(at(name), bytesLeft)
@@ -113,7 +110,7 @@ function kindOf(file: string): ReturnType<ProjectFiles['kind']> {
 }
 
 const tooLarge: PackError = {
-  refusal: `is too large to distribute: the limit for all such files together is ${packedBytesMax >> 20} MiB`,
+  refusal: `is too large to distribute: the limit for all such files together is ${archiveBytesMax >> 20} MiB`,
   isTooLarge: true,
 };
 

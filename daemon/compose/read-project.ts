@@ -5,6 +5,7 @@
 import { readCompose, type ComposeProject, type ComposeInput } from '../../crdt/compose/read.ts';
 import { differencesOf } from '../../crdt/compose/differences.ts';
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
+import { unreadableNotes } from '../../crdt/compose/unreadable-files.ts';
 import type { Variables } from '../../crdt/compose/variables.ts';
 import type { FileError } from '../../crdt/file/file-tree.ts';
 import {
@@ -35,6 +36,7 @@ import {
 } from './file-messages.ts';
 import { firstHost, noFailoverReason, leftoverVolumesError } from './first-host.ts';
 import { checkSharing, volumeNamesParam } from './shared-resources.ts';
+import { protectLiveFiles } from './live-files.ts';
 import { withoutNewLimits } from './older-hosts.ts';
 import type { DesiredInput, ProjectInput, Desired } from './file-input.ts';
 import type { Params } from '../cli/client.ts';
@@ -89,12 +91,11 @@ export async function readProject(
   const reader = new Reader(client, texts, file);
   const requested = requestedProfiles(client, texts.variables);
   const keepFrom = await reader.keepSecrets();
-  // The file is read twice: first to get the project name for querying the cluster, and then with the cluster's
-  // response.
+  // The file is read twice: first for the project name, and then with what the cluster knows about that project.
   const named = reader.first(requested ?? []);
   const { name } = named;
   const info = await fetchProjectInfo(client, named);
-  await adoptSalt(client, name, info);
+  const salt = await adoptSalt(client, name, info);
   reader.secrets = secretOptions(client.params, name, info, keepFrom);
   const role = chooseRole(info, textParam(client, 'role'), named.preferredRole);
   const stay = info.project === null ? noFailoverReason(info, role) : null;
@@ -103,17 +104,16 @@ export async function readProject(
     role: role ?? firstRole,
     mayMove: info.project?.mayMove ?? stay === null,
     profiles: requested ?? previous,
-    imageChecks: new Map(Object.entries(info.checks ?? {})),
-    projectNetworks: (info.resources ?? []).flatMap(({ networks }) => networks),
+    ...clusterFacts(info),
   };
   const made = reader.whole(reading);
   const known = withoutNewLimits(made.text, info.level);
   const applied = isCompared(made, known.text, info) ? await appliedAs(client, name) : {};
   await reader.refuseLost(made, applied, reading);
-  const begun = await withInitialContents({ name, text: known.text }, applied, files);
+  const live = protectLiveFiles(known.text, { made, files, ...file }, { applied, salt });
+  const begun = await withInitialContents({ name, ...live }, applied, files);
   const desired = JSON.parse(begun.text) as Desired;
-  const services = Object.keys(desired.services ?? {});
-  const { project, refusal } = client.placeOf(info, made, services);
+  const { project, refusal } = client.placeOf(info, made, Object.keys(desired.services ?? {}));
   const { first, notes } = chooseStart(client, info, { made, desired, role, refusal });
   const said = textParam(client, 'beginOn') ?? first;
   const uses = { name, role, applied, parts: made.bound, missing: made.missing, said };
@@ -140,17 +140,23 @@ export async function readProject(
       ...[project.warning ?? []].flat(),
       ...texts.more.flatMap((f) => (given.more?.includes(f) ? [] : `also using ${f.fileName}`)),
       ...(requested === undefined && previous.length > 0 ? [profileNote(previous)] : []),
-      ...(await reader.notesOn(made)),
+      ...(await reader.notesOn(made, info)),
       ...known.notes,
       ...secretNotes(made, info, applied, keepFrom !== undefined),
-      ...(stay === null ? [] : [stay]),
-      ...notes,
+      ...(stay === null ? notes : [stay, ...notes]),
       ...checkSharing(client, { made, info, directory: project.directory, host: bound?.host }),
       ...(bound?.notes ?? []).concat(isUnpinShown(client, info, stay) ? unpinNotes(uses) : []),
       ...begun.notes,
       ...writableMountNotes({ name, files }, desired, applied),
     ],
     inFile: (error) => errorInFile(error, file.fileName, made),
+  };
+}
+
+function clusterFacts(info: ProjectGround): Pick<ComposeInput, 'imageChecks' | 'projectNetworks'> {
+  return {
+    imageChecks: new Map(Object.entries(info.checks ?? {})),
+    projectNetworks: (info.resources ?? []).flatMap(({ networks }) => networks),
   };
 }
 
@@ -201,16 +207,21 @@ async function adoptSalt(
   client: ComposeClient,
   source: string,
   { project }: ProjectGround,
-): Promise<void> {
-  if (project === null || project.hasFiles === false) return;
-  if (project.hasFiles === undefined) return client.files.follow(null);
+): Promise<ProjectSalt | null> {
+  if (project === null || project.hasFiles === false) return null;
+  if (project.hasFiles === undefined) {
+    client.files.follow(null);
+    return null;
+  }
   try {
     const salt = await client.call('file/salt', { ...envOf(client), source });
     client.files.follow(salt as ProjectSalt);
+    return salt as ProjectSalt;
   } catch (error) {
     // Operators who may not apply the project are refused its hash salt. Continue without it; their preview then shows
     // all files as changed.
     if ((error as { readonly code?: unknown }).code !== 'FORBIDDEN') throw error;
+    return null;
   }
 }
 
@@ -328,7 +339,8 @@ class Reader {
     return made;
   }
 
-  async notesOn({ warnings, unset, siteHints }: ComposeProject): Promise<readonly string[]> {
+  async notesOn(made: ComposeProject, { users }: ProjectGround): Promise<readonly string[]> {
+    const { warnings, unset, siteHints } = made;
     // Suggest `trellis site add` for each route of another reverse proxy that has no equivalent site yet.
     const sites =
       siteHints.length === 0 ? [] : await this.client.call('site/ls', envOf(this.client));
@@ -340,6 +352,7 @@ class Reader {
       // Remove duplicates, because `.env` can be read twice: for interpolation, and as a service's `env_file`.
       ...new Set(warningNotes(fileName, [...before, ...warnings])),
       ...(unset.length > 0 && envFiles.length === 0 ? [noDotEnv(this.#file)] : []),
+      ...unreadableNotes(made.privateFiles, users),
       ...warningNotes(fileName, hints),
     ];
   }
@@ -533,20 +546,20 @@ async function appliedAs(client: ComposeClient, source: string): Promise<Desired
  * copied to the cluster only once, so later local changes just print a note.
  */
 async function withInitialContents(
-  { name, text }: Pick<ComposeProject, 'name' | 'text'>,
+  { name, text, notes: before }: { name: string; text: string; notes: readonly string[] },
   applied: Desired,
   files: ProjectFiles,
 ): Promise<{ text: string; notes: readonly string[] }> {
   if (applied.services === undefined || !text.includes(writableDirectoryMarker))
-    return { text, notes: [] };
+    return { text, notes: before };
   const { keepInitialContents } = await import('../../crdt/compose/initial-contents.ts');
   const kept = keepInitialContents(text, applied);
   const notes = kept.changed
     .map((part) => ({ part, beside: localPathOf(part, files) }))
-    .filter(({ beside }) => files.kind(beside) !== 'empty directory')
+    .filter(({ beside }) => files.kind(beside) === 'directory')
     .map(
       ({ part, beside }) =>
-        `${beside} has changed locally, but the project keeps using its own copy in ${projectsDir}/${name}/${part}: mount it with \`:ro\` to follow the local directory, or edit the copy`,
+        `${beside} has changed locally, in its contents, owner or mode, but the project keeps using its own copy in ${projectsDir}/${name}/${part}: mount it with \`:ro\` to follow the local directory, or edit the copy`,
     );
-  return { text: kept.text, notes };
+  return { text: kept.text, notes: [...before, ...notes] };
 }

@@ -4,6 +4,7 @@
  * a random salt that containers never see and that is known only to those who can read the files anyway. A project
  * keeps its salt, so unchanged files keep their hashes.
  */
+import type { FilePermissions } from '../../crdt/compose/project-files.ts';
 import { extraEntry, extraEntryText } from './tar.ts';
 
 const entryName = 'salt';
@@ -15,6 +16,8 @@ export interface ProjectSalt {
   readonly salt: string | null;
   /** The hashes of all files that the project has uploaded to the cluster. */
   readonly names: readonly string[];
+  /** The owner and mode of the files that containers may write to, by hash. Omitted by older releases. */
+  readonly permissions?: Readonly<Record<string, Required<FilePermissions>>>;
 }
 
 interface NamedArchive {

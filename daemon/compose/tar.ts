@@ -14,6 +14,9 @@ export interface TarEntry {
   readonly rights?: FilePermissions;
 }
 
+/** The maximum total size of the archives that the CLI uploads for one project. */
+export const archiveBytesMax = 128 << 20;
+
 const blockBytes = 512;
 const recordBytes = 20 * blockBytes;
 const nameBytesMax = 100;
@@ -63,6 +66,15 @@ export function extraEntryText(name: string, head: Uint8Array): string | null {
   if (textAt(0, nameBytesMax) !== name) return null;
   const sizeBytes = Number.parseInt(textAt(124, 12), 8);
   return sizeBytes <= blockBytes ? textAt(blockBytes, sizeBytes) : null;
+}
+
+/** Reads the owner and mode from the header block of a tar entry. */
+export function permissionsIn(block: Uint8Array): Required<FilePermissions> {
+  const numberAt = (at: number): number =>
+    block[at] === 0x80
+      ? new DataView(block.buffer, block.byteOffset).getUint32(at + 4)
+      : Number.parseInt(new TextDecoder().decode(block.subarray(at, at + 7)), 8);
+  return { mode: numberAt(100), uid: numberAt(108), gid: numberAt(116) };
 }
 
 interface Kind {

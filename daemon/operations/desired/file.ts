@@ -16,11 +16,9 @@ import { desiredCommands } from '../../cli/commands/desired.ts';
 import { open } from 'node:fs/promises';
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import type { Hash } from '../../../crdt/ids.ts';
-import { saltIn } from '../../compose/salt.ts';
-import { extraEntryBytes } from '../../compose/tar.ts';
+import { saltIn, type ProjectSalt } from '../../compose/salt.ts';
+import { archiveBytesMax, extraEntryBytes, permissionsIn } from '../../compose/tar.ts';
 import type { NodeApi } from '../../node-api.ts';
-
-const archiveBytesMax = 32 << 20;
 
 export const fileOperations: readonly Operation[] = [
   handle(desiredCommands['file put'], async (context, given) => {
@@ -48,8 +46,10 @@ export const fileOperations: readonly Operation[] = [
     },
   }),
   handle(desiredCommands['file salt'], async (context, given) => {
-    const names = filesOf(nodeOf(context, given), given.source);
-    return { salt: await saltOf(context, names), names };
+    const node = nodeOf(context, given);
+    const names = filesOf(node, given.source);
+    const permissions = await permissionsOf(context, node, given.source);
+    return { salt: await saltOf(context, names), names, ...permissions };
   }),
 ];
 
@@ -78,31 +78,48 @@ export function filesOf(node: NodeApi, source: string): readonly Hash[] {
 }
 
 /** Returns the salt (the random prefix) of the given file archives, or null if no archive on a reachable host has one. */
-async function saltOf(
-  { blobs, signal, log }: Pick<OperationContext, 'blobs' | 'signal' | 'log'>,
-  names: readonly Hash[],
-): Promise<string | null> {
+async function saltOf(context: OperationContext, names: readonly Hash[]): Promise<string | null> {
   // Read local files first, because a remote file has to be downloaded completely just to read its first bytes.
-  const here = names.filter((name) => blobs.path(name) !== null);
+  const here = names.filter((name) => context.blobs.path(name) !== null);
   for (const name of [...here, ...names.filter((one) => !here.includes(one))]) {
-    try {
-      const salt = saltIn(await headOf(blobs.path(name) ?? (await blobs.fetch(name, { signal }))));
-      if (salt !== null) return salt;
-    } catch (error) {
-      signal.throwIfAborted();
-      log.info('file.not-read', { name, reason: reasonOf(error) });
-    }
+    const head = await headOf(context, name);
+    const salt = head && saltIn(head);
+    if (salt !== null) return salt;
   }
   return null;
 }
 
-async function headOf(path: string): Promise<Uint8Array> {
-  const file = await open(path, 'r');
+async function permissionsOf(
+  context: OperationContext,
+  node: NodeApi,
+  source: string,
+): Promise<Pick<ProjectSalt, 'permissions'>> {
+  const services = [...node.envView().services.values()].filter((one) => one.source === source);
+  const names = services.flatMap(({ keeps = {}, carries = {} }) =>
+    Object.keys(keeps).flatMap((target) => carries[target] ?? []),
+  );
+  const found = [];
+  for (const name of new Set(names)) {
+    const head = await headOf(context, name as Hash);
+    if (head === null) continue;
+    const start = saltIn(head) === null ? 0 : extraEntryBytes;
+    found.push([name, permissionsIn(head.subarray(start))] as const);
+  }
+  return found.length === 0 ? {} : { permissions: Object.fromEntries(found) };
+}
+
+/** Reads an archive's salt and first header. Returns null if no reachable host has the archive. */
+async function headOf(
+  { blobs, signal, log }: OperationContext,
+  name: Hash,
+): Promise<Uint8Array | null> {
   try {
-    const head = new Uint8Array(extraEntryBytes);
-    const { bytesRead } = await file.read(head, 0, extraEntryBytes, 0);
-    return head.subarray(0, bytesRead);
-  } finally {
-    await file.close();
+    await using file = await open(blobs.path(name) ?? (await blobs.fetch(name, { signal })), 'r');
+    const { buffer, bytesRead } = await file.read(new Uint8Array(2 * extraEntryBytes));
+    return buffer.subarray(0, bytesRead);
+  } catch (error) {
+    signal.throwIfAborted();
+    log.info('file.not-read', { name, reason: reasonOf(error) });
+    return null;
   }
 }

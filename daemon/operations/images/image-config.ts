@@ -109,7 +109,26 @@ export async function storedVersion(
   return { stored: { imageId: entry.imageId, createdMs: Date.parse(config.created ?? '') || 0 } };
 }
 
-function parseConfig(bytes: Buffer): { created?: string } {
+/** Returns the `USER` of each image that the cluster or this host has, or '' for root. */
+export async function imageUsers(
+  context: OperationContext,
+  images: readonly string[],
+): Promise<Readonly<Record<string, string>>> {
+  const found: Record<string, string> = {};
+  for (const image of new Set(images)) {
+    const entry = nodeOf(context).envView().images.get(image);
+    try {
+      const hints = await context.runtime?.imageHints(image);
+      const stored = hints || !entry ? null : await readConfig(context, entry, parseConfig);
+      if (hints || stored) found[image] = hints?.user ?? stored?.config?.User ?? '';
+    } catch (error) {
+      context.log.info('image.user-unknown', { image, reason: reasonOf(error) });
+    }
+  }
+  return found;
+}
+
+function parseConfig(bytes: Buffer): { created?: string; config?: { User?: string } | null } {
   return JSON.parse(bytes.toString()) as ReturnType<typeof parseConfig>;
 }
 

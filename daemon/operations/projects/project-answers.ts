@@ -66,6 +66,8 @@ export interface ProjectGround {
   readonly declared?: Readonly<Record<string, readonly string[]>>;
   /** Whether each requested image defines a health check. Images that are not available on this host are omitted. */
   readonly checks?: Readonly<Record<string, boolean>>;
+  /** The `USER` of the same images, or '' for root. Omitted by older releases. */
+  readonly users?: Readonly<Record<string, string>>;
   /**
    * Non-empty volumes in this host's container engine that Trellis does not manage. Omitted if the project already
    * exists or the engine could not be queried.

@@ -26,7 +26,7 @@ import { hasOutdatedFiles } from '../data/earlier-copies.ts';
 import { inspectPathOn, withFiles } from '../data/inspect-path.ts';
 import { lackingParts, partsSchema } from '../hosts/host-parts.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
-import { declaredPorts, imageChecks } from '../images/image-config.ts';
+import { declaredPorts, imageChecks, imageUsers } from '../images/image-config.ts';
 import { worldOf } from '../leases/lease-view.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { originRow, projectsFrom } from './project-origin.ts';
@@ -89,7 +89,10 @@ export const projectOperations: readonly Operation[] = [
           ports: portsOn(node, host, declared),
           ...lacksRow(lacking?.get(host.name)),
         })),
-        ...(given.checks === undefined ? {} : { checks: await imageChecks(context, given.checks) }),
+        ...(given.checks !== undefined && {
+          checks: await imageChecks(context, given.checks),
+          users: await imageUsers(context, given.checks),
+        }),
         ...(asked.length === 0 ? {} : { declared: Object.fromEntries(asked) }),
         ...(storage === undefined && {
           others: projectsFrom(node, { isSelf: true }),

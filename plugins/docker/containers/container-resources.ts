@@ -58,7 +58,7 @@ export class ContainerResources {
   follow(desired: DesiredView): void {
     this.networks.follow(desired);
     this.networkVolumes.hostName = desired.hostName;
-    this.#storage.follow(desired.storage ?? []);
+    this.#storage.follow(desired.storage ?? [], desired.instances);
   }
 
   /** Returns the instance with its complete mount list, including image volumes kept in storage and deployed files. */

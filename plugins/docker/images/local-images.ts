@@ -83,11 +83,12 @@ export class LocalImages {
   async hints(reference: string): Promise<ImageHints | null> {
     const image = await this.inspect(reference);
     if (image === null) return null;
-    const { ExposedPorts, Volumes, Labels } = image.Config ?? {};
+    const { ExposedPorts, Volumes, Labels, User } = image.Config ?? {};
     return {
       ports: readImagePorts(Object.keys(ExposedPorts ?? {})),
       volumes: Object.keys(Volumes ?? {}),
       labels: Labels ?? {},
+      ...(User ? { user: User } : {}),
     };
   }
 

@@ -60,13 +60,18 @@ export class StorageParts implements MountSource {
   readonly #making = new Map<string, Promise<void>>();
   /** The names of replicated storage, by path. */
   #copied: ReadonlyMap<string, string | undefined> = new Map();
+  /** The mounts, of all instances, of directories that start with uploaded files. */
+  #filled: readonly DesiredMount[] = [];
 
   constructor(parts: Parts) {
     this.#parts = parts;
     this.#users = new ImageUsers(parts);
   }
 
-  follow(storage: readonly DesiredStorage[]): void {
+  follow(storage: readonly DesiredStorage[], instances: readonly DesiredInstance[] = []): void {
+    this.#filled = instances
+      .flatMap(({ mounts = [] }) => mounts)
+      .filter(({ part }) => typeof part?.begin === 'object' && part.isBrought !== true);
     this.#copied = new Map(storage.map((one) => [one.path, replicatedName(one)]));
   }
 
@@ -88,7 +93,11 @@ export class StorageParts implements MountSource {
 
   /** Creates and initializes the storage subdirectories that a container mounts, parent directories first. */
   async prepare(mounts: readonly DesiredMount[], origin: Origin): Promise<void> {
-    const parts = mounts.filter(({ part }) => part !== undefined);
+    // Creating a directory inside another service's would make that one look initialized.
+    const parents = this.#filled.filter((parent) =>
+      mounts.some(({ source }) => source.startsWith(`${parent.source}/`)),
+    );
+    const parts = [...parents, ...mounts].filter(({ part }) => part !== undefined);
     for (const mount of parts.toSorted((a, b) => a.source.length - b.source.length)) {
       while (this.#making.has(mount.source)) await this.#making.get(mount.source);
       const made = this.#prepareOne(mount, origin).finally(() => this.#making.delete(mount.source));

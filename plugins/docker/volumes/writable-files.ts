@@ -32,11 +32,11 @@ export async function deployWritableFile({
   const brought = siblingPath(to, 'brought');
   const [next, last, own] = [await statFile(from), await statFile(brought), await statFile(to)];
   if (next === null) throw new Error(`${from} is missing`);
-  const place = async (path: string): Promise<void> => {
+  const place = async (path: string, permissions: Permissions = next): Promise<void> => {
     const temp = siblingPath(path, randomBytes(4).toString('hex'));
     try {
       await writeFile(temp, await readFile(from), { mode: 0o600, flush: true });
-      await setPermissions(temp, next);
+      await setPermissions(temp, permissions);
       await rename(temp, path);
     } finally {
       await rm(temp, { force: true });
@@ -65,7 +65,8 @@ export async function deployWritableFile({
     await rename(to, replaced);
     log.info('docker.file-replaced', { file: to, former: replaced });
   }
-  await place(to);
+  // Keep an owner or mode that the container or an operator has set, unless a new one was deployed.
+  await place(to, isGiven && own !== null ? own : next);
   await place(brought);
 }
 

@@ -1,5 +1,13 @@
 /** Tests the CLI in a directory that contains a Compose file. */
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -196,6 +204,32 @@ test("reports a secret that the service's user cannot read", async () => {
     await of(0o600, '"61005"', '{ source: key, uid: "61005" }'),
   ])
     expect(readable).not.toContain('cannot read');
+});
+
+test("reports a secret or config that the image's user or a named user may be unable to read", async () => {
+  write('key', 'x');
+  chmodSync(path.join(dir, 'key'), 0o600);
+  const isReported = async (fields: string, users: Record<string, string> = {}) => {
+    const top = 'secrets: { key: { file: ./key } }\nconfigs: { key: { file: ./key } }';
+    write('docker-compose.yml', `services: { db: { image: x, ${fields} } }\n${top}`);
+    const { code, said } = await diff({ ...bare, users }, '--strict');
+    expect(code).toBe(0);
+    return said.includes('write `{ source: key, mode: 0444 }`');
+  };
+  expect([
+    await isReported('secrets: [key]', { x: 'app' }),
+    await isReported('configs: [key]', { x: '61005' }),
+    await isReported('secrets: [key], user: postgres', { x: '' }),
+    await isReported('secrets: [{ source: key, mode: 0400 }], user: "61005"'),
+    // The image has not been pulled or built yet.
+    await isReported('secrets: [key]'),
+    await isReported('secrets: [key], build: .', { x: '' }),
+  ]).not.toContain(false);
+  expect([
+    await isReported('secrets: [key]', { x: '' }),
+    await isReported('secrets: [key], user: root', { x: 'app' }),
+    await isReported('secrets: [{ source: key, mode: 0444 }]', { x: 'app' }),
+  ]).not.toContain(true);
 });
 
 test('rejects a project name that another source already uses', async () => {
@@ -676,7 +710,10 @@ test('reports a field that is invalid because of an unset variable, naming the v
 test('rejects a directory that is too large to upload and suggests a working alternative', async () => {
   write('docker-compose.yml', 'services: { db: { image: x, volumes: ["./data:/data"] } }');
   mkdirSync(path.join(dir, 'data'));
-  write('data/rows', 'x'.repeat(17 << 20));
+  write('data/rows', '');
+  truncateSync(path.join(dir, 'data/rows'), 40 << 20);
+  expect((await diff(bare)).code).toBe(0);
+  truncateSync(path.join(dir, 'data/rows'), 129 << 20);
   const { code, said } = await diff(bare);
   const fill = 'trellis exec -T shop-db -- tar -C /data -x';
   expect(code).toBe(2);

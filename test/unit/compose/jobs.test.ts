@@ -1,6 +1,6 @@
 /** Tests jobs in Compose files, declared with x-trellis or with third-party scheduler labels. */
 import { expect, test } from 'vitest';
-import { service } from './project.ts';
+import { read, service } from './project.ts';
 
 test.each([
   ["x-trellis: { run: '0 3 * * *', timeZone: Europe/Berlin }", '0 3 * * *'],
@@ -65,4 +65,11 @@ test.each([
   expect(service(fields).errors).toEqual([
     expect.stringMatching(new RegExp(`6.*services.a.x-trellis.${field}`)),
   ]);
+});
+
+test('does not warn about Ofelia labels in a project that runs Ofelia', () => {
+  const { warnings, errors } = read(`services:
+  a: { image: x, labels: { ofelia.job-exec.rotate.schedule: '@daily' } }
+  cron: { image: 'mcuadros/ofelia:latest' }`);
+  expect([warnings, errors]).toEqual([[], []]);
 });

@@ -44,6 +44,16 @@ test("stores a writable file in the project's storage and shares it with readers
   expect(keeps['alone']).toBeUndefined();
 });
 
+test('mounts the stored copy of a read-only directory that another service writes to', () => {
+  const { services } = read(
+    'services: { acme: { image: x, volumes: ["./full:/out"] }, web: { image: x, volumes: ["./full/:/in:ro"] } }',
+    { beside: { './full/': '', './full//': '' }, projectName: 'shop' },
+  );
+  const { mounts, carries, keeps } = services['shop-web']!;
+  expect(mounts).toEqual({ '/in': expect.stringMatching(/^files\/full:ro,begin=/) });
+  expect([carries, keeps]).toEqual([undefined, undefined]);
+});
+
 test('only distributes a file that no service writes to', () => {
   const { keeps, carries } = keptBy({ web: '    volumes: ["./acme.json:/acme.json:ro"]' });
   expect(keeps['web']).toBeUndefined();

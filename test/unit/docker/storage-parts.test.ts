@@ -8,6 +8,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -50,7 +51,10 @@ function partsFor(user: string): StorageParts {
   const self = { clusterId: 'c'.repeat(32), hostId: 'a'.repeat(32) };
   return new StorageParts({
     engine: { docker, call } as unknown as Engine,
-    context: { self } as unknown as PluginContext,
+    context: {
+      self,
+      blobs: { fetch: async (name: string) => join(dir, name) },
+    } as unknown as PluginContext,
     carried: {} as DeployedFiles,
     volumes: {} as Volumes,
   });
@@ -75,6 +79,27 @@ test('does not recreate a missing storage directory, and says what to do in the 
   ]);
   await expect(parts.prepare([mount], origin)).rejects.toThrow('gone: `trellis lease switch shop`');
   expect(existsSync(storage)).toBe(false);
+});
+
+test('fills a directory even if a service that mounts a path inside it starts first', async () => {
+  mkdirSync(join(dir, 'content'));
+  writeFileSync(join(dir, 'content/index.php'), '');
+  spawnSync('tar', ['-cf', 'web.tar', 'content'], { cwd: dir });
+  const mount = (path: string, begin: 'nothing' | { blob: string }) => {
+    return {
+      source: join(dir, path),
+      part: { storage: dir, begin },
+      target: '/x',
+      isReadOnly: true,
+    };
+  };
+  const [outer, inner] = [mount('web', { blob: 'web.tar' }), mount('web/acme', 'nothing')];
+  const origin = { imageId: async () => 'i', formerly: async () => null, user: undefined };
+  const parts = partsFor('');
+  parts.follow([], [{ mounts: [outer] }, { mounts: [inner] }] as never);
+  await parts.prepare([inner], origin);
+  await parts.prepare([outer], origin);
+  expect(readdirSync(outer.source)).toEqual(['acme', 'index.php']);
 });
 
 async function ownersFor(user: string, reported?: string): Promise<string[]> {

@@ -57,6 +57,13 @@ test('applies a new mode without replacing the content, and only when the projec
   expect(await deploy('one', 0o600)).toBe('written 640');
 });
 
+test('gives new content the mode that was set on the host, unless the project changes the mode too', async () => {
+  await deploy('one', 0o644);
+  chmodSync(to, 0o666);
+  expect(await deploy('two', 0o644)).toBe('two 666');
+  expect(await deploy('three', 0o600)).toBe('three 600');
+});
+
 test('uses a file that was created manually, and recreates a deleted one', async () => {
   writeFileSync(to, 'taken along', { mode: 0o600 });
   expect(await deploy('')).toBe('taken along 600');

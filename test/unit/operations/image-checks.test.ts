@@ -15,7 +15,7 @@ let dir: string;
 beforeAll(() => {
   dir = mkdtempSync(join(tmpdir(), 'trellis-image-checks-'));
   const check = { Test: ['CMD-SHELL', 'true'] };
-  writeFileSync(join(dir, config), JSON.stringify({ config: { Healthcheck: check } }));
+  writeFileSync(join(dir, config), JSON.stringify({ config: { Healthcheck: check, User: 'app' } }));
   writeFileSync(
     join(dir, manifest),
     encodeManifest({ config: { hash: config, sizeBytes: 1 }, layers: [] }),
@@ -23,7 +23,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(dir, { recursive: true }));
 
-test('reports which project images have a built-in health check, from the cluster or the local engine', async () => {
+test('reports which project images have a built-in health check, and their users, from the cluster or the local engine', async () => {
   const node = new FakeNode(['h1']);
   node.host('h1').roles = ['web'];
   const pushed = { manifest, imageId: 'sha256:1', sizeBytes: 5, platform: null, layers: [] };
@@ -34,6 +34,8 @@ test('reports which project images have a built-in health check, from the cluste
       localImageId: () => Promise.resolve('sha256:1'),
       pushImage: (reference: string) => Promise.resolve({ reference, ...pushed }),
       imageHealth: (image: string) => Promise.resolve(known[image] ?? null),
+      imageHints: async (image: string) =>
+        image === 'plain' ? { ports: [], volumes: [], labels: {} } : null,
       imagePorts: () => Promise.resolve([]),
       othersVolumes: () => Promise.resolve([]),
     },
@@ -47,6 +49,7 @@ test('reports which project images have a built-in health check, from the cluste
   const checks = ['demo/db:1', 'vpn', 'plain', 'unknown'];
   expect(await ground({ checks })).toMatchObject({
     checks: { 'demo/db:1': true, vpn: true, plain: false },
+    users: { 'demo/db:1': 'app', plain: '' },
   });
   expect(await ground({})).not.toHaveProperty('checks');
 });
