@@ -21,6 +21,9 @@ const sizeUnits = {
   Ti: 2 ** 40,
 } as const;
 
+/** The longest stop grace period that a service can have. */
+export const stopGraceMsMax = 3_600_000;
+
 /**
  * Parses a duration such as '500ms', '1.5m', '1h30m', '10 s' or '2min' into whole milliseconds. A number without a unit
  * is rejected, except 0.

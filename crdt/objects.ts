@@ -93,6 +93,8 @@ export interface Service extends ContainerSettings {
   readonly allow?: readonly string[];
   readonly onIsolation: 'keep' | 'stop';
   readonly stopGraceMs: number;
+  /** The time between `exec` health checks during the start period. If omitted, the container engine decides. */
+  readonly healthStartIntervalMs?: number;
   /** False after `service stop`: the containers are stopped but stay assigned to their hosts. */
   readonly isEnabled: boolean;
   /**

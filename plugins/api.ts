@@ -250,6 +250,8 @@ export interface DesiredInstance extends InstanceFiles {
   readonly publish?: Readonly<Record<string, PortReach>>;
   readonly resources: { readonly cpu?: number; readonly memoryBytes?: number };
   readonly health?: HealthCheck;
+  /** The time between checks during the start period. Changing this does not recreate the container. */
+  readonly healthStartIntervalMs?: number;
   /**
    * For each container port that serves a site, the host name and protocol that health checks use to look like a
    * client's request. Changing this does not recreate the container.
@@ -359,8 +361,8 @@ export interface Replacement {
   readonly isUnproven?: true;
   /** True if the new container must be ready before the old one stops. False if the two cannot run side by side. */
   readonly isNewFirst: boolean;
-  /** How long to wait for the new container to become ready. */
-  readonly healthTimeoutMs: number;
+  /** How long to wait for the new container to become ready. If omitted, its health check decides. */
+  readonly healthTimeoutMs?: number;
   /**
    * How long the new container must stay ready before it receives traffic. It is 0 if the same version has already been
    * ready elsewhere.

@@ -33,6 +33,7 @@ const origins: Readonly<Record<string, readonly string[]>> = {
   mounts: ['volumes'],
   networkMode: ['network_mode'],
   networkVolumes: ['volumes'],
+  healthStartInterval: ['healthcheck'],
   pathScopes: ['volumes'],
   pidMode: ['pid'],
   pidsMax: ['pids_limit', 'deploy'],

@@ -7,15 +7,14 @@ import type { FileNode, MapEntry } from '../file/file-tree.ts';
 import { scalarText, nodeAt, textsOf, textIn } from './nodes.ts';
 import type { DesiredFields, HealthCheck, ServiceReading } from './reading.ts';
 
-const defaults = { interval: '30s', timeout: '30s', start_period: '0s' } as const;
+const defaults = {
+  interval: '30s',
+  timeout: '30s',
+  start_period: '0s',
+  start_interval: '5s',
+} as const;
 const retriesDefault = 3;
-export const healthFields = [
-  ...Object.keys(defaults),
-  'test',
-  'retries',
-  'start_interval',
-  'disable',
-] as const;
+export const healthFields = [...Object.keys(defaults), 'test', 'retries', 'disable'] as const;
 
 export function healthOf(service: ServiceReading): DesiredFields {
   const node = service.node('healthcheck');
@@ -39,18 +38,13 @@ export function healthOf(service: ServiceReading): DesiredFields {
     const words = 'must be a string, or a list that starts with CMD, CMD-SHELL or NONE';
     return service.error(test, 'healthcheck.test', words) ?? {};
   }
-  const interval = timeOf(service, fields, 'interval');
-  const early = fields.get('start_interval');
-  if (early !== undefined)
-    service.warn(
-      early.at,
-      'healthcheck.start_interval',
-      `is ignored: the health check runs every ${interval} from the start; use a shorter \`interval\` to detect a healthy container sooner`,
-    );
   return {
+    ...(fields.has('start_interval') && {
+      healthStartInterval: timeOf(service, fields, 'start_interval'),
+    }),
     health: {
       exec: command,
-      interval,
+      interval: timeOf(service, fields, 'interval'),
       timeout: timeOf(service, fields, 'timeout'),
       startPeriod: timeOf(service, fields, 'start_period'),
       retries: retriesOf(service, fields.get('retries')),

@@ -55,11 +55,14 @@ function isRow(value: unknown): value is Row {
 function withoutInvalidFields(row: Row): Row {
   const { past, inherited, use, hasFiles, since, ...others } = row;
   const { method, snapshotProblem, diskProblem, progress, failover, ...more } = others;
-  const { verification, snapshotsFillingDisk, receivedAtMs, ...rest } = more;
+  const { verification, snapshotsFillingDisk, receivedAtMs, updateSnapshots, ...rest } = more;
   return {
     ...rest,
     ...(isVerification(verification) && { verification }),
     ...(isTexts(snapshotsFillingDisk) && { snapshotsFillingDisk }),
+    ...(Array.isArray(updateSnapshots) && {
+      updateSnapshots: updateSnapshots.filter(isUpdateSnapshot),
+    }),
     ...((method === 'snapshots' || method === 'rsync') && { method }),
     ...(typeof snapshotProblem === 'string' && { snapshotProblem }),
     ...(typeof diskProblem === 'string' && { diskProblem }),
@@ -81,6 +84,11 @@ function isTime(ms: unknown): ms is number {
 
 function isTexts(value: unknown): boolean {
   return Array.isArray(value) && value.every((text) => typeof text === 'string');
+}
+
+function isUpdateSnapshot(value: unknown): boolean {
+  const { id, label } = fieldsOf(value);
+  return typeof id === 'string' && /^[\dT.]+Z$/.test(id) && typeof label === 'string';
 }
 
 function isVerification(value: unknown): value is Verification {
@@ -243,6 +251,8 @@ export interface StorageFact {
     readonly verification?: Verification;
     /** If the disk is nearly full, the IDs of the snapshots that only an operator may delete, oldest first. */
     readonly snapshotsFillingDisk?: readonly string[];
+    /** The `before-update` snapshots on this host. Omitted if there are none, and by older releases. */
+    readonly updateSnapshots?: readonly { readonly id: string; readonly label: string }[];
   }[];
   /**
    * Why this host cannot use btrfs snapshots for any storage. Omitted if it can, or if its release does not support

@@ -1,4 +1,5 @@
 /** Declares services: containers that run on the hosts of a role. */
+import { stopGraceMsMax } from '../durations.ts';
 import { settingNames } from '../containers/container-settings.ts';
 import { formatSize, parseCpu, parseSize } from '../durations.ts';
 import { cpuMin, memoryBytesMin } from '../resource-minimums.ts';
@@ -473,9 +474,21 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       inFile: 'stopGrace',
       about: 'How long to wait for the process to exit before killing it.',
       example: '30s',
-      form: time({ minMs: 0, maxMs: 3_600_000 }),
+      form: time({ minMs: 0, maxMs: stopGraceMsMax }),
       default: 10_000,
       change: 'nothing',
+      privilege: 'none',
+    },
+    healthStartIntervalMs: {
+      title: 'health check start interval',
+      promotion: 'travels',
+      inFile: 'healthStartInterval',
+      about:
+        'The time between `exec` health checks during their start period. Applies to new containers, with Docker 25 or newer.',
+      example: '1s',
+      form: time({ minMs: 1, maxMs: 86_400_000 }),
+      change: 'nothing',
+      level: 8,
       privilege: 'none',
     },
     isEnabled: {

@@ -56,7 +56,8 @@ const parts: PartsOf<UpdateSettings> = {
   },
   healthTimeoutMs: {
     inFile: 'healthTimeout',
-    about: 'How long a new instance may take to become ready. Defaults to 2m.',
+    about:
+      'How long a new instance may take to become ready. Defaults to the time that its health check allows, but at least 2m, and to 30m without a health check.',
     example: '10m',
     form: time({ minMs: 1_000, maxMs: 86_400_000 }),
     privilege: 'none',
@@ -106,6 +107,7 @@ export const updateForm: Form<UpdateSettings> = group<UpdateSettings, UpdateSett
 export const updateDefaults = Object.freeze({
   maxUnavailable: 1,
   watchMs: 5_000,
+  /** The minimum. A health check may allow more. */
   healthTimeoutMs: 120_000,
   drainMs: 30_000,
   onFailure: 'rollback',

@@ -3,7 +3,8 @@ import type { Flag, Positional, Run, ToConfirm } from './spec.ts';
 import { dryRun } from './views/edits.ts';
 import type { Operation } from '../operations/operation.ts';
 
-const waitMsMax = 3_600_000;
+export const waitMsMax = 3_600_000;
+export const waitMsDefault = 120_000;
 
 /** The `timeLimitMs` of operations that accept `--timeout`. It lets the longest wait end with its own message. */
 export const waitTimeLimitMs = waitMsMax + 100_000;
@@ -22,7 +23,15 @@ export const timeoutFlag = {
   summary: 'Maximum time to wait (default: 120s)',
   min: 1,
   max: waitMsMax,
-  default: 120_000,
+  default: waitMsDefault,
+} as const satisfies Flag;
+
+/** The `--timeout` of commands that wait for services. Without it, the services' own time limits apply. */
+export const serviceTimeoutFlag = {
+  ...timeoutFlag,
+  summary:
+    'Maximum time to wait (default: while services are starting or stopping, up to 1h; otherwise 120s)',
+  default: undefined,
 } as const satisfies Flag;
 
 export const waitFlags = [waitFlag, timeoutFlag] as const;
@@ -129,7 +138,7 @@ export const rolloutFlags = [
   },
   { ...waitFlag, summary: 'Wait until all affected services have been updated or have failed' },
   watchFlag,
-  timeoutFlag,
+  serviceTimeoutFlag,
   expectedPlanParam,
 ] as const;
 

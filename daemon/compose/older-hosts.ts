@@ -10,6 +10,7 @@ import type { Desired } from './file-input.ts';
 
 const levels = {
   cpuSet: containerSettings.cpuSet.level,
+  healthStartInterval: serviceKind.fields.healthStartIntervalMs?.level ?? firstLevel,
   internal: containerSettings.internal.level,
   keeps: containerSettings.keeps.level,
   pidsMax: containerSettings.pidsMax.level,

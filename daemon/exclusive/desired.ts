@@ -4,6 +4,7 @@
  * daemons with the same information compute the same order. A brief disagreement is safe, because a lease still needs a
  * majority of votes.
  */
+import { stopGraceMsMax } from '../../crdt/durations.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { hash32 } from '../../crdt/hash32.ts';
 import type { ClusterId, HostId, ObjectId } from '../../crdt/ids.ts';
@@ -158,6 +159,7 @@ function leaseDesired(outlook: LeaseEvaluation, input: LeaseDesiredInput): Lease
     fence: settings.fence,
     fenceCommand: settings.fenceCommand,
     lockDelayMs: settings.lockDelayMs,
+    stopGraceMs: Math.max(0, ...subject.services.map(({ stopGraceMs }) => stopGraceMs)),
     onDaemonDown: settings.onDaemonDown,
     ...(subject.storage?.driver === 'sync' && {
       isReplicated: true,
@@ -228,6 +230,8 @@ function removedLeases(
         ...bareLease(lease, `${lease.split('/')[0] ?? ''} ${object}`),
         candidates: [host],
         why: 'its service or storage was removed',
+        // Only the containers still know their grace periods.
+        stopGraceMs: stopGraceMsMax,
         gate: host === input.self ? gate : null,
         // The removal can be undone, and only this host has the last writes.
         ...(lease.startsWith('storage/') && copySetSettings({}, input)),

@@ -10,6 +10,7 @@
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { ClusterError } from '../errors.ts';
+import { stopGraceMsMax } from '../../crdt/durations.ts';
 import type { LeaseApi } from './api.ts';
 import { hasGuardProgram, isGuardOfServiceManager, startGuard } from './guard-process.ts';
 import {
@@ -62,7 +63,7 @@ const replyLimitMs = 15_000;
  * The timeout for commands that move a lease. It covers the longest stop grace period, the final sync and the start on
  * the new host.
  */
-const moveLimitMs = 900_000;
+const moveLimitMs = stopGraceMsMax + 900_000;
 /** Maximum length of a line from the guard, enough for the status of 4096 leases. */
 const lineBytesMax = 32 << 20;
 const commandsMax = 1_024;

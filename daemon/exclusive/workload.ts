@@ -3,6 +3,7 @@
  * them once the lease is acquired, and stops them gracefully before the lease is handed over. Only the guard can thaw
  * their cgroup or keep it thawed.
  */
+import { stopGraceMsMax } from '../../crdt/durations.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import type { ExclusiveControl } from '../../plugins/docker/exclusive/exclusive.ts';
 import type { LeaseApi } from './api.ts';
@@ -57,7 +58,7 @@ export interface LeaseWorkloadOptions {
 }
 
 /** The timeout for stopping a workload, which covers the longest grace period plus overhead. */
-const stopLimitMs = 900_000;
+const stopLimitMs = stopGraceMsMax + 300_000;
 /** How long a host that is about to receive a lease may take to prepare. After that, it reports why it is not ready. */
 const prepareLimitMs = 20_000;
 const preparePollMs = 50;

@@ -164,6 +164,7 @@ function checkLease(value: unknown): void {
     at('traffic', () => texts(lease['traffic']));
     at('fenceCommand', () => texts(lease['fenceCommand']));
     at('lockDelayMs', () => duration(lease['lockDelayMs']));
+    at('stopGraceMs', () => duration(lease['stopGraceMs'] ?? 0));
     at('copyLagMsMax', () => duration(lease['copyLagMsMax'] ?? 0));
     for (const flag of ['mayAcquire', 'isFrozen']) at(flag, () => readBoolean(lease[flag]));
   });

@@ -112,6 +112,8 @@ export interface LeaseDesired {
   readonly fenceCommand: readonly string[];
   /** How much longer other hosts must wait after the lease expires without being released. */
   readonly lockDelayMs: number;
+  /** The longest stop grace period of the workload, which a handover or release waits for. */
+  readonly stopGraceMs?: number;
   /**
    * What happens when the holder's daemon dies. With `stay`, the host keeps the lease. With `move`, the lease is handed
    * over after 30 s if another host is ready. A `move` lease without a workload also moves after a clean daemon stop,

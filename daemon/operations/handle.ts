@@ -29,7 +29,7 @@ type ValueOf<Arg> = Arg extends { kind: 'strings' } | { isMany: true } | { isRes
         ? Record<string, string>
         : ItemOf<Arg>;
 /** `undefined` if the argument can be missing. Only flags have a summary. */
-type Missing<Arg> = Arg extends { default: unknown } | { isRequired: true }
+type Missing<Arg> = Arg extends { default: NonNullable<unknown> } | { isRequired: true }
   ? never
   : Arg extends { isOptional: true }
     ? undefined

@@ -1,5 +1,6 @@
 /** Helpers that wait for a change in the cluster, with a timeout. */
 import type { Hash } from '../../crdt/ids.ts';
+import { waitMsDefault, waitMsMax } from '../cli/flags.ts';
 import { ClusterError, type ErrorDetails } from '../errors.ts';
 import { hostNames } from '../host-names.ts';
 import type { OperationContext } from './operation.ts';
@@ -13,22 +14,29 @@ type Timeout = ErrorDetails & { readonly what: string; readonly todo: string };
 /**
  * Resolves with the first non-null result of `check`, which runs immediately, after every node change, and every 250 ms
  * because some conditions depend only on time. At the deadline, rejects with the error from `timedOut`, or with
- * TIMED_OUT if that returns only the error's details.
+ * TIMED_OUT if that returns only the error's details. Without `timeoutMs`, the default timeout starts again whenever
+ * `isProgressing` returns true.
  */
 export function until<T>(
   context: OperationContext,
-  options: { timeoutMs: number; check: () => T | null; timedOut: () => ClusterError | Timeout },
+  options: {
+    timeoutMs: number | undefined;
+    check: () => T | null;
+    isProgressing?: () => boolean;
+    timedOut: () => ClusterError | Timeout;
+  },
 ): Promise<T> {
   const node = nodeOf(context);
   const { clock, signal } = context;
-  const deadlineMs = clock.monotonicMs() + options.timeoutMs;
+  const beganMs = clock.monotonicMs();
+  let timeoutMs = options.timeoutMs ?? waitMsDefault;
   const timeoutError = (): ClusterError => {
     const found = options.timedOut();
     if (found instanceof ClusterError) return found;
     const { what, ...rest } = found;
     return new ClusterError('TIMED_OUT', {
       what,
-      seconds: roundedSeconds(options.timeoutMs),
+      seconds: roundedSeconds(timeoutMs),
       ...rest,
     });
   };
@@ -56,22 +64,34 @@ export function until<T>(
         refuseRemoved(node);
         const found = options.check();
         if (found !== null) return finish(() => resolve(found));
-        if (clock.monotonicMs() >= deadlineMs) return finish(() => reject(timeoutError()));
+        const waitedMs = clock.monotonicMs() - beganMs;
+        if (options.timeoutMs === undefined && options.isProgressing?.() === true)
+          timeoutMs = Math.min(waitMsMax, waitedMs + waitMsDefault);
+        if (waitedMs >= timeoutMs) return finish(() => reject(timeoutError()));
       } catch (error) {
         return finish(() => reject(error as Error));
       }
       timer.cancel();
-      const leftMs = deadlineMs - clock.monotonicMs();
+      const leftMs = beganMs + timeoutMs - clock.monotonicMs();
       timer = clock.setTimer(Math.min(recheckIntervalMs, Math.max(1, leftMs)), poll);
     }
   });
+}
+
+/** Returns a function that gives the remaining time of a timeout that starts now, or undefined if there is none. */
+export function countdown(
+  { clock }: OperationContext,
+  timeoutMs: number | undefined,
+): () => number | undefined {
+  const beganMs = clock.monotonicMs();
+  return () => timeoutMs && Math.max(1, beganMs + timeoutMs - clock.monotonicMs());
 }
 
 /** Waits until all online members have received a configuration change, and returns their names. */
 export function waitForSpread(
   context: OperationContext,
   hash: Hash,
-  timeoutMs: number,
+  timeoutMs: number | undefined,
 ): Promise<string[]> {
   const node = nodeOf(context);
   const named = (ids: readonly string[]) => {

@@ -5,14 +5,13 @@ import { ClusterError } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
-import { roundedSeconds } from '../../daemon/operations/format-time.ts';
 import { until } from '../../daemon/operations/until.ts';
 
 /** Waits for the files on all online hosts; unreachable hosts are skipped. Throws SERVICE_FAILED or TIMED_OUT. */
 export async function waitForHostFiles(
   context: OperationContext,
   files: readonly { readonly name: string }[] | undefined,
-  timeoutMs: number,
+  timeoutMs: number | undefined,
 ): Promise<void> {
   const node = nodeOf(context);
   const names = new Set(files?.map(({ name }) => name));
@@ -20,12 +19,10 @@ export async function waitForHostFiles(
   await until(context, {
     timeoutMs,
     check: () => (hostsBehind(node, names).length === 0 ? true : null),
-    timedOut: () =>
-      new ClusterError('TIMED_OUT', {
-        what: `waiting for files on ${listed(hostsBehind(node, names))}`,
-        seconds: roundedSeconds(timeoutMs),
-        todo: 'the change was saved; run `trellis status` to check its progress',
-      }),
+    timedOut: () => ({
+      what: `waiting for files on ${listed(hostsBehind(node, names))}`,
+      todo: 'the change was saved; run `trellis status` to check its progress',
+    }),
   });
 }
 

@@ -7,7 +7,7 @@ import {
   maxFlag,
   mutation,
   reads,
-  timeoutFlag,
+  serviceTimeoutFlag,
   waitFlag,
   watchFlag,
 } from '../../daemon/cli/flags.ts';
@@ -71,7 +71,7 @@ const mergeFlags = [
   dryRunFlag,
   { ...waitFlag, summary: 'Wait until all affected services have been updated or have failed' },
   watchFlag,
-  timeoutFlag,
+  serviceTimeoutFlag,
   {
     name: 'expect',
     kind: 'string',

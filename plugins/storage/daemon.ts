@@ -1,5 +1,9 @@
 /** Runs storage replication on each host, and snapshots storage before its containers are updated. */
 import { leaseNameOf } from '../../daemon/plan/leases/leases.ts';
+import { servicesAffecting, updateLabel } from '../../daemon/plan/rollout/migrations.ts';
+import { imageOf, rolloutOf } from '../../daemon/plan/rollout/rollout-records.ts';
+import type { PlanInputs } from '../../crdt/plan.ts';
+import type { PlannedImages } from './host/btrfs/images.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { withReconcile } from '../../daemon/reconcile/reconciler.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
@@ -11,6 +15,18 @@ import { storageOperations } from './operations/storage.ts';
 import { readStorageFact } from '../../crdt/facts/storage-fact.ts';
 import { storageTopic } from '../../daemon/exclusive/storage-facts.ts';
 import { askOtherHosts } from '../../daemon/operations/data/copy-survey.ts';
+
+function plannedImages(storage: string, inputs: PlanInputs | undefined): PlannedImages {
+  if (inputs === undefined) return { images: new Map(), label: '' };
+  const services = servicesAffecting(storage, inputs);
+  const latest = Math.max(0, ...services.map((one) => rolloutOf(one, inputs)?.number ?? 0));
+  return {
+    images: new Map(
+      services.map((one) => [one.name, imageOf(one, inputs.images)?.imageId ?? one.image]),
+    ),
+    label: latest === 0 ? '' : updateLabel(latest),
+  };
+}
 
 export default definePlugin({
   operations: storageOperations,
@@ -41,7 +57,12 @@ export default definePlugin({
           if (plugin.name === storageKey && node.exclusion() !== null)
             return { changes: [], failures: [] };
           // A new image may migrate the data as soon as it starts.
-          if (plugin.name === dockerKey) await host.find(storageKey)?.beforeUpdate(view);
+          if (plugin.name === dockerKey)
+            await host
+              .find(storageKey)
+              ?.beforeUpdate(view, (storage) =>
+                plannedImages(storage, node.committedPlan()?.inputs),
+              );
           return await running.reconcile(view, signal);
         }),
     };

@@ -159,7 +159,7 @@ it('the web UI takes a snapshot, rolls back to it and deletes it', async () => {
 it('the snapshot taken before an update contains nothing that the new image wrote', async () => {
   await apply('notes:2');
   expect(read(0, 'schema')).toBe('notes:2\n');
-  const snapshot = '/srv/trellis/.notes.trellis/btrfs/snapshots/*_before-update/files';
+  const snapshot = '/srv/trellis/.notes.trellis/btrfs/snapshots/*_before-update_*/files';
   expect(await cluster.bed.host(0).mustExec(`cat ${snapshot}/volumes/data/schema`)).toBe(
     'notes:1\n',
   );

@@ -84,7 +84,7 @@ function seconds(ms: number): string {
 }
 
 function healthIn(
-  { health, imageHealth }: Service,
+  { health, imageHealth, healthStartIntervalMs }: Service,
   context: ExportContext,
 ): DesiredFields | undefined {
   if (imageHealth === false) return { disable: true };
@@ -95,6 +95,8 @@ function healthIn(
     timeout: seconds(health.timeoutMs),
     retries: health.retries,
     start_period: health.startPeriodMs === 0 ? undefined : seconds(health.startPeriodMs),
+    start_interval:
+      healthStartIntervalMs === undefined ? undefined : seconds(healthStartIntervalMs),
   };
 }
 

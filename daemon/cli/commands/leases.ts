@@ -1,4 +1,5 @@
 /** Commands for managing leases and the hosts that vote to grant them. */
+import { stopGraceMsMax } from '../../../crdt/durations.ts';
 import { leaseLimits } from '../../lease/model.ts';
 import type { EditAnswer } from '../../operations/edit-answers.ts';
 import type {
@@ -39,7 +40,7 @@ import {
  * Timeout for moving a lease, which covers stopping the service, copying the remaining data and starting it elsewhere.
  * It allows for the longest possible stop grace period.
  */
-const moveTimeLimitMs = 900_000;
+const moveTimeLimitMs = stopGraceMsMax + 900_000;
 
 const leaseArg = { name: 'NAME', param: 'name', isMany: true, complete: 'lease' } as const;
 

@@ -16,7 +16,7 @@ import {
   expectedPlanParam,
   hostFlag,
   reads,
-  timeoutFlag,
+  serviceTimeoutFlag,
   waitFlag,
   watchFlag,
   changes,
@@ -67,7 +67,7 @@ export const projectFlag = {
 const waitForServicesFlags = [
   { ...waitFlag, summary: 'Wait until the change is complete on all hosts' },
   watchFlag,
-  timeoutFlag,
+  serviceTimeoutFlag,
   expectedPlanParam,
 ] as const;
 const noPlanFlag = {

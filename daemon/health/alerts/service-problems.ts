@@ -37,7 +37,7 @@ export function isSettled({ condition }: ServiceStatus['row']): boolean {
 }
 
 export function problemsIn(statuses: readonly ServiceStatus[]): ServiceProblem[] {
-  return statuses.flatMap(({ row, judged, change }) => {
+  return statuses.flatMap(({ row, judged, change, slots }) => {
     if (isSettled(row) || judged.reportedBy !== undefined) return [];
     const problem = {
       service: row.name,
@@ -46,8 +46,12 @@ export function problemsIn(statuses: readonly ServiceStatus[]): ServiceProblem[]
     };
     // Leave time for the alert about the secrets, which covers all services that wait for them.
     if (row.condition === 'waiting-secrets') return [{ ...problem, isLasting: false }];
+    // A rollout is not stalled while a new container starts, because the container has its own time limit.
+    const isStarting = slots.some(({ instances }) =>
+      instances.some(({ state, health }) => state === 'running' && health === 'starting'),
+    );
     return row.condition === 'starting' || isPausedOnPurpose({ row, change })
-      ? [{ ...problem, isLasting: false, isTrying: true, ...awaitedBy(change) }]
+      ? [{ ...problem, isLasting: false, isTrying: true, ...(!isStarting && awaitedBy(change)) }]
       : [{ ...problem, isLasting: judged.isLasting !== false }];
   });
 }

@@ -13,6 +13,7 @@ import type { Handover } from '../wire/messages.ts';
  */
 export const handoverLimits = Object.freeze({
   prepareMsMax: 180_000,
+  /** In addition to the workload's stop grace period. */
   stopMsMax: 600_000,
   settleMsMax: 600_000,
   clearMsMax: 5_000,

@@ -128,7 +128,7 @@ export class HandoverSource {
       copies: [],
       isFinishing: false,
       chooseMs: Infinity,
-      untilMs: turn.authorityMs + handoverLimits.stopMsMax,
+      untilMs: this.#stopDeadlineMs(turn),
       resendMs: Infinity,
       commands: command === null ? [] : [command],
     };
@@ -238,9 +238,13 @@ export class HandoverSource {
     giving.chooseMs = Infinity;
     giving.resendMs = Infinity;
     giving.step = 'stopping';
-    giving.untilMs = turn.authorityMs + handoverLimits.stopMsMax;
+    giving.untilMs = this.#stopDeadlineMs(turn);
     if (this.#host.hasGate && this.#host.isDaemonHere) this.#askDaemon(turn);
     else this.#toClearing(turn);
+  }
+
+  #stopDeadlineMs(turn: EventContext): number {
+    return turn.authorityMs + (this.#host.desired?.stopGraceMs ?? 0) + handoverLimits.stopMsMax;
   }
 
   #toClearing(turn: EventContext): void {

@@ -9,7 +9,8 @@ import type { ApplyAnswer } from './desired-answers.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 import { yieldToEventLoop } from '../yielding.ts';
 import { nodeOf, sessionOf, envDoc } from '../member-access.ts';
-import { waitForSpread } from '../until.ts';
+import { waitMsDefault } from '../../cli/flags.ts';
+import { countdown, waitForSpread } from '../until.ts';
 import {
   hasRegistry,
   imagesOf,
@@ -70,7 +71,7 @@ interface ApplyParams extends FileParams {
   /** Replace the instances of the file's services on all hosts at once. */
   readonly now: boolean;
   readonly wait: boolean;
-  readonly timeoutMs: number;
+  readonly timeoutMs: number | undefined;
   readonly watchMs?: number | undefined;
 }
 
@@ -276,17 +277,16 @@ async function waitUntilRunning(
   file: DesiredFile,
   planned: ApplyAnswer,
 ): Promise<ApplyAnswer> {
-  const startedMs = context.clock.monotonicMs();
+  const leftMs = countdown(context, given.timeoutMs);
   const seen = await waitForReplication(context, planned, given);
-  const leftMs = given.timeoutMs - (context.clock.monotonicMs() - startedMs);
   const users = usersIn(nodeOf(context), file, given.set);
   const services = [...new Set([...file.services.map(({ name }) => name), ...users])];
   const { watchMs = watchMsDefault } = given;
   await Promise.all([
-    waitForServices(context, { services, timeoutMs: Math.max(1, leftMs), watchMs }),
+    waitForServices(context, { services, timeoutMs: leftMs(), watchMs }),
     waitForCopies(context, services),
     ...operationHooks.flatMap(
-      (hooks) => hooks.waitUntilReady?.(context, file, Math.max(1, leftMs)) ?? [],
+      (hooks) => hooks.waitUntilReady?.(context, file, leftMs() ?? waitMsDefault) ?? [],
     ),
   ]);
   const taken = await portWarnings(context, services);
@@ -334,7 +334,7 @@ function reportWarnings(context: OperationContext, { powers = [], warnings }: Pl
 async function waitForReplication(
   context: OperationContext,
   answer: ApplyAnswer,
-  given: { timeoutMs: number },
+  given: Pick<ApplyParams, 'timeoutMs'>,
 ): Promise<{ seenBy?: string[] }> {
   if (answer.hash === null) return {};
   const hash = answer.hash as Parameters<typeof waitForSpread>[1];

@@ -135,6 +135,7 @@ const fileFieldNames: Readonly<
   own: ['value'],
   blob: ['content'],
   timeoutMs: ['timeout', formatDuration],
+  healthStartIntervalMs: ['healthStartInterval', formatDuration],
   stopGraceMs: ['stopGrace', formatDuration],
   intervalMs: ['interval', formatDuration],
   shmSize: ['shmSize', formatSize],

@@ -80,7 +80,7 @@ export function assertCanDepart(host: HostView): void {
 export async function drainAndDepart(
   context: OperationContext,
   host: HostView,
-  { timeoutMs, isForced }: { readonly timeoutMs: number; readonly isForced: boolean },
+  { timeoutMs, isForced }: { readonly timeoutMs: number | undefined; readonly isForced: boolean },
 ): Promise<void> {
   const node = nodeOf(context);
   const { name, id } = host;

@@ -14,7 +14,8 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan, type RequestedMoves } from '../planning/planning.ts';
 import { assertNothingBound } from '../services/host-bound-services.ts';
 import { waitForServices } from '../services/waiting.ts';
-import { until } from '../until.ts';
+import { waitMsDefault } from '../../cli/flags.ts';
+import { countdown, until } from '../until.ts';
 import type { DrainAnswer, LeftWork } from './host-answers.ts';
 import { hostFactOf, hostState, instancesOf } from './host-rows.ts';
 import {
@@ -90,7 +91,10 @@ async function drain(context: OperationContext, given: DrainGiven): Promise<Drai
   if (given.dryRun) return answer;
   if (given.wait) return { ...answer, left: await waitUntilDrained(context, given, host, leaving) };
   if (!given.follow) return answer;
-  return { ...answer, left: await untilNothingMoves(context, host, given.timeoutMs) };
+  return {
+    ...answer,
+    left: await untilNothingMoves(context, host, given.timeoutMs ?? waitMsDefault),
+  };
 }
 
 function termsOf(
@@ -165,11 +169,19 @@ async function waitUntilDrained(
   host: HostView,
   leaving: Leaving,
 ): Promise<readonly LeftWork[]> {
-  const beganMs = context.clock.monotonicMs();
-  const leftMs = (): number => Math.max(1, beganMs + given.timeoutMs - context.clock.monotonicMs());
-  await waitForHost(context, { ...given, state: 'drained' });
+  const leftMs = countdown(context, given.timeoutMs);
+  const node = nodeOf(context);
+  const remaining = (): readonly LeftWork[] =>
+    remainingInstances(node, host, { wallMs: context.clock.wallMs(), offsetOf: zoneOffset });
+  const graceMs = [...leaving.keys()].map(
+    (name) => node.envView().services.get(name)?.stopGraceMs ?? 0,
+  );
+  const stoppedMs = context.clock.monotonicMs() + Math.max(0, ...graceMs);
+  const isMoving = (): boolean =>
+    context.clock.monotonicMs() < stoppedMs || remaining().some(isProgressing);
+  await waitForHost(context, { ...given, state: 'drained', isProgressing: isMoving });
   // Wait only for services that are moving to another host. The others just stop, as the plan has already warned.
-  const placed = (nodeOf(context).committedPlan()?.plan.placements ?? [])
+  const placed = (node.committedPlan()?.plan.placements ?? [])
     .filter((placement) => placement.host !== host.id && leaving.has(placement.serviceName))
     .map(({ serviceName }) => serviceName);
   // `waitForServices` fails for any failed rollout. One from before the drain says nothing about the move.
@@ -178,8 +190,7 @@ async function waitUntilDrained(
   if (services.length > 0)
     await waitForServices(context, { services, timeoutMs: leftMs(), watchMs: 0 });
   if (failedEarlier.size > 0) await untilHealthy(context, failedEarlier, leftMs());
-  const time = { wallMs: context.clock.wallMs(), offsetOf: zoneOffset };
-  const left = remainingInstances(nodeOf(context), host, time);
+  const left = remaining();
   // Fail if instances have nowhere to go, because the caller is about to shut the host down and has not agreed to lose
   // them.
   const homeless = left.filter(hasNoTarget);
@@ -194,7 +205,7 @@ async function waitUntilDrained(
 async function untilHealthy(
   context: OperationContext,
   services: ReadonlySet<string>,
-  timeoutMs: number,
+  timeoutMs: number | undefined,
 ): Promise<void> {
   const missing = (): readonly string[] =>
     serviceStatuses(nodeOf(context))

@@ -25,7 +25,8 @@ export async function waitForHost(
     host: string;
     state: HostState;
     healthy?: boolean;
-    timeoutMs: number;
+    timeoutMs: number | undefined;
+    isProgressing?: () => boolean;
   },
 ): Promise<WaitedAnswer> {
   const node = memberOf(context, given);
@@ -43,6 +44,7 @@ export async function waitForHost(
   };
   await until(context, {
     timeoutMs: given.timeoutMs,
+    isProgressing: () => given.isProgressing?.() === true,
     check: () => (current() === given.state && pending.length === 0 ? true : null),
     timedOut: () =>
       seen === unknownHost

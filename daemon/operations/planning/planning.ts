@@ -441,7 +441,7 @@ export function refuseOtherPlan(seenPlan: string | undefined, { answer }: Propos
 /** Writes an edit, then plans and commits. With `wait`, it returns once all online members have received the edit. */
 export async function editAndPlan(
   context: OperationContext,
-  options: EditOptions,
+  options: Omit<EditOptions, 'timeoutMs'> & { readonly timeoutMs: number | undefined },
   edit: Edit,
   doc?: DocName,
 ): Promise<EditAnswer & { planned: PlanAnswer | null }> {

@@ -207,7 +207,8 @@ function evaluateRunning(seen: SeenInstance, name: string): Verdict {
  * listening later.
  */
 function evaluateIdle({ idlePort }: SeenInstance, name: string): Verdict {
-  const todo = 'correct `ports` in its file, or the port that the application listens on';
+  const todo =
+    'unless it is still starting, correct `ports` in its file, or the port that the application listens on';
   return { ...running, cause: `${name} is running, but ${idlePort}`, todo };
 }
 

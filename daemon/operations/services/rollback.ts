@@ -21,12 +21,14 @@ import { putOf } from '../images/image.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation } from '../operation.ts';
 import { findService } from './named-service.ts';
+import { dataWarningOf } from './rollout-progress.ts';
+import { warningMark } from '../wire.ts';
 import { changeServices } from './service-change.ts';
 import { asPlanned, restorePreviousPuts } from '../desired/file-edits.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 
 export const rollbackOperations: readonly Operation[] = [
-  handle(serviceCommands['service rollback'], (context, given) => {
+  handle(serviceCommands['service rollback'], async (context, given) => {
     const node = nodeOf(context, given);
     const targets =
       given.service === undefined
@@ -44,9 +46,14 @@ export const rollbackOperations: readonly Operation[] = [
       ...restorePreviousPuts(node, former),
     ]);
     const previousVersions = new Map(targets.map(({ service, former }) => [service.id, former]));
-    return changeServices(context, given, { services, message, also }, (service) =>
+    const warnings = targets.flatMap(({ dataWarning }) => dataWarning ?? []);
+    // Also show the warnings now, in case the wait fails.
+    if (given.wait && !given.dryRun)
+      for (const words of warnings) context.progress(`${warningMark}${words}`);
+    const answer = await changeServices(context, given, { services, message, also }, (service) =>
       differences(service, previousVersions.get(service.id) ?? service),
     );
+    return { ...answer, warnings: [...(answer.warnings ?? []), ...warnings] };
   }),
 ];
 
@@ -58,6 +65,7 @@ interface RollbackTarget {
   readonly former: Service;
   /** The field writes that make the image name refer to the previous image again. */
   readonly images: readonly LeafPut[];
+  readonly dataWarning: string | null;
 }
 
 /** Returns the version that a service would be rolled back to, or null if it has no previous version. */
@@ -71,7 +79,8 @@ function findRollbackTarget(node: NodeApi, service: Service): RollbackTarget | n
   const isOther =
     formerImage !== null &&
     node.envView().images.get(formerImage.reference)?.manifest !== formerImage.manifest;
-  return { service, number, former, images: isOther ? [putOf(node, formerImage)] : [] };
+  const images = isOther ? [putOf(node, formerImage)] : [];
+  return { service, number, former, images, dataWarning: dataWarningOf(node, service, way) };
 }
 
 function changesOf(node: NodeApi): readonly ServiceChange[] {

@@ -52,6 +52,11 @@ export interface ChangeAnswer {
   readonly slots: readonly ChangedSlot[];
   /** A description of the rollout's progress and of what is blocking it, or null if it is complete. */
   readonly cause: string | null;
+  /**
+   * Set if the rollout failed and may have migrated data. Names the snapshot from before the update, or says that there
+   * is none. It is also part of `cause`.
+   */
+  readonly dataWarning?: string;
   /** The recommended next step, or null if no action is needed. */
   readonly todo: string | null;
   /** The command that rolls back to the previous version, or null if there is none. */

@@ -9,10 +9,12 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Service, UpdateSettings } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import { systemCrypto } from '../../crypto.ts';
+import { storageFactsOf } from '../../exclusive/storage-facts.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { blockingDependency } from '../../plan/rollout/rollout-order.ts';
-import { imageOf } from '../../plan/rollout/rollout-records.ts';
+import { migrationWarning } from '../../plan/rollout/migrations.ts';
+import { imageOf, type RollbackTarget } from '../../plan/rollout/rollout-records.ts';
 import { slotKey } from '../../plan/failover/failover-input.ts';
 import { Goals, hasRejectedTarget, type Goal } from '../../plan/rollout/rollout-goals.ts';
 import { orderOf } from '../../plan/rollout/replacement.ts';
@@ -130,6 +132,17 @@ export function failsAsBefore(node: NodeApi, service: string, hostName: string):
   return own.some(isAsBefore) && own.every((one) => isAsBefore(one) || isServing(one));
 }
 
+/** Warns that the update from `previous` may have migrated data, or returns null if it cannot have. */
+export function dataWarningOf(
+  node: NodeApi,
+  service: Service,
+  previous: RollbackTarget,
+): string | null {
+  const inputs = node.committedPlan()?.inputs;
+  if (inputs === undefined) return null;
+  return migrationWarning(service, previous, inputs, [...storageFactsOf(node).values()]);
+}
+
 function answerOf(
   goal: Goal,
   service: Service,
@@ -175,9 +188,12 @@ function answerOf(
     pauseReason: () => pauseReason(goal, slots, around),
   });
   const isOpen = words.state === 'going' || words.state === 'waiting';
+  const hasFailed = words.state === 'back' || words.state === 'halted';
+  const dataWarning = hasFailed && change !== null ? dataWarningOf(node, service, change) : null;
   return {
     ...reported,
     ...words,
+    ...(dataWarning !== null && { dataWarning, cause: `${words.cause}; ${dataWarning}` }),
     since: sinceMs === null ? null : isoOf(sinceMs),
     turnsFrom: isOpen && change?.isNow !== true ? coordinator : null,
     back: news.some((word) => word !== 'restart')

@@ -19,7 +19,7 @@ export interface Change {
   readonly dryRun: boolean;
   readonly seenPlan?: string | undefined;
   readonly wait: boolean;
-  readonly timeoutMs: number;
+  readonly timeoutMs: number | undefined;
   readonly watchMs?: number | undefined;
   readonly now?: boolean;
 }

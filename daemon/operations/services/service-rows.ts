@@ -113,7 +113,12 @@ function withChanges(
     const change = changes.get(status.row.name);
     if (change === undefined || change.state === 'done') return status;
     const { row, judged } = status;
-    if (row.condition !== 'running' && row.condition !== 'starting') return { ...status, change };
+    if (row.condition !== 'running' && row.condition !== 'starting') {
+      if (change.dataWarning === undefined) return { ...status, change };
+      // The old version may be failing because of the migrated data.
+      const cause = `${row.cause ?? `${row.name} is ${row.condition}`}; ${change.dataWarning}`;
+      return { ...status, change, row: { ...row, cause }, judged: { ...judged, cause } };
+    }
     const hasFailed = change.state === 'back' || change.state === 'halted';
     const state = hasFailed || change.isHeld === true ? 'outdated' : 'starting';
     const reported = { cause: change.cause, todo: change.todo };

@@ -14,6 +14,28 @@ export interface ServiceStatus {
   readonly change?: ChangeAnswer;
 }
 
+/**
+ * Describes the work that a service is doing within its own time limits, such as passing its first health check.
+ * Docker would wait for such work, however long it takes.
+ */
+export function ongoingWork({ row, slots, change }: ServiceStatus): readonly string[] {
+  const replacing = (change?.state === 'going' ? change.slots : []).filter(
+    ({ state }) => state === 'replacing',
+  );
+  if (replacing.length > 0)
+    return replacing.map(
+      ({ instance, host, why }) => `${instance} on ${host}: ${why ?? 'is being replaced'}`,
+    );
+  return slots
+    .flatMap(({ instances }) => instances)
+    .flatMap(({ instance, host, state, health, image, isStopped }) => {
+      if (state === 'pulling') return `${host} is pulling image ${image}`;
+      if (state !== 'running' || row.condition === 'failing') return [];
+      if (isStopped) return `${instance} on ${host} is stopping`;
+      return health === 'starting' ? `${instance} on ${host} is starting and is not ready yet` : [];
+    });
+}
+
 /** Whether the service is healthy on its old version while its rollout is paused on purpose. */
 export function isPausedOnPurpose({
   row,

@@ -9,7 +9,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { reportedInstances } from '../../plan/reported.ts';
 import { nodeOf } from '../member-access.ts';
 import { roundedSeconds } from '../format-time.ts';
-import { until } from '../until.ts';
+import { countdown, until } from '../until.ts';
 import { dependentsOf, formatWaiting } from './dependents.ts';
 import { hostFactOf, instanceRows, instancesOf } from '../hosts/host-rows.ts';
 import { withoutPastRuns } from '../jobs/job-status.ts';
@@ -18,7 +18,7 @@ import type { OperationContext } from '../operation.ts';
 import { extraInstances, serviceStatuses } from './service-rows.ts';
 import type { ChangeAnswer } from './rollout-answers.ts';
 import { failsAsBefore } from './rollout-progress.ts';
-import type { ServiceStatus } from './service-status.ts';
+import { ongoingWork, type ServiceStatus } from './service-status.ts';
 import { UnreportedExits } from './unreported-exits.ts';
 import { backgroundWork } from '../../health/checks.ts';
 import { alertsOfAll } from '../../health/alerts/alert.ts';
@@ -38,6 +38,8 @@ const certainAfterMs = 500;
 const factAfterMs = 3_000;
 /** How long to ignore alerts at the start of the wait, so that hosts can clear those from before the change. */
 const alertAfterMs = 3_000;
+/** How long to wait before describing the work that is still in progress. */
+const slowAfterMs = 10_000;
 /** How long to tolerate a failure that a retry may fix. */
 const hopelessAfterMs = 8_000;
 /**
@@ -54,7 +56,8 @@ const linesMax = 100;
 export interface Wait {
   /** The services to wait for, or null for all. */
   readonly services: readonly string[] | null;
-  readonly timeoutMs: number;
+  /** If undefined, the wait lasts as long as the services make progress. */
+  readonly timeoutMs: number | undefined;
   /** How long all instances must stay running and healthy. */
   readonly watchMs: number;
 }
@@ -69,11 +72,12 @@ export async function waitForServices(context: OperationContext, wanted: Wait): 
   const ends = new UnreportedExits(context, wanted.watchMs);
   const namesNow = (): ReadonlySet<string> =>
     new Set(wanted.services ?? node.envView().services.keys());
-  const endMs = context.clock.monotonicMs() + wanted.timeoutMs;
+  const leftMs = countdown(context, wanted.timeoutMs);
   let isSure = false;
   while (!isSure) {
     const failed = await until<readonly ServiceStatus[]>(context, {
-      timeoutMs: Math.max(1, endMs - context.clock.monotonicMs()),
+      timeoutMs: leftMs(),
+      isProgressing: () => waiting.isProgressing,
       check: () => {
         const found = waiting.look();
         return found?.length === 0 && !ends.areOver(namesNow()) ? null : found;
@@ -104,6 +108,7 @@ class Waiting {
   /** Why each new instance is not ready yet. */
   #tried: readonly string[] = [];
   readonly #beganMs: number;
+  isProgressing = false;
 
   constructor(context: OperationContext, wanted: Wait) {
     this.#context = context;
@@ -121,6 +126,7 @@ class Waiting {
     if (backOnes.length > 0) return backOnes;
     this.#tried = seen.own.flatMap((one) => [...triedIn(one.change), ...secretWaits(one)]);
     this.#missing = seen.missing;
+    this.isProgressing = seen.ongoing.length > 0;
     // Hosts often switch between busy and idle, so mention them only when no service is pending.
     const work = seen.missing.filter((one) => !one.startsWith('host '));
     const named = work.length > 0 ? work : seen.missing.toSorted();
@@ -133,6 +139,8 @@ class Waiting {
       : null;
     if (blocker !== null) this.#report(`still waiting: ${blocker}`);
     for (const words of isNews ? [...seen.waits, ...this.#copies()] : []) this.#report(words);
+    for (const words of nowMs - this.#beganMs >= slowAfterMs ? seen.ongoing : [])
+      this.#report(words);
     for (const { name } of seen.onPlan)
       this.#planSeenMs.set(name, this.#planSeenMs.get(name) ?? nowMs);
     const certain = new Set(
@@ -176,7 +184,9 @@ class Waiting {
     const blocker = describeBlocker(this.#node, missing, this.#wanted.services);
     return new ClusterError('TIMED_OUT', {
       what: `waiting for ${missing.join(', ') || 'services to stay up'}`,
-      seconds: roundedSeconds(this.#wanted.timeoutMs),
+      seconds: roundedSeconds(
+        this.#wanted.timeoutMs ?? this.#context.clock.monotonicMs() - this.#beganMs,
+      ),
       todo: [
         ...this.#tried.slice(0, failuresNamedMax),
         ...this.#copies(),
@@ -262,6 +272,8 @@ interface WaitState {
   readonly onPlan: readonly HostView[];
   /** Messages that explain why rollouts of the services are paused, or which secrets they are waiting for. */
   readonly waits: readonly string[];
+  /** The work in progress that the services need. */
+  readonly ongoing: readonly string[];
 }
 
 function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
@@ -302,11 +314,40 @@ function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
     isSteady: own.every((one) => !one.row.enabled || one.steadyMs >= watchMs || isHeld(one)),
     own,
     onPlan,
+    ongoing: [...workFor(node, own, all), ...extra.map((words) => `waiting for ${words}`)],
     waits: [
       ...own.flatMap(({ change }) => (change?.state === 'waiting' ? (change.cause ?? []) : [])),
       ...own.flatMap(secretWaits),
     ],
   };
+}
+
+/** Describes the work in progress of the given services, and of the dependencies and jobs that they wait for. */
+function workFor(
+  node: NodeApi,
+  own: readonly ServiceStatus[],
+  all: readonly ServiceStatus[],
+): readonly string[] {
+  const { services } = node.envView();
+  const names = new Set(own.map(({ row }) => row.name));
+  const jobs = new Set<string>();
+  for (const name of names) {
+    const { waitFor = {}, dependsOn = [], run } = services.get(name) ?? {};
+    if (run === 'once') jobs.add(name);
+    for (const { service } of dependsOn) names.add(service);
+    for (const [other, condition] of Object.entries(waitFor)) {
+      names.add(other);
+      if (condition === 'done') jobs.add(other);
+    }
+  }
+  return all
+    .filter(({ row }) => names.has(row.name))
+    .flatMap((one) => {
+      const { name, running, condition } = one.row;
+      const isJobRunning =
+        jobs.has(name) && running > 0 && condition !== 'done' && condition !== 'failing';
+      return isJobRunning ? `the job ${name} is still running` : ongoingWork(one);
+    });
 }
 
 /**
@@ -415,7 +456,8 @@ class Failures {
    */
   look(statuses: readonly ServiceStatus[], nowMs: number): readonly ServiceStatus[] {
     const failing = statuses.filter((status) => this.#isFailing(status, nowMs));
-    const certain = failing.filter((status) => this.#isCertain(status, nowMs));
+    const starting = statuses.flatMap((one) => (ongoingWork(one).length > 0 ? one.row.name : []));
+    const certain = failing.filter((status) => this.#isCertain(status, starting, nowMs));
     if (certain.length === 0) return [];
     this.#certainMs ??= nowMs;
     const isOpen = statuses.some((one) => !failing.includes(one) && !isServiceHealthy(one.row));
@@ -435,10 +477,13 @@ class Failures {
     return true;
   }
 
-  #isCertain({ row, judged }: ServiceStatus, nowMs: number): boolean {
+  /** The time for which a service may crash begins once its dependencies are no longer `starting`. */
+  #isCertain({ row, judged }: ServiceStatus, starting: readonly string[], nowMs: number): boolean {
     const afterMs = judged.isLasting === true ? certainAfterMs : hopelessAfterMs;
     const { waitFor = {} } = this.#node.envView().services.get(row.name) ?? {};
     const isEarly = judged.isTrying === true && Object.keys(waitFor).length > 0;
+    if (isEarly && starting.some((name) => Object.hasOwn(waitFor, name)))
+      this.#sinceMs.set(row.name, nowMs);
     const sinceMs = this.#sinceMs.get(row.name) ?? nowMs;
     return nowMs - sinceMs >= (isEarly ? dependentAfterMs : afterMs);
   }

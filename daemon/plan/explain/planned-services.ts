@@ -10,6 +10,7 @@ import type { PlanInputs, PlanStep, StepEffect, Planned } from '../../../crdt/pl
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { describeGivenChanges } from '../files/file-diff.ts';
 import { isRollingUpdate, maxUnavailableOf, orderOf } from '../rollout/replacement.ts';
+import { migrationOf } from '../rollout/migrations.ts';
 import { isJob } from '../render/render-settings.ts';
 import { withContainerSettingsOf } from '../rollout/revisions.ts';
 import { previousVersionName, describeVersionChanges, type Version } from './version-diff.ts';
@@ -206,15 +207,18 @@ function describeRollout(
   const failing = `if ${replaced === 1 ? 'it' : 'the first'} ${mayBeDone ? 'fails' : 'does not become ready'}`;
   // The rollback target is the last version with which all instances were ready, which is not always the previous
   // version.
-  const { former, formerImage = null } = rolloutOf(service, inputs) ?? {};
+  const change = rolloutOf(service, inputs);
+  const { former, formerImage = null } = change ?? {};
   const isFormer =
     former !== undefined &&
     describeVersionChanges({ service: former, image: formerImage }, is).length === 0;
   const frozen = isFrozen === true ? 'waits while the environment is frozen; ' : '';
+  const migration = change === undefined ? null : migrationOf(service, change, inputs);
+  const data = migration === null ? '' : `, on data that ${migration.by} may have migrated`;
   const way =
     onFailure === 'halt' || former === undefined || isFormer
       ? `the rollout halts ${failing}`
-      : `rolls back to ${previousVersionName(former, service)} ${failing}`;
+      : `rolls back to ${previousVersionName(former, service)} ${failing}${data}`;
   const back = `${frozen}${way}`;
   const placed = plan.placements.filter((one) => one.service === service.id).length;
   const most = maxUnavailableOf(service, placed);

@@ -43,6 +43,10 @@ export function describeVersionChanges(before: Version, after: Version): readonl
   ];
 }
 
+export function isOtherImage(before: Version, after: Version): boolean {
+  return describeImageChange(before, after).length > 0;
+}
+
 function describeImageChange(
   { service: was, image: held }: Version,
   { service, image }: Version,

@@ -5,7 +5,9 @@
  */
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import type { DesiredInstance } from '../../../plugins/api.ts';
-import type { VersionedSpec } from '../rollout/rollout-goals.ts';
+import { isOtherImage } from '../explain/version-diff.ts';
+import { hasWritableData } from '../rollout/migrations.ts';
+import type { Goal, VersionedSpec } from '../rollout/rollout-goals.ts';
 import type { InstanceRollout } from './render-input.ts';
 
 export function renderDuringRollout(
@@ -20,7 +22,7 @@ export function renderDuringRollout(
   const { update = {} } = goal.wanted.service;
   const {
     watchMs = updateDefaults.watchMs,
-    healthTimeoutMs = updateDefaults.healthTimeoutMs,
+    healthTimeoutMs,
     drainMs = updateDefaults.drainMs,
   } = update;
   return {
@@ -31,7 +33,7 @@ export function renderDuringRollout(
       mayBegin,
       ...(other === null || isProven || description.isFormer ? {} : { isUnproven: true }),
       isNewFirst: changing.isNewFirst(description.service),
-      healthTimeoutMs,
+      ...(healthTimeoutMs !== undefined && { healthTimeoutMs }),
       watchMs: isProven ? 0 : watchMs,
       drainMs,
       ...(update.verify !== undefined && !description.isFormer && { verify: update.verify }),
@@ -59,12 +61,21 @@ function keepsOtherSpec(
   { goal, runs, isBusy, hasRefused, isProven }: InstanceRollout,
   { wanted, other }: { readonly wanted: DesiredInstance; readonly other: DesiredInstance },
 ): boolean {
+  const isRunningOther = runs?.isActive === true && runs.spec === other.spec;
+  if (!isRunningOther && mustNotRestartOld(goal)) return false;
   if (hasRefused) return !goal.wanted.isFormer;
   if (isBusy) return false;
-  if (runs?.isActive === true) return runs.spec !== wanted.spec && runs.spec === other.spec;
+  if (runs?.isActive === true) return isRunningOther && runs.spec !== wanted.spec;
   // A stopped instance starts with the old version until the new one has proved to work. During a rollback it always
   // gets the rollback target, because the other version is the one that failed.
   return !isProven && !goal.wanted.isFormer;
+}
+
+/** Whether the user ruled out a rollback, and the new image may have migrated the service's data. */
+function mustNotRestartOld({ wanted, other }: Goal): boolean {
+  const { service, isFormer } = wanted;
+  if (isFormer || other === null || service.update?.onFailure !== 'halt') return false;
+  return hasWritableData(service) && isOtherImage(other, wanted);
 }
 
 /** Renders the rollout's `before` command in the same way as a container command. Rollbacks do not run it. */

@@ -52,7 +52,11 @@ export class FailingSlots {
       const sinceMs = this.#sinceMs.get(key) ?? (hasFailed(instance) ? nowMs : null);
       if (sinceMs === null) continue;
       since.set(key, sinceMs);
-      const { healthTimeoutMs = updateDefaults.healthTimeoutMs } = wanted.service.update ?? {};
+      const { update = {} } = wanted.service;
+      // An instance that was restarted gets the time that its health check allows, unless the user set a limit.
+      const isStarting = instance.state === 'running' && instance.health === 'starting';
+      if (isStarting && update.healthTimeoutMs === undefined) continue;
+      const { healthTimeoutMs = updateDefaults.healthTimeoutMs } = update;
       const isPlain = hasTurned && !wanted.isFormer && !excused.has(instance.serviceId);
       if (isPlain || nowMs >= sinceMs + healthTimeoutMs) failed.push(report);
       else this.dueMs = Math.min(this.dueMs, sinceMs + healthTimeoutMs);

@@ -99,13 +99,16 @@ function exclusiveReason(service: Service): string {
     : "it runs as a single instance with its project's data";
 }
 
-function writesToStorage({ mounts, imageVolumes }: Service): boolean {
+export function writesToStorage({
+  mounts,
+  imageVolumes,
+}: Pick<Service, 'mounts' | 'imageVolumes'>): boolean {
   if (mounts === undefined || imageVolumes === true) return true;
   return Object.values(mounts).some((text) => parseStoragePart(text)?.isReadOnly !== true);
 }
 
 /** Whether a host path is mounted writable. Sockets are exempt, because any number of processes can use them at once. */
-function isWritten(hostPath: string): boolean {
+export function isWritten(hostPath: string): boolean {
   const [path = '', options = ''] = hostPath.split(':');
   return !options.split(',').includes('ro') && !path.endsWith('.sock');
 }

@@ -2,6 +2,7 @@
  * Creates, starts, stops and removes individual containers. Limits how many operations run at once, and converts the
  * engine's free-text errors to error codes.
  */
+import { stopGraceMsMax } from '../../../crdt/durations.ts';
 import type { ContainerCreateOptions, ContainerInfo } from 'dockerode';
 import { type DesiredInstance, PluginError } from '../../api.ts';
 import type { Observed } from './diff.ts';
@@ -36,8 +37,6 @@ const stopsMax = 8;
 const gatedMax = 64;
 /** The time that the engine gets to kill and clean up a container after its grace period. */
 const stopExtraMs = 20_000;
-/** The stop grace period that is assumed for a container whose configuration is no longer known. */
-const unknownGraceMs = 120_000;
 
 export class Lifecycle {
   readonly #parts: BaseParts;
@@ -313,7 +312,7 @@ export class Lifecycle {
    */
   async stopGated(id: string, graceMs: number | null, signal?: AbortSignal): Promise<void> {
     const grace = graceMs === null ? {} : { t: Math.ceil(graceMs / 1000) };
-    const timeoutMs = (graceMs ?? unknownGraceMs) + stopExtraMs;
+    const timeoutMs = (graceMs ?? stopGraceMsMax) + stopExtraMs;
     await this.#gated.run(() =>
       this.#stopIntentionally(id, () =>
         this.#sendStop(id, grace, { timeoutMs, mayBlock: true, signal }),

@@ -178,7 +178,10 @@ export function resourceLimits({ resources, hasVolatileSecrets }: DesiredInstanc
  * Builds Docker's health check. The engine runs exec checks. HTTP and TCP checks run from the host, so the image's own
  * check is disabled for them.
  */
-function healthcheck({ health }: DesiredInstance): Pick<ContainerCreateOptions, 'Healthcheck'> {
+function healthcheck({
+  health,
+  healthStartIntervalMs,
+}: DesiredInstance): Pick<ContainerCreateOptions, 'Healthcheck'> {
   if (health === undefined) return {};
   if (health.kind !== 'exec') return { Healthcheck: { Test: ['NONE'] } };
   return {
@@ -188,6 +191,7 @@ function healthcheck({ health }: DesiredInstance): Pick<ContainerCreateOptions, 
       Timeout: health.timeoutMs * 1e6,
       Retries: health.retries,
       StartPeriod: health.startPeriodMs * 1e6,
+      ...(healthStartIntervalMs !== undefined && { StartInterval: healthStartIntervalMs * 1e6 }),
     },
   };
 }

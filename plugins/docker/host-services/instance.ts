@@ -1,7 +1,7 @@
 /** One instance of a service without a container, with its part in rollouts. */
 import type { FailedRevision, InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, PluginContext } from '../../api.ts';
-import { Trial } from '../rollout/trial.ts';
+import { Trial, trialLimits } from '../rollout/trial.ts';
 import { targetOf } from '../status/health-targets.ts';
 import type { Prober, Target } from '../status/health.ts';
 import { driverFor, type Driver, type Observed } from './drivers.ts';
@@ -70,11 +70,7 @@ export class HostInstance {
       this.driver = next;
     }
     this.applied = desired;
-    const { watchMs = 0, healthTimeoutMs = 0 } = desired.replacement ?? {};
-    const limitMs = Math.max(healthTimeoutMs, desired.health?.startPeriodMs ?? 0);
-    this.#trial = isTried
-      ? new Trial({ watchMs, untilMs: this.#clock.monotonicMs() + limitMs })
-      : null;
+    this.#trial = isTried ? new Trial(trialLimits(desired, this.#clock.monotonicMs())) : null;
     if (isTried) this.#refused = null;
     await this.#control(desired.isEnabled ? 'restart' : 'stop');
   }

@@ -7,7 +7,7 @@ import type { DesiredInstance } from '../../api.ts';
 import type { Engine } from '../engine/engine.ts';
 import { describeExit } from '../status/exit-reasons.ts';
 import { runProbe } from '../status/health.ts';
-import { portsToServe } from '../status/listeners.ts';
+import { listenMsMax, portsToServe } from '../status/listeners.ts';
 import { healthCheckOutput, summarizeOutput } from '../containers/container-state.ts';
 import { lastOutput } from '../logs/sessions.ts';
 import { listenersOf } from '../status/tcp-list.ts';
@@ -22,6 +22,8 @@ export interface ReadinessCheck {
   readonly isDone: boolean;
   /** True if the process exited without becoming ready and will not be restarted. */
   readonly isFinal?: boolean;
+  /** How long the container may take to become ready, if that is known only from the container itself. */
+  readonly allowedMs?: number;
   /** How often the engine has restarted the container automatically. */
   readonly restarts: number;
   /** True if the process has exited and the engine is not restarting it. */
@@ -66,10 +68,18 @@ export async function checkReadiness(
     isRunning,
     isDone,
     isFinal: !isRunning && !isDone && (hasEndedWell || instance.whenEnded === 'never'),
+    allowedMs: allowedMsOf(instance, info),
     restarts,
     isOver: !isRunning && !state.Restarting && !isDone,
     startedAt: state.StartedAt,
   };
+}
+
+/** The engine's own health check, from the service or its image, has no limit until the engine calls it unhealthy. */
+function allowedMsOf({ health }: DesiredInstance, { State }: ContainerInspectInfo): number {
+  const { Status: status = 'none' } = State.Health ?? {};
+  if (status === 'starting') return Number.POSITIVE_INFINITY;
+  return status === 'none' && health === undefined ? listenMsMax : 0;
 }
 
 async function notReadyReason(

@@ -5,11 +5,10 @@
  */
 import type { DesiredInstance, PluginContext } from '../../api.ts';
 import { type Engine, pause } from '../engine/engine.ts';
+import { listenMsMax } from '../status/listeners.ts';
 import { checkReadiness } from './container-readiness.ts';
 
 const pollMs = 200;
-/** How long to wait for readiness. A process that has not opened its ports by then may never do so. */
-const readyTimeoutMs = 120_000;
 
 interface Parts {
   readonly engine: Engine;
@@ -63,7 +62,8 @@ export class IncomingInstances {
     const { engine, context } = this.#parts;
     const container = instance.containerName;
     const expected = { address, ports: [] };
-    const untilMs = context.clock.monotonicMs() + readyTimeoutMs;
+    const untilMs =
+      context.clock.monotonicMs() + (instance.replacement?.healthTimeoutMs ?? listenMsMax);
     while (!signal.aborted && context.clock.monotonicMs() < untilMs) {
       // Keep polling if the engine does not respond or has not created the container yet.
       const result = await checkReadiness(engine, instance, { container, expected }).catch(

@@ -2,6 +2,7 @@
  * Monitors a new container until it has been ready for long enough, has failed, or is no longer desired. This is called
  * the container's trial.
  */
+import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { checkReadiness, type ReadinessCheck, type Expected } from './container-readiness.ts';
 import type { DesiredInstance, PluginContext } from '../../api.ts';
 import { pause, type Engine } from '../engine/engine.ts';
@@ -18,13 +19,38 @@ const failedCheckGapMs = 1_000;
 
 export type Verdict = 'starting' | 'watched' | 'serves' | { readonly refusal: string };
 
+interface TrialLimits {
+  readonly watchMs: number;
+  /** The deadline for becoming ready, on the same clock that is passed to `judge`. */
+  readonly untilMs: number;
+  /** When the trial began. If set, the deadline extends to the time that each check allows. */
+  readonly beganMs?: number;
+}
+
+/**
+ * Returns the limits of a trial that begins now. Unless the user set a timeout, a container gets at least as long as
+ * Docker would give it. It always gets its health check's start period.
+ */
+export function trialLimits(
+  { replacement, health }: Pick<DesiredInstance, 'replacement' | 'health'>,
+  nowMs: number,
+): TrialLimits {
+  const { watchMs = 0, healthTimeoutMs } = replacement ?? {};
+  const { startPeriodMs = 0, retries = 0, intervalMs = 0, timeoutMs = 0 } = health ?? {};
+  if (healthTimeoutMs !== undefined)
+    return { watchMs, untilMs: nowMs + Math.max(healthTimeoutMs, startPeriodMs) };
+  const checksMs = startPeriodMs + retries * (intervalMs + timeoutMs);
+  const untilMs = nowMs + Math.max(updateDefaults.healthTimeoutMs, checksMs);
+  return { watchMs, untilMs, beganMs: nowMs };
+}
+
 /** Evaluates successive readiness checks of a container. No side effects. */
 export class Trial {
-  readonly #watchMs: number;
-  readonly #untilMs: number;
+  readonly #limits: TrialLimits;
   /** When the container became ready, or null if it is currently not ready. */
   #sinceMs: number | null = null;
   #hasServed = false;
+  #firstReadyMs = 0;
   #bad = { count: 0, atMs: Number.NEGATIVE_INFINITY };
   /**
    * The container's start times observed so far. They are used to count restarts, because Docker only counts those that
@@ -34,10 +60,8 @@ export class Trial {
   #ends = 0;
   #lastEnd = 'the process keeps exiting';
 
-  /** `untilMs` is the deadline for becoming ready, on the same clock that is passed to `judge`. */
-  constructor({ watchMs, untilMs }: { watchMs: number; untilMs: number }) {
-    this.#watchMs = watchMs;
-    this.#untilMs = untilMs;
+  constructor(limits: TrialLimits) {
+    this.#limits = limits;
   }
 
   judge(check: ReadinessCheck, nowMs: number): Verdict {
@@ -51,11 +75,17 @@ export class Trial {
     this.#sinceMs = null;
     if (this.#hasServed && nowMs - this.#bad.atMs >= failedCheckGapMs)
       this.#bad = { count: this.#bad.count + 1, atMs: nowMs };
-    const limitMs = this.#untilMs + (this.#hasServed ? this.#watchMs : 0);
     if (this.#bad.count >= failedChecksMax) return { refusal: fault };
-    if (nowMs < limitMs) return 'starting';
+    if (nowMs < this.#deadlineMs(check)) return 'starting';
     // Report the last exit if there was one. A failed check between two restarts is only a symptom.
     return { refusal: this.#ends > 0 ? this.#lastEnd : fault };
+  }
+
+  #deadlineMs({ allowedMs = 0 }: ReadinessCheck): number {
+    const { untilMs, watchMs, beganMs } = this.#limits;
+    const readyMs = beganMs === undefined ? untilMs : Math.max(untilMs, beganMs + allowedMs);
+    // A container that became ready late still gets its tolerance for failed checks.
+    return this.#hasServed ? Math.max(readyMs, this.#firstReadyMs) + watchMs : readyMs;
   }
 
   /** Updates the exit count, and returns whether the process has exited again. */
@@ -68,10 +98,11 @@ export class Trial {
   }
 
   #good(nowMs: number): Verdict {
+    if (!this.#hasServed) this.#firstReadyMs = nowMs;
     this.#hasServed = true;
     this.#bad = { ...this.#bad, count: 0 };
     this.#sinceMs ??= nowMs;
-    return nowMs - this.#sinceMs >= this.#watchMs ? 'serves' : 'watched';
+    return nowMs - this.#sinceMs >= this.#limits.watchMs ? 'serves' : 'watched';
   }
 }
 
@@ -113,11 +144,8 @@ export async function runTrial(
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { instance, container, expected } = candidate;
-  const { healthTimeoutMs = 0, watchMs = 0 } = instance.replacement ?? {};
-  // Wait at least for the health check's start period, during which failed checks do not count.
-  const limitMs = Math.max(healthTimeoutMs, instance.health?.startPeriodMs ?? 0);
   const nowMs = (): number => context.clock.monotonicMs();
-  const trial = new Trial({ watchMs, untilMs: nowMs() + limitMs });
+  const trial = new Trial(trialLimits(instance, nowMs()));
   let reported: string | null = null;
   let verify = instance.replacement?.verify;
   for (;;) {

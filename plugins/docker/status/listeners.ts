@@ -10,9 +10,11 @@ import type { DesiredInstance, PluginContext } from '../../api.ts';
 import { type Listener, listenersOf } from './tcp-list.ts';
 import { Limiter } from '../queues.ts';
 
+/** How long a process without a health check may take to open its ports. After that, it probably never will. */
+export const listenMsMax = 30 * 60_000;
 /**
- * The minimum time that a process gets to start listening on its ports. If the instance was slow to start before, it
- * gets twice the time that it took then.
+ * The time that a process gets if it listens on another port or address, which suggests a mistake. If the instance was
+ * slow to start before, it gets twice the time that it took then.
  */
 const listenTimeoutMsMin = 30_000;
 const pollMs = 5_000;
@@ -160,7 +162,11 @@ export class Listeners {
       if (open !== null && one.hasMissed) this.#remember(instance, forMs);
     } else {
       one.hasMissed = true;
-      const timeoutMs = Math.max(listenTimeoutMsMin, 2 * (this.#tookMs.get(instance) ?? 0));
+      const isElsewhere = open.some(
+        ({ port, isLocal }) => !isLocal || program.ports.includes(port),
+      );
+      const leastMs = isElsewhere ? listenTimeoutMsMin : listenMsMax;
+      const timeoutMs = Math.max(leastMs, 2 * (this.#tookMs.get(instance) ?? 0));
       if (forMs >= timeoutMs) {
         one.fault = describeProblem(program.ports, open);
         one.nextMs = this.#options.clock.monotonicMs() + recheckMs;

@@ -13,7 +13,7 @@ import { isOurs, label, addressIn } from '../labels.ts';
 import { checkReadiness, portsOf } from '../rollout/container-readiness.ts';
 import type { Expected, ReadinessCheck } from '../rollout/container-readiness.ts';
 import type { Batch } from '../containers/tasks.ts';
-import { Trial } from '../rollout/trial.ts';
+import { Trial, trialLimits } from '../rollout/trial.ts';
 import { readFile } from 'node:fs/promises';
 import { runCommand } from '../containers/run-command.ts';
 import { inspectContainer } from '../engine/calls.ts';
@@ -220,10 +220,9 @@ export class Reloads {
     const { startedAt, fault } = await this.#notify(instance, container.id, signal, isReported);
     if (fault !== null) return { refusal: fault };
     if (startedAt === null || instance.replacement === undefined) return 'serves';
-    const { watchMs, healthTimeoutMs } = instance.replacement;
     const nowMs = (): number => context.clock.monotonicMs();
-    const untilMs = nowMs() + healthTimeoutMs;
-    const trial = new Trial({ watchMs: Math.max(watchMs, watchMsMin), untilMs });
+    const limits = trialLimits(instance, nowMs());
+    const trial = new Trial({ ...limits, watchMs: Math.max(limits.watchMs, watchMsMin) });
     const { expected, look: last } = was;
     // A process that was ready until now gets no start period, so it fails after a few failed checks.
     if (last?.fault === null && last.startedAt === startedAt)

@@ -13,7 +13,7 @@ import { replicatedName } from '../../../crdt/storage-path.ts';
 import type { DesiredInstance, DesiredStorage, PluginContext } from '../../api.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { withView, type StorageView } from './backup-view.ts';
-import { ImageRecord } from './btrfs/images.ts';
+import { ImageRecord, type PlannedImages } from './btrfs/images.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { CopyError } from './copy-error.ts';
@@ -43,6 +43,9 @@ export interface ManagedOptions extends HostParts {
   /** The stopped manager of the same storage under its previous path or driver, if any. */
   readonly former: ManagedStorage | null;
 }
+
+/** The minimum time between two snapshots for the same rollout, which may wait for a maintenance window. */
+const updateSnapshotGapMs = 3_600_000;
 
 export class ManagedStorage {
   readonly verifier: Verifier;
@@ -264,11 +267,17 @@ export class ManagedStorage {
   }
 
   /** Takes a snapshot on the primary if one of its services is about to get a different image. */
-  async beforeUpdate(instances: readonly DesiredInstance[]): Promise<void> {
+  async beforeUpdate(instances: readonly DesiredInstance[], planned: PlannedImages): Promise<void> {
     if (this.snapshots === undefined) return;
-    const isUpdate = await this.#images.update(this.desired.path, instances);
-    if (isUpdate && this.desired.epoch !== null)
-      await this.withSnapshots('primary', (snapshots) => snapshots.take('before-update'));
+    const isUpdate = await this.#images.update(this.desired.path, instances, planned);
+    const { label } = planned;
+    // Later steps of a rollout, and its rollback, would otherwise displace the snapshot from before its first step.
+    const recentMs = this.#parts.context.clock.wallMs() - updateSnapshotGapMs;
+    const isTaken =
+      label !== '' &&
+      this.snapshots.beforeUpdates.some((one) => one.label === label && one.atMs > recentMs);
+    if (isUpdate && !isTaken && this.desired.epoch !== null)
+      await this.withSnapshots('primary', (snapshots) => snapshots.take('before-update', label));
   }
 
   async withView<T>(work: (view: StorageView) => Promise<T>): Promise<T> {

@@ -7,6 +7,7 @@ import type { ReplicationMethod, StorageFact } from '../../../crdt/facts/storage
 import type { DesiredStorage } from '../../api.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
+import { snapshotId } from './btrfs/snapshots.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { pathProblem } from './btrfs/support.ts';
 import { toRsync, toSnapshots, type Conversion } from './conversion.ts';
@@ -54,16 +55,22 @@ export class Methods {
 
   row(): Pick<
     StorageFact['storage'][number],
-    'method' | 'snapshotProblem' | 'snapshotsFillingDisk'
+    'method' | 'snapshotProblem' | 'snapshotsFillingDisk' | 'updateSnapshots'
   > {
     const { method } = this.current;
     const fallback = this.#parts.status.state.role === 'active' ? this.#fallback : null;
     const snapshotProblem = method === 'rsync' ? (this.#problem ?? fallback) : null;
-    const filling = this.current instanceof SnapshotReplicator ? this.current.fillingDisk : [];
+    const snapshots = this.current instanceof SnapshotReplicator ? this.current : null;
+    const filling = snapshots?.fillingDisk ?? [];
+    const updateSnapshots = (snapshots?.beforeUpdates ?? []).map((one) => ({
+      id: snapshotId(one),
+      label: one.label,
+    }));
     return {
       method,
       ...(snapshotProblem !== null && { snapshotProblem }),
       ...(filling.length > 0 && { snapshotsFillingDisk: filling }),
+      ...(updateSnapshots.length > 0 && { updateSnapshots }),
     };
   }
 

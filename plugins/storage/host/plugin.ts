@@ -18,6 +18,7 @@ import type {
 } from '../../api.ts';
 import type { StorageView } from './backup-view.ts';
 import { Changes } from './btrfs/changes.ts';
+import type { PlannedImages } from './btrfs/images.ts';
 import type { ListedSnapshot } from './btrfs/replicator.ts';
 import type { Snapshot } from './btrfs/snapshots.ts';
 import { SnapshotSupport } from './btrfs/support.ts';
@@ -414,9 +415,12 @@ class Storage implements RunningStorage {
     this.#publish();
   }
 
-  async beforeUpdate({ instances }: DesiredView): Promise<void> {
+  async beforeUpdate(
+    { instances }: DesiredView,
+    plannedFor: (storage: string) => PlannedImages,
+  ): Promise<void> {
     const snapshots = [...this.#managed].map(([storage, managed]) =>
-      managed.beforeUpdate(instances).catch((error: unknown) => {
+      managed.beforeUpdate(instances, plannedFor(managed.desired.name)).catch((error: unknown) => {
         this.#context.log.warn('storage.no-snapshot-before-update', {
           storage,
           reason: reasonOf(error),
@@ -424,6 +428,7 @@ class Storage implements RunningStorage {
       }),
     );
     await Promise.race([Promise.all(snapshots), delay(updateWaitMs, null, { ref: false })]);
+    this.#publishSoon();
   }
 
   snapshots(id: ObjectId): readonly ListedSnapshot[] {

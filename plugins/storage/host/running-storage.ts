@@ -5,6 +5,7 @@ import type { DesiredView, RunningPlugin, PluginKey } from '../../api.ts';
 import type { StorageView } from './backup-view.ts';
 import type { Replacement } from './replace-data.ts';
 import type { KeptData } from './replicator.ts';
+import type { PlannedImages } from './btrfs/images.ts';
 import type { ListedSnapshot } from './btrfs/replicator.ts';
 import type { Snapshot } from './btrfs/snapshots.ts';
 import type { VerifyOptions, VerifyOutcome } from './verify/verifier.ts';
@@ -40,7 +41,7 @@ export interface RunningStorage extends RunningPlugin, StorageDriver {
    * Takes a snapshot of each storage whose services get a different image in this desired state. Awaited before
    * containers change. Never rejects.
    */
-  beforeUpdate(view: DesiredView): Promise<void>;
+  beforeUpdate(view: DesiredView, plannedFor: (storage: string) => PlannedImages): Promise<void>;
   /** Lists the snapshots on this host, oldest first. Empty if the storage does not use snapshots here. */
   snapshots(id: ObjectId): readonly ListedSnapshot[];
   /**

@@ -139,11 +139,33 @@ test('keeps the base for a former primary that reports no storage while it boots
   expect(rig.sentBytes - before).toBeLessThan(100_000);
 });
 
+test('takes one snapshot per rollout, even if only a service without a mount gets a new image', async () => {
+  const a = await rig.addHost('aaaa');
+  const update = (job: string, db: string, label: string) =>
+    a.running!.beforeUpdate(
+      { instances: [{ service: 'db', image: db, mounts: [{ source: a.path }] }] } as never,
+      () => ({ images: new Map([['migrate', job]]), label }),
+    );
+  const reported = () => a.row()?.updateSnapshots?.map(({ label }) => label);
+  await rig.begin(a);
+  await update('job:1', 'db:1', '');
+  expect(reported()).toBeUndefined();
+  await update('job:2', 'db:1', 'update-7');
+  expect(reported()).toEqual(['update-7']);
+  // The database is replaced later in the same rollout, and is rolled back.
+  for (const db of ['db:2', 'db:1']) await update('job:2', db, 'update-7');
+  await update('job:3', 'db:1', 'update-9');
+  expect(reported()).toEqual(['update-7', 'update-9']);
+});
+
 test('takes a snapshot before a service switches to a new image', async () => {
   const a = await rig.addHost('aaaa');
   const service = (image: string) => ({ service: 'db', image, mounts: [{ source: a.path }] });
   const update = (image: string) =>
-    a.running!.beforeUpdate({ instances: [service(image)] } as never);
+    a.running!.beforeUpdate({ instances: [service(image)] } as never, () => ({
+      images: new Map(),
+      label: '',
+    }));
   const taken = () => snapshotsOf(a).filter(({ kind }) => kind === 'before-update');
   await rig.begin(a);
   for (const image of ['db:1', 'db:1']) await update(image);

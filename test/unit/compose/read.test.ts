@@ -435,15 +435,12 @@ test('warns with a line number about a setting that behaves differently than wri
   ]);
 });
 
-test.each([
-  [
-    'healthcheck: { test: "true", start_interval: 1s }',
-    /healthcheck\.start_interval is ignored: the health check runs every 30s from the start/,
-  ],
-  ['deploy: { resources: { reservations: { memory: 1g } } }', /reservations is ignored/],
-])('warns about the ignored fields in `%s`', (field, words) => {
-  expect(service(field).warnings).toEqual([expect.stringMatching(words)]);
-});
+test.each([['deploy: { resources: { reservations: { memory: 1g } } }', /reservations is ignored/]])(
+  'warns about the ignored fields in `%s`',
+  (field, words) => {
+    expect(service(field).warnings).toEqual([expect.stringMatching(words)]);
+  },
+);
 
 test('warns that a service is not restarted along with its dependencies', () => {
   const text =

@@ -70,15 +70,22 @@ test('reports a process that listens on a different port than configured, after 
 });
 
 test('gives a process that started slowly before more time at its next start', async () => {
-  writeProcFiles('');
+  writeProcFiles(any80);
   watch();
-  expect(await faultAfter(50_000)).toBe('nothing listens on port 8081');
+  expect(await faultAfter(50_000)).toBe('nothing listens on port 8081, only on port 80');
   writeProcFiles(row('00000000:1F91'));
   expect(await faultAfter(30_000)).toBe(null);
-  writeProcFiles('');
+  writeProcFiles(any80);
   watch({ startedMs: 2 });
   expect(await faultAfter(150_000)).toBe(null);
-  expect(await faultAfter(20_000)).toBe('nothing listens on port 8081');
+  expect(await faultAfter(20_000)).toBe('nothing listens on port 8081, only on port 80');
+});
+
+test('gives a process that listens nowhere yet half an hour to start', async () => {
+  writeProcFiles('');
+  watch();
+  expect(await faultAfter(29 * 60_000)).toBe(null);
+  expect(await faultAfter(60_000)).toBe('nothing listens on port 8081');
 });
 
 test.each<[string, () => void]>([

@@ -660,6 +660,18 @@ describe('a handover', () => {
     }
   });
 
+  test('waits for a workload with a long stop grace period', () => {
+    const world = running({ lease: { stopGraceMs: 900_000 } });
+    const [from, , to] = world.hosts;
+    from!.command({ kind: 'switch', name: db, to: to!.self, reason: 'asked' });
+    answered(world, to!, 'prepare');
+    world.run(900_000);
+    expect(from!.lease().moving?.step).toBe('stopping');
+    answered(world, from!, 'stop');
+    answered(world, to!, 'settle');
+    world.runUntil(() => world.holder() === to, 1_000);
+  });
+
   test('gives a slow target time to prepare and to sync', () => {
     const world = running();
     const [from, , to] = world.hosts;

@@ -461,7 +461,7 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
     const id = node.envView().storage.get('shop')?.id ?? '';
     node.holders.set(`storage/prod/${id}`, { host: holder.id, epoch: 1 });
     expect(await steps('y')).toEqual([
-      'db  image x → y  down while it restarts: it is exclusive; rolls back to x if it does not become ready',
+      'db  image x → y  down while it restarts: it is exclusive; rolls back to x if it does not become ready, on data that the new image may have migrated',
     ]);
   });
 

@@ -36,6 +36,13 @@ test('fails a new instance immediately if it was ready and then fails its health
   expect(isGivenUp([healthy], [report('new', 'unhealthy', { isDue: true })])).toBe(true);
 });
 
+test('gives a restarted instance as long as its health check is starting', () => {
+  const exited = report('new', 'none', { state: 'exited' });
+  const starting = Array.from({ length: 600 }, () => [report('new', 'starting')]);
+  expect(isGivenUp([exited], ...starting)).toBe(false);
+  expect(isGivenUp([exited], ...starting, [unhealthy])).toBe(true);
+});
+
 test('gives a new instance time if it is starting, has restarted, or fails along with the previous version', () => {
   expect(isGivenUp([unhealthy], [unhealthy])).toBe(false);
   expect(isGivenUp([healthy], [report('new', 'starting')], [unhealthy])).toBe(false);

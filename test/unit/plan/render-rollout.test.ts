@@ -41,6 +41,22 @@ function imageOf(changing: Partial<InstanceRollout>): string {
   return described.image;
 }
 
+test('does not start the old image on data of the new one if the rollout is to halt', () => {
+  const withData = (onFailure: 'halt' | 'rollback'): Goal => {
+    const version = (one: VersionedSpec): VersionedSpec => ({
+      ...one,
+      service: { ...one.service, follows: 'data', update: { onFailure } },
+    });
+    return { wanted: version(goal.wanted), other: version(goal.other!), change: null };
+  };
+  const failed = { runs: { spec: 'spec 2', isActive: false }, hasRefused: true };
+  expect(imageOf({ ...failed, goal: withData('rollback') })).toBe('1');
+  expect(imageOf({ ...failed, goal: withData('halt') })).toBe('2');
+  // A standby must not take over with the old image, but a running instance still waits for its step.
+  expect(imageOf({ runs: { spec: 'spec 1', isActive: false }, goal: withData('halt') })).toBe('2');
+  expect(imageOf({ goal: withData('halt') })).toBe('1');
+});
+
 test("keeps the old version until the instance's rollout step, and after the new version has failed there", () => {
   expect(imageOf({})).toBe('1');
   expect(imageOf({ isBusy: true })).toBe('2');

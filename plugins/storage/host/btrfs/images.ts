@@ -4,6 +4,14 @@ import type { DesiredInstance } from '../../../api.ts';
 import { writeIfChanged, readText } from '../../../shared/atomic-file.ts';
 import { workDirectory } from '../files.ts';
 
+/** The active plan's services that may migrate a storage's data, including those on other hosts. */
+export interface PlannedImages {
+  /** The image of each service, by the service's name. */
+  readonly images: ReadonlyMap<string, string>;
+  /** The snapshot label that identifies their latest rollout, or '' if there was none. */
+  readonly label: string;
+}
+
 export class ImageRecord {
   readonly #file: string;
   /** The recorded 'SERVICE IMAGE' lines, or null until the file has been read. */
@@ -14,11 +22,22 @@ export class ImageRecord {
     this.#file = join(workDirectory(realPath), 'images');
   }
 
-  /** Records the images of the services that mount part of `path`. Returns true if one differs from the previous record. */
-  async update(path: string, instances: readonly DesiredInstance[]): Promise<boolean> {
-    const lines = instances
+  /**
+   * Records the planned images, and those of the instances that mount part of `path`. Returns true if one differs from
+   * the previous record.
+   */
+  async update(
+    path: string,
+    instances: readonly DesiredInstance[],
+    planned: PlannedImages,
+  ): Promise<boolean> {
+    const mounted = instances
       .filter(({ mounts = [] }) => mounts.some(({ source }) => `${source}/`.startsWith(`${path}/`)))
       .map(({ service, image, clusterImage }) => `${service} ${clusterImage?.imageId ?? image}`);
+    const lines = [
+      ...mounted,
+      ...[...planned.images].map(([name, image]) => `plan:${name} ${image}`),
+    ];
     const before = (this.#known ??= ((await readText(this.#file)) ?? '').split('\n'));
     const added = lines.filter((line) => !before.includes(line));
     if (added.length === 0) return false;

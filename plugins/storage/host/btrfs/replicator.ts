@@ -195,6 +195,10 @@ export class SnapshotReplicator implements Replicator {
     return this.#history.fillingDisk.map(snapshotId);
   }
 
+  get beforeUpdates(): readonly Snapshot[] {
+    return this.#history.all.filter(({ kind }) => kind === 'before-update');
+  }
+
   /** Deletes a snapshot. Returns false if this host does not have it. */
   async remove(name: string): Promise<boolean> {
     const found = this.#history.all.find((one) => one.name === name);
