@@ -9,7 +9,7 @@ import { carriedFilesOf } from './secrets-and-configs.ts';
 import { commandsOf } from './command.ts';
 import { environmentOf, fromFiles } from './environment.ts';
 import { durationMs, healthOf } from './health.ts';
-import { warnOfIgnoredInService } from './ignored.ts';
+import { warnOfIgnoredInService } from './ignored-in-service.ts';
 import { limitFields, limitsOf } from './limits.ts';
 import { modeFields, modesOf } from './namespaces.ts';
 import { nameServiceFields, nameServiceOf } from './dns.ts';

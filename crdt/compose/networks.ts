@@ -112,8 +112,7 @@ function joined(service: ServiceReading): readonly Joined[] {
       if (value.kind !== 'scalar') service.fieldsIn(value, path, known);
       for (const field of unused) {
         const entry = entryOf(value, field);
-        if (entry !== undefined)
-          service.warn(entry.at, join(path, field), 'is ignored: Docker assigns this value');
+        if (entry !== undefined) service.warn(entry.at, join(path, field), 'is ignored');
       }
       const aliases = textsOf(nodeAt(value, 'aliases'));
       for (const alias of aliases.filter((one) => !isHostName(one)))

@@ -200,7 +200,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
       text,
       secrets: { values: secrets, matched: vault?.matched ?? new Set() },
       warnings: masked(loading.warnings, vault),
-      services: composeServices(services, named),
+      services: composeServices(active, services, named),
       mounts: withSharedDirectories(project, named),
       privateFiles: project.privateFiles,
       volumes: volumesOf(project, nodeAt(tree, 'volumes')),
@@ -230,11 +230,16 @@ function sitesOf(node: FileNode | undefined, names: Project['services'], key = '
 }
 
 function composeServices(
+  active: readonly MapEntry[],
   names: Project['services'],
   named: readonly Named[],
 ): readonly ComposeService[] {
   const fields = new Map(named);
-  return [...names].map(([name, service]) => ({ name, fields: fields.get(service) ?? {} }));
+  return active.map(({ key, value }) => ({
+    name: key,
+    written: value,
+    fields: fields.get(names.get(key) ?? key) ?? {},
+  }));
 }
 
 function volumesOf({ volumes }: Project, section: FileNode | undefined): readonly ComposeVolume[] {

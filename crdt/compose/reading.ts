@@ -75,6 +75,8 @@ export type Named = readonly [name: string, fields: DesiredFields];
 export interface ComposeService {
   /** The service's key in the Compose file. */
   readonly name: string;
+  /** The service's definition in the Compose file. */
+  readonly written: FileNode;
   /** The service's fields in the desired-state file. */
   readonly fields: DesiredFields;
 }

@@ -31,7 +31,15 @@ export async function desiredInput(
   run: Run,
   options: { isNeeded: boolean },
 ): Promise<DesiredInput> {
-  const { file, moreFiles, secret, plain: readable, keepSecrets, ...given } = run.params;
+  const {
+    file,
+    moreFiles,
+    secret,
+    plain: readable,
+    keepSecrets,
+    verbose: _verbose,
+    ...given
+  } = run.params;
   const { project, role, empty, build, profile, envFile, strict, ...params } = given;
   const composeFlags = {
     project,

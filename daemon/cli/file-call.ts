@@ -3,6 +3,7 @@
  * wrote.
  */
 import type { Desired, DesiredInput } from '../compose/file-input.ts';
+import { briefRows, describeDifference } from '../compose/project-report.ts';
 import { progressHooks, show } from './show.ts';
 import type { ApplyAnswer } from '../operations/desired/desired-answers.ts';
 import type { ApplyNotes } from '../operations/desired/apply-answers.ts';
@@ -20,14 +21,19 @@ export async function callWithFile(
   printed?: Set<string>,
 ): Promise<unknown> {
   const hooks = progressHooks(run);
+  const isBrief = report !== undefined && run.params['verbose'] !== true;
+  let isSaved = false;
   const onProgress = (text: string, plan?: PlanRows, code?: ProgressCode): void => {
     printed?.add(text);
-    hooks.onProgress(text, plan, code);
+    isSaved ||= code === 'change-saved';
+    hooks.onProgress(text, isBrief && plan !== undefined ? briefRows(plan) : plan, code);
   };
   try {
     const answer = await run.client.call(run.command.call ?? '', params, { onProgress });
-    return report === undefined ? answer : { ...(answer as object), ...report };
+    return report === undefined ? answer : { ...(answer as object), ...report(answer as object) };
   } catch (error) {
+    // If the project does not come up, a difference from Docker Compose may be the cause.
+    if (isSaved) printNotes(run, report?.({}).differences.map(describeDifference) ?? []);
     throw inFile === undefined ? error : inFile(error);
   }
 }

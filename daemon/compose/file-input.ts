@@ -1,6 +1,7 @@
 /** Types for a file that is ready to send to the daemon, and for details of the Compose project that it came from. */
 import type { ComposeProject } from '../../crdt/compose/read.ts';
-import type { Difference } from '../../crdt/compose/differences.ts';
+import type { ApplyNotes } from '../operations/desired/apply-answers.ts';
+import type { ProjectReport } from './project-report.ts';
 import type { Params } from '../cli/client.ts';
 
 export interface DesiredInput {
@@ -10,8 +11,8 @@ export interface DesiredInput {
   readonly notes: readonly string[];
   /** Details of the Compose project. Omitted for other files. */
   readonly project?: ProjectInput;
-  /** For a Compose file, the fields that the client adds to the daemon's response. */
-  readonly report?: { readonly differences: readonly Difference[] } | undefined;
+  /** For a Compose file, returns the fields that the client adds to the daemon's response. */
+  readonly report?: ((answer: Partial<ApplyNotes>) => ProjectReport) | undefined;
   /** Uploads the local files that the project's containers mount. Call it before applying anything that refers to them. */
   readonly send: () => Promise<void>;
   /** For a Compose file, the images to build or resolve before applying it. */

@@ -1,4 +1,5 @@
 /** Pins a project to one host if it uses that host's directories or devices. */
+import { listed } from '../../crdt/listed.ts';
 import { ClusterError } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import type { Desired } from './file-input.ts';
@@ -54,7 +55,7 @@ export function choosePinnedHost(info: ClusterInfo, bound: Bound): BoundHost | n
   const { name, parts, role, said, applied, missing } = bound;
   const { hosts } = info;
   if (parts.length === 0) return null;
-  const [pinned, ...others] = hostsIn(applied.storage?.[name]?.['placement']);
+  const [pinned] = hostsIn(applied.storage?.[name]?.['placement']);
   const stranded = said === null ? strandedOn(info, pinned) : null;
   const self = hosts.find(({ isSelf }) => isSelf)?.name;
   const host = said ?? (stranded === null ? pinned : info.project?.runsOn) ?? self;
@@ -73,11 +74,10 @@ export function choosePinnedHost(info: ClusterInfo, bound: Bound): BoundHost | n
   const isThere = applied.storage?.[name] !== undefined;
   if (found !== undefined && isThere && said !== null && host !== pinned)
     refuseMove(found, name, used, info.project?.runsOn ?? pinned);
-  const words = parts.every(isDirectory) ? 'mounts' : 'uses';
-  const why =
-    stranded === null ? '' : `: ${stranded.name} does not have ${missingPathsOf(stranded)}`;
-  const isKnown = pinned === host && others.length === 0;
-  const stays = isKnown ? [] : [`${name} stays on ${host} because it ${words} ${used} there${why}`];
+  const stays =
+    stranded === null
+      ? []
+      : [`${name} stays on ${host}: ${stranded.name} does not have ${missingPathsOf(stranded)}`];
   if (found?.isSelf !== true)
     return { host, notes: [...stays, ...missingPathNotes(hosts, found, bound)], toMake: [] };
   if (missing.length === 0) return { host, notes: stays, toMake: [] };
@@ -91,30 +91,11 @@ export function choosePinnedHost(info: ClusterInfo, bound: Bound): BoundHost | n
       ...stays,
       ...(toMake.length === 0
         ? []
-        : [`\`apply\` creates ${toMake.join(' and ')} on ${host} (currently missing)`]),
+        : [`\`apply\` creates ${listed(toMake, toMake.length)} on ${host} (currently missing)`]),
       ...gone.map((path) => `${path} no longer exists on ${host}: check that its disk is mounted`),
     ],
     toMake,
   };
-}
-
-/**
- * Returns a hint on how to declare a project's bind mounts in `x-trellis.paths`, so that the project is no longer
- * pinned to one host.
- */
-export function unpinNotes({ name, parts }: Pick<Bound, 'name' | 'parts'>): readonly string[] {
-  const paths = parts.filter(isDirectory);
-  // Give no hint if the project uses a device, because it stays pinned to its host however its directories are
-  // declared.
-  if (paths.length === 0 || paths.length < parts.length) return [];
-  const declared = paths.map((path) => `${path}: shared`).join(', ');
-  return [
-    `to let ${name} fail over, add \`x-trellis: { paths: { ${declared} } }\` at the top of the file: use \`shared\` if all hosts see the same files there, or \`local\` if each host keeps its own`,
-  ];
-}
-
-function isDirectory(part: string): boolean {
-  return /^\/(?!dev\/)/.test(part);
 }
 
 /**

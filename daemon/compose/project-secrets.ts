@@ -96,10 +96,10 @@ export function secretNotes(
   made: ComposeProject,
   { secrets: stored = {} }: ProjectGround,
   applied: Desired,
-  isKeeping: boolean,
+  { keepSecrets, verbose }: Params,
 ): readonly string[] {
   const all = [...made.secrets.values].toSorted(([a], [b]) => (a < b ? -1 : 1));
-  const kept = all.flatMap(([name, value]) => (value === null && isKeeping ? name : []));
+  const kept = all.flatMap(([name, value]) => (value === null && keepSecrets === true ? name : []));
   const added = all.flatMap(([name, value]) =>
     value === null || Object.hasOwn(stored, name) ? [] : name,
   );
@@ -110,7 +110,7 @@ export function secretNotes(
   return [
     ...note(kept, (list) => `keeping the stored value of ${list}`),
     ...note(
-      added,
+      verbose === true ? added : [],
       (list) =>
         `new secrets: ${list}; use \`--plain NAME\` for a value that is not secret, and \`--secret NAME\` for one that is missing`,
     ),

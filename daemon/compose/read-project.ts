@@ -4,6 +4,7 @@
  */
 import { readCompose, type ComposeProject, type ComposeInput } from '../../crdt/compose/read.ts';
 import { differencesOf } from '../../crdt/compose/differences.ts';
+import { ignoredDifferences } from '../../crdt/compose/ignored-differences.ts';
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import { unreadableNotes } from '../../crdt/compose/unreadable-files.ts';
 import type { Variables } from '../../crdt/compose/variables.ts';
@@ -19,13 +20,12 @@ import { ClusterError } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
 import {
-  writableMountNotes,
   localPathOf,
   hasWritableMounts,
   writableDirectoryMarker,
   storageParts,
 } from './writable-mount-notes.ts';
-import { choosePinnedHost, pinToHost, pathsToCheck, unpinNotes } from './pinned-host.ts';
+import { choosePinnedHost, pinToHost, pathsToCheck } from './pinned-host.ts';
 import {
   fileError,
   noDotEnv,
@@ -37,9 +37,11 @@ import {
 import { firstHost, noFailoverReason, leftoverVolumesError } from './first-host.ts';
 import { checkSharing, volumeNamesParam } from './shared-resources.ts';
 import { protectLiveFiles } from './live-files.ts';
+import { withGpu } from './gpu-host.ts';
 import { withoutNewLimits } from './older-hosts.ts';
 import type { DesiredInput, ProjectInput, Desired } from './file-input.ts';
 import type { Params } from '../cli/client.ts';
+import { projectReport } from './project-report.ts';
 import type { ProjectSalt } from './salt.ts';
 import { projectTexts, type ComposeFile, type ProjectTexts } from './project-texts.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
@@ -114,15 +116,14 @@ export async function readProject(
   const begun = await withInitialContents({ name, ...live }, applied, files);
   const desired = JSON.parse(begun.text) as Desired;
   const { project, refusal } = client.placeOf(info, made, Object.keys(desired.services ?? {}));
-  const { first, notes } = chooseStart(client, info, { made, desired, role, refusal });
+  const { first, notes } = await chooseStart(client, info, { made, desired, role, refusal });
   const said = textParam(client, 'beginOn') ?? first;
   const uses = { name, role, applied, parts: made.bound, missing: made.missing, said };
   const bound = choosePinnedHost(await withPathChecks(client, info, uses), uses);
   const profiles = isSameValue(previous, reading.profiles) ? {} : { profiles: reading.profiles };
-  const hasOtherHosts = info.hosts.length > 1;
-  const canMove = hasOtherHosts && reading.mayMove && bound === null;
+  const { report, warnings } = reportOn(made, file, info, reading.mayMove && bound === null);
   return {
-    report: { differences: differencesOf({ ...made, hasOtherHosts, canMove }) },
+    report,
     params: {
       source: name,
       fileName: file.fileName,
@@ -140,14 +141,13 @@ export async function readProject(
       ...[project.warning ?? []].flat(),
       ...texts.more.flatMap((f) => (given.more?.includes(f) ? [] : `also using ${f.fileName}`)),
       ...(requested === undefined && previous.length > 0 ? [profileNote(previous)] : []),
-      ...(await reader.notesOn(made, info)),
+      ...(await reader.notesOn({ ...made, warnings }, info)),
       ...known.notes,
-      ...secretNotes(made, info, applied, keepFrom !== undefined),
+      ...secretNotes(made, info, applied, client.params),
       ...(stay === null ? notes : [stay, ...notes]),
       ...checkSharing(client, { made, info, directory: project.directory, host: bound?.host }),
-      ...(bound?.notes ?? []).concat(isUnpinShown(client, info, stay) ? unpinNotes(uses) : []),
+      ...(bound?.notes ?? []),
       ...begun.notes,
-      ...writableMountNotes({ name, files }, desired, applied),
     ],
     inFile: (error) => errorInFile(error, file.fileName, made),
   };
@@ -157,6 +157,26 @@ function clusterFacts(info: ProjectGround): Pick<ComposeInput, 'imageChecks' | '
   return {
     imageChecks: new Map(Object.entries(info.checks ?? {})),
     projectNetworks: (info.resources ?? []).flatMap(({ networks }) => networks),
+  };
+}
+
+/** Prepares the project's report. `warnings` are those that it does not list as differences. */
+function reportOn(
+  made: ComposeProject,
+  { fileName }: FilePlace,
+  { hosts }: ProjectGround,
+  mayMove: boolean,
+): Pick<DesiredInput, 'report'> & Pick<ComposeProject, 'warnings'> {
+  const hasOtherHosts = hosts.length > 1;
+  const canMove = hasOtherHosts && mayMove;
+  const ignored = ignoredDifferences(made, fileName);
+  const differences = [
+    ...differencesOf({ ...made, hasOtherHosts, canMove }),
+    ...ignored.differences,
+  ];
+  return {
+    report: (answer) => projectReport({ ...made, differences, canMove }, answer),
+    warnings: ignored.others,
   };
 }
 
@@ -177,14 +197,6 @@ function isCompared(made: ComposeProject, text: string, info: ProjectGround): bo
   const reasons =
     unset.length + unpassed.length + bound.length + secrets.values.size + stored.length;
   return info.project !== null && (reasons > 0 || hasWritableMounts(text));
-}
-
-/**
- * Whether to show the hint on how to let a pinned project fail over. It is shown in every preview and on the first
- * apply, unless the project could not move anyway.
- */
-function isUnpinShown(client: ComposeClient, info: ProjectGround, stay: string | null): boolean {
-  return info.project === null ? stay === null : info.project.mayMove && !client.isApplied;
 }
 
 /** Asks the hosts whether they have the project's directories and devices, if that affects the choice of host. */
@@ -399,7 +411,7 @@ function requireServices(file: { readonly fileName: string }, made: ComposeProje
  * Chooses a new project's starting host (`first`) if the user did not. Errors are thrown for `apply` and returned as
  * notes for a preview.
  */
-function chooseStart(
+async function chooseStart(
   client: ComposeClient,
   info: ProjectGround,
   project: {
@@ -408,7 +420,7 @@ function chooseStart(
     readonly role: string | null;
     readonly refusal: ClusterError | null;
   },
-): { readonly first: string | null; readonly notes: readonly string[] } {
+): Promise<{ readonly first: string | null; readonly notes: readonly string[] }> {
   const { made, desired, role } = project;
   const requested = textParam(client, 'beginOn');
   if (info.project !== null) {
@@ -419,9 +431,15 @@ function chooseStart(
     return { first: null, notes: isFree && isMoved ? [stay] : [] };
   }
   const isBound = made.bound.length > 0;
+  const ask = (uses: readonly string[]): Promise<unknown> =>
+    client.call('project/ground', { ...envOf(client), project: made.name, uses });
   const found =
     requested === undefined
-      ? firstHost(info, { role, ports: hostPorts(desired, info), isBound })
+      ? await withGpu(
+          firstHost(info, { role, ports: hostPorts(desired, info), isBound }),
+          { ...made, role },
+          ask,
+        )
       : null;
   const first = found?.host ?? null;
   const parts = storageParts(desired).map(({ part }) => `${part}/`);

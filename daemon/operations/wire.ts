@@ -60,6 +60,7 @@ export type PlanRows = readonly {
   readonly name: string;
   readonly what: string;
   readonly how: string;
+  readonly newSecrets?: number;
 }[];
 
 export type ServerLine =

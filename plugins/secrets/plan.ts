@@ -17,11 +17,18 @@ export default definePlanHooks({
       const what = describeChange(was!.get(name), is!.get(name));
       const users = usersBySecret(after).get(name) ?? [];
       const how = users.length === 0 ? '' : `used by ${firstOf(users)}`;
-      return what === null ? [] : { name: `secret ${name}`, what, how };
+      const isNew = !was!.has(name) && is!.get(name)?.version !== undefined;
+      return what === null
+        ? []
+        : { name: `secret ${name}`, what, how, ...(isNew && { newSecrets: 1 }) };
     });
     if (rows.length <= rowsMax + 1) return rows;
     const rest = { name: `${rows.length - rowsMax} more secrets`, what: 'change', how: '' };
-    return [...rows.slice(0, rowsMax), rest];
+    const areNew = rows.slice(rowsMax).every((row) => 'newSecrets' in row);
+    return [
+      ...rows.slice(0, rowsMax),
+      { ...rest, ...(areNew && { newSecrets: rows.length - rowsMax }) },
+    ];
   },
   warnings: (before, after) => {
     const known = new Set(before === null ? [] : warningsOf(before));

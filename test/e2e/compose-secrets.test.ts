@@ -87,8 +87,10 @@ describe('a Compose project with passwords', { timeout: 180_000 }, () => {
     expect(unknown.stderr).toContain('there is no secret named shared');
     await run(['secret', 'put', 'shared', '/root/shared']);
     const output = await apply('shop');
+    expect(output).toMatch(/^stored \d+ secrets$/m);
+    const stored = await run(['secret', 'ls']);
     for (const name of ['DB_PASSWORD', 'db.API_TOKEN', 'empty', 'key', 'web.URL'])
-      expect(output).toContain(`stored secret shop.${name}`);
+      expect(stored).toContain(`shop.${name}`);
     const script =
       'echo $DB_PASSWORD $API_TOKEN $(cat /etc/shared); stat -c "%u:%g %a %s" /run/secrets/key /etc/shared';
     expect(await inside('shop-db', script)).toBe(

@@ -90,6 +90,8 @@ export class PageHost implements DaemonComponents {
   readonly audited: AuditEntry[] = [];
   /** The quarantined storage data on this host. */
   asides: NonNullable<StorageFact['asides']> = [];
+  /** The paths and devices that this host does not have. */
+  missing: readonly string[] = [];
   /** Replaces the loopback address that this host advertises. */
   advertise: string | null = null;
   readonly #leaseListeners = new Set<() => void>();
@@ -339,11 +341,12 @@ function accessOf(
 }
 
 function toolsOf(
-  { node, roster }: PageHost,
+  host: PageHost,
   logins: Logins,
   load: LoadHistory,
   { vault, services }: Shared,
 ): HostTools {
+  const { node, roster } = host;
   return {
     removeMember: async (session, member, reason) => {
       const sign = (bytes: Uint8Array): Uint8Array => logins.sessions.sign(session.id, bytes);
@@ -360,7 +363,7 @@ function toolsOf(
       depart: notSimulated,
     },
     rescanInventory: notSimulated,
-    missingParts: () => [],
+    missingParts: (paths) => paths.filter((path) => host.missing.includes(path)),
     auditLines: () => [],
     unauthenticatedLines: () => [],
     auditFault: async () => null,

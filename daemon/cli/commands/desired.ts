@@ -154,6 +154,13 @@ const initOnFlag = {
   complete: 'host',
   isName: true,
 } as const satisfies Flag;
+const verboseFlag = {
+  name: 'verbose',
+  kind: 'boolean',
+  summary:
+    'For a Compose project, also list every service, secret, missing image and changed field',
+  only: 'cli',
+} as const satisfies Flag;
 const emptyFlag = {
   name: 'empty',
   kind: 'boolean',
@@ -187,6 +194,7 @@ export const desiredCommands = section('desired state', {
     flags: [
       fileFlag,
       ...projectFlags,
+      verboseFlag,
       fileDryRunFlag,
       {
         name: 'no-plan',
@@ -308,6 +316,7 @@ export const desiredCommands = section('desired state', {
     flags: [
       fileFlag,
       ...projectFlags,
+      verboseFlag,
       fileSourceFlag,
       pruneFlag,
       overwriteFlag,

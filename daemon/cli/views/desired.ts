@@ -18,23 +18,35 @@ import {
   summaryLines,
 } from './parts.ts';
 import { composeFieldPath } from '../../../crdt/compose/field-names.ts';
+import { isProjectReport, reportLines } from './project-report.ts';
+import { briefNotes, briefPlan } from '../../compose/project-report.ts';
 import { count, listed } from '../../../crdt/listed.ts';
 import type { ViewContext } from '../view.ts';
 
 const valueCharsMax = 60;
+const briefChangesMax = 10;
 
-export function applyReport(data: ApplyAnswer, { style, params }: ViewContext): string {
+export function applyReport(answer: ApplyAnswer, { style, params }: ViewContext): string {
+  const isBrief = isProjectReport(answer) && params['verbose'] !== true;
+  const data = isBrief
+    ? { ...briefNotes(answer), plan: answer.plan && briefPlan(answer.plan) }
+    : answer;
   const { powers = [], ...plan } = data.plan ?? {};
   const lines = privilegeLines({ powers }, style);
-  if (data.dryRun) lines.push(...changeLines(data, style, 'differences' in data));
+  // A new project changes hundreds of fields.
+  if (data.dryRun && !(isBrief && data.changes.length > briefChangesMax))
+    lines.push(...changeLines(data, style, 'differences' in data));
   if (data.madeRole !== undefined)
     lines.push(
       `created role ${data.madeRole.name} and assigned it to ${data.madeRole.hosts.join(', ')}`,
     );
   for (const name of data.pruned) lines.push(style.bad(`- ${name}`));
   for (const cost of data.costs ?? []) lines.push(style.warn(cost));
-  for (const name of data.secrets ?? [])
+  const { secrets = [] } = data;
+  for (const name of isBrief ? [] : secrets)
     lines.push(data.dryRun ? `secret ${name} would get a new value` : `stored secret ${name}`);
+  if (isBrief && !data.dryRun && secrets.length > 0)
+    lines.push(`stored ${count(secrets.length, 'secret')}`);
   for (const image of data.pushed)
     lines.push(
       data.dryRun
@@ -45,6 +57,8 @@ export function applyReport(data: ApplyAnswer, { style, params }: ViewContext): 
   if (data.plan !== null && data.dryRun) lines.push(...summaryLines(data.plan, style));
   lines.push(...foreignLines(data.foreign, style));
   lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
+  if (isProjectReport(answer) && (data.dryRun || data.hash !== null || !isBrief))
+    lines.push(...reportLines(answer, style), '');
   lines.push(appliedLine(data, params['now'] === true));
   const but = (data.stopped ?? []).length === 0 ? '' : ' except stopped ones';
   const held =
@@ -66,12 +80,15 @@ export function diffReport(data: DiffAnswer, { style, params }: ViewContext): st
   ].join('\n');
 }
 
-export function planReport(data: PlanAnswer, { style, params }: ViewContext): string {
+export function planReport(answer: PlanAnswer, { style, params }: ViewContext): string {
+  const isBrief = isProjectReport(answer) && params['verbose'] !== true;
+  const data = isBrief ? briefPlan(briefNotes(answer)) : answer;
   const lines = planLines(data, style);
   lines.push(...summaryLines(data, style), ...foreignLines(data.foreign, style));
   lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
   lines.push(...adviceLines(data));
   if (data.unplaceable.length > 0) lines.push(unplaceableHint(params));
+  if (isProjectReport(answer)) lines.push(...reportLines(answer, style));
   if (data.approval !== undefined)
     return [...lines, ...approvalLines(data.approval, style)].join('\n').replace(/^\n/, '');
   if (data.steps.length === 0 && data.isQuiet !== true)

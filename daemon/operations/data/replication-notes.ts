@@ -1,4 +1,5 @@
 /** Tells `plan` and `apply` which replication method a storage uses, and which hosts lack the disk space for it. */
+import type { HostId } from '../../../crdt/ids.ts';
 import { firstLevel, snapshotsLevel } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
@@ -19,7 +20,10 @@ export function replicationNotes(
     [...services.values()].flatMap((one) => (one.networkVolumes === undefined ? [] : one.follows)),
   );
   const replication = [...all]
-    .filter(({ driver }) => driver === 'sync')
+    .filter(
+      ({ driver, placement: { policy, hosts = [] } }) =>
+        driver === 'sync' && (policy !== 'pinned' || hosts.length > 1),
+    )
     .map((one) => ({
       ...replicationNote(node, one),
       ...(withShares.has(one.name) && { hasNetworkVolumes: true }),
@@ -64,12 +68,16 @@ export function withSpaceWarnings(
   answer: PlanAnswer,
 ): PlanAnswer {
   const warnings = storage.flatMap((one) =>
-    one.driver === 'sync' ? spaceWarnings(node, one) : [],
+    spaceShortages(node, one).map(({ warning }) => warning),
   );
   return { ...answer, warnings: [...answer.warnings, ...warnings] };
 }
 
-function spaceWarnings(node: NodeApi, storage: Storage): readonly string[] {
+export function spaceShortages(
+  node: NodeApi,
+  storage: Storage,
+): readonly { readonly host: HostId; readonly warning: string }[] {
+  if (storage.driver !== 'sync') return [];
   const reports = reportsOn(node, storage);
   const { method } = replicationNote(node, storage);
   const dataBytes = Math.max(0, ...reports.map(({ row }) => row?.bytes ?? 0));
@@ -91,7 +99,8 @@ function spaceWarnings(node: NodeApi, storage: Storage): readonly string[] {
     const floorBytes = Math.min(floorBytesMax, disk.totalBytes * floorShare);
     const usableBytes = Math.max(0, disk.freeBytes - floorBytes);
     if (usableBytes > neededBytes) return [];
-    return `${host.name} does not have enough space to replicate ${storage.name}: ${method === 'rsync' ? 'rsync needs up to' : 'snapshots need'} ${formatBytes(neededBytes)} more in ${disk.mount}, but only ${formatBytes(usableBytes)} is available; free up space there`;
+    const warning = `${host.name} does not have enough space to replicate ${storage.name}: ${method === 'rsync' ? 'rsync needs up to' : 'snapshots need'} ${formatBytes(neededBytes)} more in ${disk.mount}, but only ${formatBytes(usableBytes)} is available; free up space there`;
+    return { host: host.id, warning };
   });
 }
 

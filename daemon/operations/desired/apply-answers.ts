@@ -35,6 +35,23 @@ export interface ApplyNotes {
   readonly unseenImages?: readonly UnseenImage[];
   /** One note for each replicated storage. Omitted if there are none or the daemon does not report them. */
   readonly replication?: readonly ReplicationNote[];
+  /** Set for a Compose project, unless the daemon is too old to report it. */
+  readonly survival?: Survival;
+}
+
+export interface Survival {
+  /** Whether the project keeps running after the loss of any one host, once its replicas are in sync. */
+  readonly survives: boolean;
+  /** Whether more than one host stores the project's storage. */
+  readonly isReplicated: boolean;
+  readonly obstacles: readonly Obstacle[];
+}
+
+/** A reason why a project may not survive the loss of a host. Codes are a stable API; the sentences are not. */
+export interface Obstacle {
+  readonly code: string;
+  readonly message: string;
+  readonly remedy: string;
 }
 
 export interface ReplicationNote {

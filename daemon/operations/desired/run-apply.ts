@@ -24,6 +24,7 @@ import { withImagePorts, expectedImages } from '../images/image-config.ts';
 import { editAndRemoveImages } from '../images/unused-images.ts';
 import type { OperationContext } from '../operation.ts';
 import { hostPathWarnings } from './host-path-warnings.ts';
+import { survivalNotes } from './survival.ts';
 import { viewAfter, overlay } from '../planning/plan-after.ts';
 import { portWarnings } from '../services/port-warnings.ts';
 import {
@@ -131,7 +132,8 @@ export async function applyParsed(
   const filterPlan = relevantPlanFilter(node, file, [...bound, ...disks]);
   const proposed = given.noPlan ? null : filterPlan(proposal.answer);
   const preview = previewAnswer(node, given, { file, compared, found, images, proposed });
-  const answer = { ...preview, ...report };
+  const survival = await survivalNotes(context, proposal, given.source);
+  const answer = { ...preview, ...report, ...survival };
   if (given.dryRun) return answer;
   refuseOtherPlan(given.seenPlan, proposal);
   if (given.noPush) refuseUnpushed(found);
@@ -225,6 +227,7 @@ export async function planFile(
   return {
     ...withSpaceWarnings(node, storageIn(file, viewAfter(node, puts)), answer),
     ...notes,
+    ...(await survivalNotes(context, proposal, given.source)),
   };
 }
 

@@ -1,6 +1,6 @@
 /** Summarizes the effect of a plan in one sentence. All functions in this module are pure. */
 import type { PlanStep, StepEffect } from '../../../crdt/plan.ts';
-import { listed } from '../../../crdt/listed.ts';
+import { count, listed } from '../../../crdt/listed.ts';
 import type { Interruption } from './interruptions.ts';
 
 /**
@@ -12,15 +12,17 @@ export function summaryOf(
   steps: readonly PlanStep[],
   interrupts: readonly Interruption[],
   displaced: readonly string[] = [],
-  objects: readonly { readonly name: string }[] = [],
+  objects: readonly { readonly name: string; readonly newSecrets?: number }[] = [],
 ): string {
   const ofInstances = steps.filter(({ object }) => object === undefined);
   const ofStorage = steps.filter(({ object }) => object === 'storage');
+  const secrets = objects.reduce((sum, { newSecrets = 0 }) => sum + newSecrets, 0);
   const parts = [
     ...counted(ofInstances, ['instance', 'instances'], instanceVerbs),
     ...counted(ofStorage, ['storage', 'storages'], storageVerbs),
+    ...(secrets === 0 ? [] : [`${count(secrets, 'secret is', 'secrets are')} new`]),
     ...clause(
-      objects.map(({ name }) => name),
+      objects.flatMap(({ name, newSecrets }) => (newSecrets === undefined ? name : [])),
       ['changes', 'change'],
     ),
   ];
@@ -57,12 +59,12 @@ function counted(steps: readonly PlanStep[], noun: Forms, verbs: Verbs): readonl
   const counts = Object.entries(verbs)
     .map(([effect, forms]) => ({
       forms,
-      count: steps.filter((one) => one.effect === effect).length,
+      total: steps.filter((one) => one.effect === effect).length,
     }))
-    .filter(({ count }) => count > 0);
-  return counts.map(({ forms, count }, index) => {
-    const form = count === 1 ? 0 : 1;
-    return [count, ...(index === 0 ? [noun[form]] : []), forms[form]].join(' ');
+    .filter(({ total }) => total > 0);
+  return counts.map(({ forms, total }, index) => {
+    const form = total === 1 ? 0 : 1;
+    return [total, ...(index === 0 ? [noun[form]] : []), forms[form]].join(' ');
   });
 }
 

@@ -26,6 +26,8 @@ export interface PlannedService {
    * become ready'.
    */
   readonly how: string;
+  /** Set if the row only lists new secrets, to their number. */
+  readonly newSecrets?: number;
 }
 
 interface PlannedServices {

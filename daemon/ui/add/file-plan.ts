@@ -4,6 +4,7 @@
  */
 import { signal } from '@preact/signals';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
+import type { DesiredInput } from '../../compose/file-input.ts';
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { ApiError, call } from '../data/api.ts';
 import { applyReviewedPlan, isStale } from '../actions/execute.ts';
@@ -15,6 +16,7 @@ export interface PreparedFile {
   readonly operation?: string;
   /** Warnings about the file itself. */
   readonly notes: readonly string[];
+  readonly report?: DesiredInput['report'];
   /** Uploads the additional files to the cluster. Omitted if there are none. */
   readonly send?: (onProgress: (text: string) => void) => Promise<void>;
   /** Translates an error in the generated configuration into an error that refers to the user's original file. */

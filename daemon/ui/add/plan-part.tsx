@@ -17,6 +17,8 @@ import {
   splitNetworkGroups,
   formatUnseenImage,
 } from '../../operations/desired/format-notes.ts';
+import { briefNotes, briefPlan } from '../../compose/project-report.ts';
+import { ProjectReportPart } from './project-report.tsx';
 import { at, go } from '../route.ts';
 import { missingIn } from './secrets.ts';
 import { Warning } from '../actions/warning.tsx';
@@ -116,6 +118,10 @@ interface PlanPreviewProps {
 
 function PlanPreview({ looked, look }: PlanPreviewProps) {
   const { answer, brought, isOther } = looked;
+  const report = brought.report?.(answer);
+  const shown = report === undefined ? answer : { ...briefNotes(answer), secrets: [] };
+  const notes = notesOf(shown);
+  const details = notesOf(answer).filter((note) => !notes.includes(note));
   return (
     <div class="card plan">
       {isOther && (
@@ -124,11 +130,22 @@ function PlanPreview({ looked, look }: PlanPreviewProps) {
         </Warning>
       )}
       <Notes notes={brought.notes} />
-      {notesOf(answer).map((note) => (
+      {notes.map((note) => (
         <p key={note}>{note}.</p>
       ))}
       <Absent looked={looked} look={look} />
-      {answer.plan !== null && <Plan plan={answer.plan} />}
+      {answer.plan !== null && (
+        <Plan plan={report === undefined ? answer.plan : briefPlan(answer.plan)} />
+      )}
+      {report !== undefined && <ProjectReportPart report={report} />}
+      {details.length > 0 && (
+        <details>
+          <summary>Secrets, images and replication</summary>
+          {details.map((note) => (
+            <p key={note}>{note}.</p>
+          ))}
+        </details>
+      )}
       <Changes looked={looked} />
     </div>
   );

@@ -77,7 +77,7 @@ export async function prepareFile(given: UploadedFile): Promise<PreparedFile> {
     }),
   };
   const file = { text, fileName, directory: '', isPipe: true, isChosen: true };
-  const { params: read, project, notes, inFile, images } = await readProject(bringer, file);
+  const { params: read, project, notes, inFile, images, report } = await readProject(bringer, file);
   const { profiles, secretChoices } = project ?? {};
   const params = {
     ...read,
@@ -98,7 +98,13 @@ export async function prepareFile(given: UploadedFile): Promise<PreparedFile> {
   const empty = [...files.missing].map(
     (path) => `${path} will start empty; upload the directory if the service needs its contents`,
   );
-  return { params, notes: [...notes, ...empty], send, ...(inFile === undefined ? {} : { inFile }) };
+  return {
+    params,
+    notes: [...notes, ...empty],
+    report,
+    send,
+    ...(inFile === undefined ? {} : { inFile }),
+  };
 }
 
 /** The chunk size, chosen so that a base64-encoded chunk and its JSON wrapper fit in one request. */

@@ -2,7 +2,10 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { gpuDevices } from '../../../crdt/containers/gpus.ts';
+import type { ProjectReport } from '../../../daemon/compose/project-report.ts';
+import type { Survival } from '../../../daemon/operations/desired/apply-answers.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine } from './simulated-cli.ts';
 
@@ -26,7 +29,7 @@ function project(name: string, files: Readonly<Record<string, string>>): string 
   return path.join(root, name);
 }
 
-async function answerOf(line: string, on = world): Promise<Record<string, any>> {
+async function answerOf(line: string, on = world): Promise<ProjectReport> {
   const { exit, output } = await runLine(on, `${line} --json`);
   expect(exit, output).toBe(0);
   return JSON.parse(output.trim().split('\n').at(-1) ?? '');
@@ -39,7 +42,7 @@ describe('differences from Docker Compose', () => {
       const directory = project('mail', {
         'compose.yaml': `services:
   inbox: { image: demo/a, volumes: ['./consume:/consume'] }
-  smtp: { image: demo/a, ports: ['25:25'] }
+  smtp: { image: demo/a, ports: ['25:25', '587'] }
   admin: { image: demo/a, ports: ['127.0.0.1:81:80'] }
   direct: { image: demo/a, ports: [{ target: 80, published: 82, mode: host }] }
   lan: { image: demo/a, network_mode: host }`,
@@ -54,4 +57,130 @@ describe('differences from Docker Compose', () => {
       );
     },
   );
+});
+
+const service = (fields: string): string =>
+  `services: { db: { image: demo/db, restart: always, ${fields} } }`;
+
+async function survivalOf(text: string, on = world): Promise<Survival> {
+  return (await answerOf(`plan -f ${project('case', { 'compose.yaml': text })}`, on)).survival;
+}
+
+const codesOf = ({ obstacles }: Survival): string[] => obstacles.map(({ code }) => code);
+
+describe('the plan of a project', () => {
+  const files = {
+    'compose.yaml': `x-trellis: { paths: { /mnt/nas: shared, /mnt/cache: local } }
+services:
+  app:
+    image: demo/app
+    cpu_shares: 2
+    environment: { DB_PASSWORD: hunter22 }
+    volumes: ['data:/data', './inbox:/in', './app.conf:/app.conf:ro', './state.json:/state.json', '/mnt/nas:/nas', '/mnt/cache:/cache']
+  worker: { image: demo/app, cpu_shares: 2, volumes: ['data:/data'] }
+volumes: { data: }`,
+    'app.conf': 'a',
+    'state.json': '{}',
+  };
+
+  test('says where the data of each mount is', async () => {
+    const { data, survival } = await answerOf(`plan -f ${project('wiki', files)}`);
+    expect(survival).toEqual({ survives: true, isReplicated: true, obstacles: [] });
+    expect(
+      data.map(({ mount, handling, isReplicated }) => [mount, handling, isReplicated]),
+    ).toEqual([
+      ['data', 'replicated', true],
+      ['(volumes that images declare)', 'replicated', true],
+      ['./inbox', 'copied-once', true],
+      ['./state.json', 'copied-on-change', true],
+      ['./app.conf', 'copied-on-apply', false],
+      ['/mnt/nas', 'shared', false],
+      ['/mnt/cache', 'each-host', false],
+    ]);
+  });
+
+  test.each(['plan', 'apply --dry-run'])(
+    'shows changes, data and differences in order in %s',
+    async (verb) => {
+      const line = `${verb} -f ${project('wiki', files)}`;
+      const { output } = await runLine(world, line);
+      expect(output).toMatch(
+        /wiki-app .*1 secret is new; no downtime.*MOUNT.*survives.*\/mnt\/cache stay behind.*Differences/s,
+      );
+      expect(output.match(/^.*cpu_shares.*$/gm)).toEqual([
+        expect.stringMatching(/^- app, worker: .*line 5/),
+      ]);
+      expect(output).not.toMatch(/DB_PASSWORD|registries/);
+      expect((await runLine(world, `${line} --verbose`)).output).toMatch(
+        /DB_PASSWORD.*registries/s,
+      );
+    },
+  );
+
+  test('is left out of an apply that changes nothing', async () => {
+    const line = `apply -f ${project('blog', { 'compose.yaml': service('cpu_shares: 2') })}`;
+    expect((await runLine(world, line)).output).toMatch(/MOUNT.*cpu_shares/s);
+    expect((await runLine(world, line)).output).toBe('no changes needed\n');
+  });
+
+  test('never calls the data of a pinned project replicated', async () => {
+    const directory = project('meet', {
+      'compose.yaml': service('volumes: ["/mnt/meet:/config", "./logs:/logs", /cache]'),
+    });
+    const { output } = await runLine(world, `plan -f ${directory} --verbose`);
+    expect(output).toContain('pinned to h1, because it uses /mnt/meet there');
+    expect(output).not.toContain('replicated');
+    const [declaration] = /x-trellis: \{ paths: [^`]*/.exec(output) ?? [];
+    const declared = `${declaration}\n${service('volumes: ["/mnt/meet:/config"]')}`;
+    expect((await survivalOf(declared)).survives).toBe(true);
+  });
+});
+
+describe('a project does not survive the loss of a host', () => {
+  test.each([
+    ['pinned', service('devices: [/dev/ttyUSB0]'), false],
+    ['no-copies', `x-trellis: { copies: 0 }\n${service('')}`, false],
+    ['host-address', service('ports: ["192.0.2.7:80:80"]'), true],
+    ['unchecked', service('runtime: nvidia'), true],
+  ])('with the obstacle %s', async (code, text, isReplicated) => {
+    const survival = await survivalOf(text);
+    expect([survival.survives, codesOf(survival), survival.isReplicated]).toEqual([
+      false,
+      [code],
+      isReplicated,
+    ]);
+  });
+
+  test('if only one host matches its constraints', async () => {
+    await runLine(world, 'host set h2 disk=ssd');
+    const constraints = 'placement: { constraints: [node.labels.disk == ssd] }';
+    const alone = await survivalOf(service(`deploy: { ${constraints} }`));
+    expect([codesOf(alone), alone.isReplicated]).toEqual([['no-other-host'], false]);
+    expect(codesOf(await survivalOf(service(`deploy: { replicas: 2, ${constraints} }`)))).toContain(
+      'no-other-host',
+    );
+  });
+
+  test('if only one host has a GPU, which is where it starts', async () => {
+    const text = service('gpus: all');
+    world.host(0).missing = gpuDevices;
+    expect((await survivalOf(text)).survives).toBe(true);
+    world.host(1).missing = gpuDevices;
+    const { output } = await runLine(world, `plan -f ${project('ml', { 'compose.yaml': text })}`);
+    expect(output).toContain('Only h3 can run the project: h1 has no GPU, h2 has no GPU');
+    expect(output).toContain('the project starts on h3');
+  });
+
+  test.each([
+    [1, 'single-host'],
+    [2, 'no-quorum'],
+  ])('with %i hosts', async (hostCount, code) => {
+    const small = await PageWorld.make('small', {
+      hostCount,
+      roles: ['web'],
+      startWallMs: Date.now(),
+    });
+    onTestFinished(() => small.close());
+    expect(codesOf(await survivalOf(service(''), small))).toEqual([code]);
+  });
 });

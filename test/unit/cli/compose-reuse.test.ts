@@ -211,7 +211,6 @@ test('pins a project that mounts a host directory to this host, or to the reques
     (JSON.parse(params['text'] as string) as { storage: { shop: object } }).storage.shop;
   const made = await apply([]);
   expect(storage(made)).toMatchObject({ placement: { policy: 'pinned', hosts: ['h1'] } });
-  expect(made.said).toContain(`shop stays on h1 because it mounts ${before} there`);
   const missing = path.join(path.dirname(dir), 'data/rows');
   write('compose.yaml', `services: { db: { image: db, volumes: ["${missing}:/x"] } }`);
   expect((await apply(['--dry-run'])).said).toContain(`\`apply\` creates ${missing} on h1`);

@@ -77,11 +77,11 @@ async function apply(...flags: string[]) {
 test('sends values only in `secrets`, including variables that .env builds from them', async () => {
   write('.env', 'DB_PASSWORD=zq1\nARGS=--auth=${DB_PASSWORD}\n');
   project('environment: [DB_PASSWORD], command: [$ARGS]');
-  const { values, others, said } = await apply();
+  const { values, others, said } = await apply('--verbose');
   expect(values).toEqual({ 'shop.DB_PASSWORD': 'zq1', 'shop.ARGS': '--auth=zq1' });
   expect(JSON.stringify(others) + said).not.toContain('zq');
   expect(said).toContain('new secrets: shop.ARGS and shop.DB_PASSWORD');
-  expect((await apply()).said).not.toContain('new secrets');
+  expect((await apply('--verbose')).said).not.toContain('new secrets');
 });
 
 test('changes nothing below level 7, and advises changing the old values after the upgrade', async () => {

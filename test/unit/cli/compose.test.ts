@@ -175,15 +175,6 @@ test('reports errors in .env and in the Compose file together', async () => {
   );
 });
 
-test("shows the Compose file's directory as `.` in messages, as the user wrote it", async () => {
-  write(
-    'docker-compose.yml',
-    'services: { db: { image: x, volumes: [".:/app", "./data:/data"] } }',
-  );
-  const { said } = await diff(bare);
-  expect(said).toContain('container writes to ., ./data go to /srv/trellis/shop/files/here, ');
-});
-
 test("reports a secret that the service's user cannot read", async () => {
   write('key', 'x');
   const of = async (mode: number, user: string, secret = 'key') => {
@@ -724,18 +715,6 @@ test('rejects a directory that is too large to upload and suggests a working alt
   expect([command.words, params['cmd']]).toEqual([['exec'], ['tar', '-C', '/data', '-x']]);
 });
 
-test('lists the paths that containers write to only when the project is first applied', async () => {
-  write('docker-compose.yml', 'services: { job: { image: x, volumes: ["./backups:/backups"] } }');
-  mkdirSync(path.join(dir, 'backups'));
-  const first = await diff(bare);
-  expect(first.said).toContain('./backups go to /srv/trellis/shop/files/backups on the host');
-  const ground = { ...bare, project: { role: 'main', mayMove: true, source: 'shop' } };
-  const { services } = first.sent;
-  const again = () =>
-    sentBy('diff', 'desired/diff', ground, [], { 'desired/export': () => ({ services }) });
-  expect((await again()).said).not.toContain('./backups');
-});
-
 test('uploads a writable mounted file again only if it has changed locally', async () => {
   const project = { role: 'main', mayMove: true, source: 'shop', hasFiles: true };
   const salt = { salt: 'ab'.repeat(16), names: [] };
@@ -745,9 +724,6 @@ test('uploads a writable mounted file again only if it has changed locally', asy
       'file/salt': () => salt,
     });
   const first = await again({});
-  expect(first.said).toContain(
-    'container writes to ./app.conf go to /srv/trellis/shop/single on the host',
-  );
   const { services } = first.sent;
   expect(services['shop-db']).toMatchObject({ keeps: { '/app.conf': 'single/app.conf' } });
   const second = await again(services);

@@ -20,6 +20,7 @@ test.each([
   [onNetwork('gw_priority: 1'), 'networks.n.gw_priority'],
   [onNetwork('interface_name: eth7'), 'networks.n.interface_name'],
   [onNetwork('driver_opts: { a: b }'), 'networks.n.driver_opts'],
+  [inService('annotations: { a: b }'), 'services.a.annotations'],
   [inService('logging: { options: { max-size: 1m, tag: x } }'), 'logging.options.tag'],
   [inService('deploy: { restart_policy: { delay: 5s } }'), 'restart_policy.delay'],
   [inService('deploy: { placement: { preferences: [{ spread: x }] } }'), 'preferences'],

@@ -21,7 +21,7 @@ const pinned = { storage: { shop: { placement: { policy: 'pinned', hosts: ['h2']
 test('pins a project with host mounts to the local or requested host', () => {
   expect(choosePinnedHost({ hosts }, shop)).toEqual({
     host: 'h1',
-    notes: ['shop stays on h1 because it mounts /mnt/photos there'],
+    notes: [],
     toMake: [],
   });
   expect(choosePinnedHost({ hosts }, { ...shop, said: 'h2' })?.host).toBe('h2');
@@ -31,9 +31,7 @@ test('pins a project with host mounts to the local or requested host', () => {
     notes: [],
   });
   expect(choosePinnedHost({ hosts }, { ...shop, parts: [] })).toBeNull();
-  expect(choosePinnedHost({ hosts }, { ...shop, parts: ['/dev/ttyUSB0'] })?.notes[0]).toContain(
-    'it uses',
-  );
+  expect(choosePinnedHost({ hosts }, { ...shop, parts: ['/dev/ttyUSB0'] })?.host).toBe('h1');
   expect(() => choosePinnedHost({ hosts }, { ...shop, said: 'h3' })).toThrow(
     /does not have role main/,
   );
@@ -72,7 +70,7 @@ describe('a running project with host mounts', () => {
       choosePinnedHost(ground('h2', { h1: lacks, h2: mounted, h3: lacks }), stranded),
     ).toMatchObject({
       host: 'h2',
-      notes: ['shop stays on h2 because it mounts /mnt/photos there: h3 does not have /mnt/photos'],
+      notes: ['shop stays on h2: h3 does not have /mnt/photos'],
     });
     // The project's disk is missing, and a directory with the same name on another host may hold different data.
     expect(choosePinnedHost(ground('h3', { h1: mounted, h3: lacks }), stranded)).toMatchObject({

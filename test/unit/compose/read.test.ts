@@ -387,7 +387,7 @@ test('accepts the output of `docker compose config` with capabilities, secrets a
 name: shop
 services:
   web:
-    annotations: { a: b }
+    annotations: {}
     cap_add: [NET_ADMIN]
     command: null
     configs: [{ source: conf, target: /etc/conf }]

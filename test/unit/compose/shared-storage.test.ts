@@ -3,7 +3,6 @@ import { describe, expect, test } from 'vitest';
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import { settingExpectation } from '../../../crdt/containers/setting-values.ts';
 import { needsOf } from '../../../crdt/levels.ts';
-import { unpinNotes } from '../../../daemon/compose/pinned-host.ts';
 import { exportedAgain, read } from './project.ts';
 
 const nfs = "{ type: nfs, o: 'addr=192.0.2.3,rw', device: ':/export/pg' }";
@@ -83,15 +82,14 @@ describe('a bind mount', () => {
   const mounting = (paths: string, fields = '') =>
     project(`volumes: ['/mnt/backups/db:/b'], ${fields}`, `x-trellis: { paths: ${paths} }`);
 
-  test('pins its project until the suggested declaration is added', () => {
+  test('pins its project until it is declared', () => {
     const { bound } = mounting('{ /mnt/back: shared }');
     expect(bound).toEqual(['/mnt/backups/db']);
-    const [, advice = ''] = unpinNotes({ name: 'p', parts: bound }).join().split('`');
+    const advice = 'x-trellis: { paths: { /mnt/backups/db: shared } }';
     expect(project("volumes: ['/mnt/backups/db:/b']", advice)).toMatchObject({
       errors: [],
       bound: [],
     });
-    expect(unpinNotes({ name: 'p', parts: [...bound, '/dev/ttyUSB0'] })).toEqual([]);
   });
 
   test('declared shared is never created and is written from only one host', () => {

@@ -87,6 +87,6 @@ test('explains the recreation if the value was readable next to another secret',
     text: JSON.stringify(withToken('{{secret.shop.B}}')),
     secrets: { values: new Map([['shop.B', new TextEncoder().encode(hex)]]) },
   } as unknown as ComposeProject;
-  const notes = secretNotes(made, {} as ProjectGround, withToken(hex), false);
+  const notes = secretNotes(made, {} as ProjectGround, withToken(hex), {});
   expect(notes.join('\n')).toContain('the services that use shop.B are recreated once');
 });

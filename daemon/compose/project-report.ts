@@ -1,0 +1,150 @@
+/**
+ * Completes the daemon's response for a Compose project with what only the client knows: where each mount's data is, and
+ * the differences from Docker Compose. The CLI's views and the web UI load this file, so keep its imports light.
+ */
+import type { Difference } from '../../crdt/compose/differences.ts';
+import type { ComposeMount, ComposeService } from '../../crdt/compose/reading.ts';
+import { count, firstOf, listed } from '../../crdt/listed.ts';
+import type { ApplyNotes, Survival } from '../operations/desired/apply-answers.ts';
+import type { PlanAnswer } from '../operations/edit-answers.ts';
+import type { PlanRows } from '../operations/wire.ts';
+
+/** These fields are a stable API: add fields, but never change or remove one. */
+export interface ProjectReport {
+  readonly data: readonly DataRow[];
+  readonly survival: Survival;
+  readonly differences: readonly Difference[];
+}
+
+interface DataRow {
+  /** The volume or path as the file names it. For an anonymous volume, its path in the container. */
+  readonly mount: string;
+  readonly services: readonly string[];
+  readonly handling: keyof typeof handlingTexts;
+  /** Whether other hosts get a replica of what containers write to it. */
+  readonly isReplicated: boolean;
+  readonly isReadOnly: boolean;
+}
+
+const handlingTexts = {
+  replicated: 'replicated',
+  'one-host': 'stays on one host',
+  'copied-once': 'copied once',
+  'copied-on-change': 'copied when you change it',
+  'copied-on-apply': 'copied on every apply',
+  shared: 'on shared storage',
+  'each-host': 'not replicated; each host has its own',
+  memory: 'in memory',
+} as const;
+
+const handlings = {
+  volume: 'replicated',
+  directory: 'copied-once',
+  file: 'copied-on-change',
+  upload: 'copied-on-apply',
+  pinned: 'one-host',
+  shared: 'shared',
+  share: 'shared',
+  local: 'each-host',
+  system: 'each-host',
+  memory: 'memory',
+} as const satisfies Record<ComposeMount['kind'], DataRow['handling']>;
+
+interface Converted {
+  readonly services: readonly ComposeService[];
+  readonly mounts: readonly ComposeMount[];
+  readonly differences: readonly Difference[];
+  readonly canMove: boolean;
+}
+
+export function projectReport(project: Converted, answer: Partial<ApplyNotes>): ProjectReport {
+  const survival = answer.survival ?? {
+    survives: false,
+    isReplicated: project.canMove && answer.replication !== undefined,
+    obstacles: [
+      { code: 'unchecked', message: 'The daemon is too old to check this.', remedy: 'Upgrade it.' },
+    ],
+  };
+  return { data: dataRows(project, survival), survival, differences: project.differences };
+}
+
+function dataRows({ services, mounts }: Converted, { isReplicated }: Survival): readonly DataRow[] {
+  const followers = services.flatMap(({ name, fields }) =>
+    fields['follows'] === undefined ? [] : name,
+  );
+  const spread = services.flatMap(({ name, fields }) =>
+    fields['follows'] === undefined ? name : [],
+  );
+  const implied = { source: '(volumes that images declare)', target: '', isReadOnly: false };
+  const all: readonly ComposeMount[] = [
+    // A service that is spread across hosts only gets a read-only copy of a file.
+    ...mounts.map((one) =>
+      one.kind === 'file' && spread.includes(one.service)
+        ? { ...one, kind: 'upload' as const }
+        : one,
+    ),
+    ...followers.map((service) => ({ ...implied, service, kind: 'volume' as const })),
+    ...spread.map((service) => ({ ...implied, service, kind: 'system' as const })),
+  ];
+  const groups = Map.groupBy(all, ({ source, target, kind }) => `${kind} ${source || target}`);
+  const order = Object.keys(handlings);
+  return [...groups.values()]
+    .map((uses) => ({ ...uses[0]!, uses }))
+    .toSorted((a, b) => order.indexOf(a.kind) - order.indexOf(b.kind))
+    .map(({ source, target, kind, uses }) => ({
+      mount: source || target,
+      services: [...new Set(uses.map(({ service }) => service))],
+      handling: kind === 'volume' && !isReplicated ? 'one-host' : handlings[kind],
+      isReplicated: isReplicated && ['volume', 'directory', 'file'].includes(kind),
+      isReadOnly: uses.every((use) => use.isReadOnly),
+    }));
+}
+
+export function describeHandling({ handling, isReplicated }: DataRow): string {
+  const text = handlingTexts[handling];
+  if (handling !== 'copied-once' && handling !== 'copied-on-change') return text;
+  return `${text}, then ${handlingTexts[isReplicated ? 'replicated' : 'one-host']}`;
+}
+
+export function describeSurvival({ survival, data }: ProjectReport): string {
+  if (!survival.survives) return 'The project is not protected against the loss of a host:';
+  const written = (handling: DataRow['handling']): readonly string[] =>
+    data.flatMap((row) =>
+      row.handling === handling && !row.isReadOnly && !row.mount.endsWith('.sock') ? row.mount : [],
+    );
+  const [local, shared] = [written('each-host'), written('shared')];
+  return [
+    'The project survives the loss of any one host once `trellis storage ls` shows its replicas in sync; the latest writes can be lost.',
+    ...(local.length === 0 ? [] : [`Files in ${listed(local)} stay behind on the lost host.`]),
+    ...(shared.length === 0 ? [] : [`The server of ${listed(shared)} must stay available.`]),
+  ].join(' ');
+}
+
+export function describeDifference({ services, message, remedy }: Difference): string {
+  return `${firstOf(services)}: ${message} ${remedy}`;
+}
+
+const equalRowsMax = 5;
+
+/** Shortens a plan's rows: new secrets are left out, and many services with the same change share a row. */
+export function briefRows(rows: PlanRows): PlanRows {
+  const shown = rows.filter(({ newSecrets }) => newSecrets === undefined);
+  const groups = Map.groupBy(shown, ({ what, how }) => `${what}\n${how}`);
+  return [...groups.values()].flatMap((equal) =>
+    equal.length > equalRowsMax ? { ...equal[0]!, name: count(equal.length, 'service') } : equal,
+  );
+}
+
+/** Leaves out the plan's rows that only `--verbose` shows. */
+export function briefPlan(plan: PlanAnswer): PlanAnswer {
+  return plan.services === undefined ? plan : { ...plan, services: briefRows(plan.services) };
+}
+
+/** Leaves out the notes that only `--verbose` shows. A replication method is shown if it is not the usual one. */
+export function briefNotes<Answer extends Partial<ApplyNotes>>(answer: Answer): Answer {
+  const { replication = [], survival } = answer;
+  const unusual = replication.filter(
+    ({ reason }) => reason !== null && survival?.isReplicated !== false,
+  );
+  return { ...answer, unseenImages: [], replication: unusual };
+}
