@@ -38,3 +38,17 @@ export interface FilePermissions {
   readonly uid?: number;
   readonly gid?: number;
 }
+
+/** A service's secret or config that not every user can read. */
+export interface PrivateFile {
+  readonly service: string;
+  readonly section: string;
+  readonly name: string;
+  readonly rights: Required<FilePermissions>;
+  readonly image: string;
+  /** Whether the image is built, and may therefore get another user than it has now. */
+  readonly isBuilt: boolean;
+  /** The service's `user`, if it sets one. */
+  readonly user: string | undefined;
+  readonly groups: readonly string[];
+}

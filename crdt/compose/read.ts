@@ -26,11 +26,10 @@ import { clusterName, projectName, projectsDir, explicitName } from './project-n
 import { addSiteHints, type SiteHint } from './proxies/site-hints.ts';
 import { ServiceReading, type DesiredFields, type Named, type Project } from './reading.ts';
 import type { ComposeMount, ComposeService } from './reading.ts';
-import type { ProjectFiles } from './project-files.ts';
+import type { PrivateFile, ProjectFiles } from './project-files.ts';
 import type { ComposeWarning } from './warnings.ts';
 import { readReplication, replicationKeys } from './replication.ts';
 import { isEmptyValue } from './top.ts';
-import type { PrivateFile } from './unreadable-files.ts';
 import type { Variables } from './variables.ts';
 import { volumePart } from './volumes.ts';
 import { withSharedDirectories, withWriters } from './written-files.ts';

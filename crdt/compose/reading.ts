@@ -11,7 +11,7 @@ import type { DeclaredVolume } from './top-volumes.ts';
 import type { Variables } from './variables.ts';
 import { warnAt, type ComposeWarning } from './warnings.ts';
 import { variablesAt, type Loading } from './parse-file.ts';
-import type { PrivateFile } from './unreadable-files.ts';
+import type { PrivateFile } from './project-files.ts';
 import type { ProjectSecrets } from './secrets/project-secrets.ts';
 
 /** The source of a service's health check. `image` means the image's check, which may not exist. */

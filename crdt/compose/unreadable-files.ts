@@ -3,24 +3,10 @@
  * file.
  */
 import { itemsOf, textIn, scalarText } from './nodes.ts';
-import type { FilePermissions } from './project-files.ts';
+import type { FilePermissions, PrivateFile } from './project-files.ts';
 import type { ServiceReading } from './reading.ts';
 import { modeOf } from './file-modes.ts';
 import { readableByAll } from './secrets/mounts.ts';
-
-/** A service's secret or config that not every user can read. */
-export interface PrivateFile {
-  readonly service: string;
-  readonly section: string;
-  readonly name: string;
-  readonly rights: Required<FilePermissions>;
-  readonly image: string;
-  /** Whether the image is built, and may therefore get another user than it has now. */
-  readonly isBuilt: boolean;
-  /** The service's `user`, if it sets one. */
-  readonly user: string | undefined;
-  readonly groups: readonly string[];
-}
 
 /**
  * Warns if a numeric `user` cannot read one of the service's secrets or configs. Other users are defined by the image,
