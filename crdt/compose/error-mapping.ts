@@ -1,6 +1,6 @@
 /** Maps validation errors in a generated desired-state file back to the fields and lines of the original Compose file. */
 import type { FileError, FileNode, MapEntry } from '../file/file-tree.ts';
-import { entryOf } from './nodes.ts';
+import { entryOf, nodeAt } from './nodes.ts';
 import { extensionKey } from './parse-file.ts';
 import type { Project } from './reading.ts';
 
@@ -8,7 +8,7 @@ import type { Project } from './reading.ts';
  * For each field of the native Trellis format, the Compose fields that it can be translated from. An error is reported
  * at the first of these that the service has.
  */
-const origins: Readonly<Record<string, readonly string[]>> = {
+export const origins: Readonly<Record<string, readonly string[]>> = {
   addresses: ['networks'],
   capAdd: ['cap_add'],
   capDrop: ['cap_drop'],
@@ -21,10 +21,14 @@ const origins: Readonly<Record<string, readonly string[]>> = {
   dnsSearch: ['dns_search'],
   env: ['environment', 'env_file'],
   extraHosts: ['extra_hosts'],
+  follows: ['deploy'],
   gpus: ['gpus', 'deploy'],
   groupAdd: ['group_add'],
   health: ['healthcheck'],
   image: ['image', 'build'],
+  imageHealth: ['healthcheck'],
+  imageVolumes: ['volumes'],
+  internal: ['networks'],
   hostPaths: ['volumes'],
   ipcMode: ['ipc'],
   keeps: ['volumes'],
@@ -34,6 +38,7 @@ const origins: Readonly<Record<string, readonly string[]>> = {
   networkMode: ['network_mode'],
   networkVolumes: ['volumes'],
   healthStartInterval: ['healthcheck'],
+  noNewPrivileges: ['security_opt'],
   pathScopes: ['volumes'],
   pidMode: ['pid'],
   pidsMax: ['pids_limit', 'deploy'],
@@ -41,9 +46,11 @@ const origins: Readonly<Record<string, readonly string[]>> = {
   ports: ['ports', 'expose'],
   'resources.cpu': ['cpus', 'deploy', 'cpu_quota', 'cpu_count'],
   'resources.memory': ['mem_limit', 'deploy'],
+  readOnly: ['read_only'],
   run: [extensionKey, 'deploy', 'labels'],
   securityOptions: ['security_opt'],
   shmSize: ['shm_size'],
+  stdin: ['stdin_open'],
   stopGrace: ['stop_grace_period'],
   stopSignal: ['stop_signal'],
   subnets: ['networks'],
@@ -77,6 +84,18 @@ const alternatives: Readonly<Record<string, string>> = {
 };
 const exceeded = / (more|longer) than \d| must be between \d| (number|integer) from \d+ to /;
 
+/** Matches the fields of the desired-state file that messages quote and that have one Compose equivalent. */
+const quotedField = /`(\w+Mode|resources\.cpu|subnets)(?=[`:])/g;
+
+/** Finds the entry under a service's `x-trellis` that an error such as 'services.shop-web.update.drain' is about. */
+function extensionEntry(service: FileNode, path: string): MapEntry | undefined {
+  const [, , field = '', part] = path.split(/[.[]/);
+  const entry = entryOf(nodeAt(service, extensionKey), field);
+  if (part === undefined || entry?.value.kind !== 'map') return entry;
+  // Compose fields can set the other parts of a map, unless only `x-trellis` has the field.
+  return entryOf(entry.value, part) ?? (Object.hasOwn(origins, field) ? undefined : entry);
+}
+
 /** Rewrites errors to use Compose field names and positions. An error that does not belong to any service gets line 0. */
 export function mapErrorsToCompose(
   errors: readonly FileError[],
@@ -95,7 +114,7 @@ export function mapErrorsToCompose(
     const fields = entry.value.kind === 'map' ? entry.value.entries : [];
     const possible = origins[field] ?? [field];
     const found = possible.flatMap((one) => fields.find(({ key }) => key === one) ?? [])[0];
-    const nested = found?.key === extensionKey ? entryOf(found.value, field) : undefined;
+    const nested = extensionEntry(entry.value, error.path);
     const origin =
       nested === undefined ? (found?.key ?? possible[0] ?? field) : `${extensionKey}.${field}`;
     const at = (nested ?? found ?? entry).at;
@@ -103,6 +122,7 @@ export function mapErrorsToCompose(
       text
         .replaceAll(`services.${name}.${field}`, `services.${entry.key}.${origin}`)
         .replaceAll(`services.${name}`, `services.${entry.key}`)
+        .replaceAll(quotedField, (whole, one: string) => `\`${origins[one]?.[0] ?? whole.slice(1)}`)
         .replace('.healthcheck.startPeriod', '.healthcheck.start_period')
         .replace('.deploy.watch', '.deploy.update_config.monitor');
     const todo = exceeded.test(error.message) ? alternatives[origin] : undefined;

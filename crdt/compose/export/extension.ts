@@ -34,11 +34,19 @@ export function extensionOf(service: Service): DesiredFields {
     ...(service.health?.kind === 'exec' ? ['health'] : []),
   ];
   const fields = [...passedFields, 'allow', 'run', 'timeZone'];
-  const entries = Object.entries(objectInFile('service', service))
+  const entries = Object.entries(objectInFile('service', withNumberedHealthPort(service)))
     .filter(([field]) => fields.includes(field) && !omitted.includes(field))
     .map(([field, value]) => [field, withoutComposeParts(field, value)] as const)
     .filter(([, value]) => !isEmpty(value));
   return withEscapedDollars(Object.fromEntries(entries));
+}
+
+/** The ports of a Compose service are named after their numbers. */
+function withNumberedHealthPort(service: Service): Service {
+  const { health, ports } = service;
+  const port = ports.find(({ name }) => name === health?.port);
+  if (health === undefined || port === undefined) return service;
+  return { ...service, health: { ...health, port: `p${port.container}` } };
 }
 
 function withoutComposeParts(field: string, value: unknown): unknown {

@@ -4,6 +4,7 @@ import { parseTemplate, renderSecrets } from '../../file/templates.ts';
 import type { HealthCheck, Service, ServicePort } from '../../objects.ts';
 import { extensionKey } from '../parse-file.ts';
 import { networksIn, volumesIn, escapeDollars, type ExportContext } from './data.ts';
+import { extensionOf, needsTemplate } from './extension.ts';
 import { unlessEmpty, withoutUndefined, type DesiredFields } from '../reading.ts';
 import { secretMountsIn, variableFor } from './secrets.ts';
 
@@ -18,12 +19,13 @@ export function composeService(
 ): DesiredFields {
   const { command, entrypoint, env, resources, stopGraceMs } = service;
   const escaped = (text: string): string => escapeTemplate(text, context);
+  const plainVariables = Object.entries(env).filter(([, text]) => !needsTemplate(text));
   return withoutUndefined({
     image: escapeDollars(service.image),
     entrypoint:
       entrypoint?.length === 1 && entrypoint[0] === '' ? [] : entrypoint?.map(escapeDollars),
     command: unlessEmpty(command.map(escaped)),
-    environment: mapped(env, escaped),
+    environment: mapped(Object.fromEntries(plainVariables), escaped),
     secrets: unlessEmpty(secretMountsIn(service, context)),
     ...portsIn(service),
     volumes: unlessEmpty(volumesIn(service, context)),
@@ -195,7 +197,7 @@ function gpusOf(text: string): unknown {
   return [{ count: Number(text) }];
 }
 
-/** Exports the update policy, except `drain`, `healthTimeout` and `before`, which Compose cannot express. */
+/** Exports the part of the update policy that Compose can express. */
 function updateIn({ update }: Service): DesiredFields | undefined {
   if (update === undefined) return undefined;
   const { maxUnavailable, order, onFailure, watchMs } = update;
@@ -246,6 +248,7 @@ function deployFieldsOf(
   const own = withoutUndefined({
     carries,
     keeps,
+    ...extensionOf(service),
     spread: isSpread && (perRole?.min === 1 || hasSharedStorage) ? true : undefined,
   });
   return {

@@ -153,6 +153,7 @@ describe('services that did not come from a Compose file', () => {
       health: { http: { port: 'http', path: '/' } },
       relocatable: 'no',
     });
-    expect(file).toMatch(/^# {3}web: .*env.*health.*relocatable/m);
+    // Compose has no port names, which the health check refers to as well.
+    expect(file).toMatch(/^# {3}web: ports, health\b/m);
   });
 });
