@@ -6,7 +6,7 @@ import {
   confirmDryRun,
   dryRunFlag,
   mutation,
-  timeoutFlag,
+  serviceTimeoutFlag,
   waitFlag,
   watchFlag,
 } from '../flags.ts';
@@ -30,7 +30,7 @@ export const approvalCommands = section('desired state', {
     flags: [
       { ...waitFlag, summary: 'Wait until the services are healthy or have failed' },
       watchFlag,
-      timeoutFlag,
+      serviceTimeoutFlag,
     ],
     examples: ['trellis plan approve 5d41402abc4b2a76b9719d911017c592 --wait'],
     answer: typed<PlanAnswer>(),
