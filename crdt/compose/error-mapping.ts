@@ -1,6 +1,6 @@
 /** Maps validation errors in a generated desired-state file back to the fields and lines of the original Compose file. */
 import type { FileError, FileNode, MapEntry } from '../file/file-tree.ts';
-import { entryOf, nodeAt } from './nodes.ts';
+import { entryOf, nodeAt, placeOf } from './nodes.ts';
 import { extensionKey } from './parse-file.ts';
 import type { Project } from './reading.ts';
 
@@ -101,12 +101,19 @@ export function mapErrorsToCompose(
   errors: readonly FileError[],
   project: Project,
   services: readonly MapEntry[],
-  sites: FileNode | undefined,
+  extension: FileNode | undefined,
 ): readonly FileError[] {
+  const sites = nodeAt(extension, 'sites');
   return errors.map((error) => {
     const all = sites?.kind === 'map' ? sites.entries : [];
     const site = all.find(({ key }) => `${error.path}.`.startsWith(`sites.${key}.`));
     if (site !== undefined) return { ...error, ...site.at };
+    const storage = `storage.${project.name}`;
+    if (extension !== undefined && `${error.path}.`.startsWith(`${storage}.`)) {
+      const key = error.path.split('.')[2] ?? '';
+      const message = error.message.replaceAll(storage, extensionKey);
+      return { ...error, ...placeOf(entryOf(extension, key)?.at ?? extension), message };
+    }
     const [, name = '', field = ''] =
       /^services\.([^.[]+)\.?(resources\.[a-z]+|[^.[]*)/.exec(error.path) ?? [];
     const entry = services.find(({ key }) => project.services.get(key) === name);

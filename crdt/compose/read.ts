@@ -180,17 +180,17 @@ export function readCompose(input: ComposeInput): ComposeResult {
   const found = { name, loading, services, active, idle, imageChecks, vault, markedConfigs };
   const project = projectOf(top, found, input.projectNetworks ?? []);
   const extension = nodeAt(tree, extensionKey);
-  const sites = nodeAt(extension, 'sites');
   const labeling = { name: explicitName(input, top.get('name')), extension };
   const named = withComposeLabels(readServices(project, active, marked), project, labeling);
   const settings = {
     ...storageSettings(top.get(extensionKey), errors),
-    sites: sitesOf(sites, services),
+    sites: sitesOf(nodeAt(extension, 'sites'), services),
   };
   const secrets = vault?.values ?? new Map();
   const text = JSON.stringify(desiredFile(input, { name, named, secrets, ...settings }), null, 1);
   const parsed = parseDesiredFile(withExternalSecrets(text), input.fileName);
-  const later = 'errors' in parsed ? mapErrorsToCompose(parsed.errors, project, active, sites) : [];
+  const later =
+    'errors' in parsed ? mapErrorsToCompose(parsed.errors, project, active, extension) : [];
   if (errors.count > 0) return refused(withLater(errors, later));
   if (later.length > 0) return refused(later);
   return {
@@ -215,7 +215,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
       missing: [...project.missing],
       images: { builds: inBuildOrder(project), looks: project.looks },
       idleProfiles: [...new Set([...project.idle.values()].flat())],
-      inFile: (found) => masked(mapErrorsToCompose(found, project, active, sites), vault),
+      inFile: (found) => masked(mapErrorsToCompose(found, project, active, extension), vault),
     },
   };
 }

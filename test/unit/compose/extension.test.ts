@@ -131,6 +131,11 @@ services:
   ])('reports the line and field of %j', (fields, words) => {
     expect(service(fields).errors[0]).toMatch(words);
   });
+
+  test("reports an error in the project's settings at its line", () => {
+    const text = 'services: { a: { image: x } }\nx-trellis:\n  volume: 1Gi\n  interval: 5s';
+    expect(read(text).errors).toEqual([expect.stringMatching(/^4: x-trellis\.interval/)]);
+  });
 });
 
 describe('{{secret.NAME}}', () => {
