@@ -279,10 +279,14 @@ export interface DesiredInstance extends InstanceFiles {
    */
   readonly imageVolumes?: { readonly storage: string; readonly directory: string };
   /**
-   * Services on this host that must be 'started', 'healthy' or 'done' before this instance first starts. Changing this
-   * does not recreate the container.
+   * Services that always run on this host, and must be 'started', 'healthy' or 'done' before this instance first starts.
+   * Changing this, `awaited` or `isAwaited` does not recreate the container.
    */
   readonly waitFor?: Readonly<Record<string, string>>;
+  /** A dependency that may run on any host, and keeps this instance from starting because it has not met its condition. */
+  readonly awaited?: { readonly service: string; readonly condition: string };
+  /** Set if another service waits for this one to finish, which makes it a run-once job. */
+  readonly isAwaited?: true;
   /**
    * When to restart the process after it exits: 'on-error', 'on-error:TIMES' or 'never'. If omitted, it is always
    * restarted. Changing this does not recreate the container.
@@ -298,11 +302,12 @@ export interface DesiredInstance extends InstanceFiles {
   /** The result that another host reported for the same job. Omitted if the job has not finished elsewhere. */
   readonly endedElsewhere?: InstanceExit;
   /**
-   * The IP addresses of the services that share a network with this instance, by name. A name that maps to null is left
-   * to Docker's DNS, which may not resolve it. These names take precedence over other service names. Changing this does
-   * not recreate the container.
+   * What the names of the instance's project and networks refer to. They take precedence over other service names.
+   * Changing this or `hiddenAliases` does not recreate the container.
    */
-  readonly networkNames?: Readonly<Record<string, string | null>>;
+  readonly networkNames?: Readonly<Record<string, NameTarget>>;
+  /** For each network, the instance's aliases that the engine must not resolve, because another project uses them. */
+  readonly hiddenAliases?: Readonly<Record<string, readonly string[]>>;
   /** Additional container settings beyond the fields above. */
   readonly settings?: ContainerSettings;
   /**
@@ -333,6 +338,9 @@ export interface DesiredInstance extends InstanceFiles {
   /** The path of the instance's storage, while the data disk that it requires is missing. No container is created. */
   readonly awaitedDisk?: string;
 }
+
+/** The service addresses that a name resolves to, or the container itself. An empty list leaves it to the engine's DNS. */
+export type NameTarget = readonly string[] | 'self';
 
 export interface DesiredJobRun {
   /**
@@ -545,6 +553,8 @@ export interface FixedPort {
  * Implemented by the names plugin.
  */
 export interface PortForwarding {
+  /** False if the daemon may not write rules on this host, so that service addresses lead nowhere. */
+  readonly hasRules: boolean;
   /** Returns false if Trellis cannot forward the port on this host, so the engine has to publish it. */
   canForward(port: FixedPort, advertise: string): boolean;
   /** Whether any known forwarding rule on this host points to this container address. */

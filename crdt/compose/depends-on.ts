@@ -13,14 +13,16 @@ export function orderOf(service: ServiceReading): DesiredFields {
   const { services, idle, off } = service.project;
   const node = service.node('depends_on');
   const waitFor: Record<string, string> = {};
+  const restartWith: string[] = [];
   const declared = node === undefined ? [] : dependencies(service, node);
   const all = [...linked(service), ...declared];
-  for (const { name, at, condition, isRequired } of all) {
+  for (const { name, at, condition, isRequired, restarts } of all) {
     const target = services.get(name);
     const profiles = idle.get(name);
     if (condition === 'healthy') warnOfNoCheck(service, name, at);
     // Ignore dependencies on services that have zero replicas.
     if (off.has(name)) continue;
+    if (target !== undefined && restarts) restartWith.push(target);
     if (target !== undefined) waitFor[target] = condition;
     else if (!isRequired)
       service.warn(at, 'depends_on', `refers to ${name}, which will not be started`);
@@ -33,7 +35,7 @@ export function orderOf(service: ServiceReading): DesiredFields {
         `refers to ${name}, which is only enabled with \`--profile ${profiles[0]}\``,
       );
   }
-  return { waitFor: unlessEmpty(waitFor) };
+  return { waitFor: unlessEmpty(waitFor), restartWith: unlessEmpty(restartWith.toSorted()) };
 }
 
 /**
@@ -61,6 +63,8 @@ interface Dependency {
   readonly at: Place;
   readonly condition: string;
   readonly isRequired: boolean;
+  /** Whether an update of the dependency restarts the service. */
+  readonly restarts: boolean;
 }
 
 /**
@@ -84,7 +88,7 @@ function linked(service: ServiceReading): Dependency[] {
 }
 
 function started(name: string, at: Place): Dependency {
-  return { name, at, condition: 'started', isRequired: true };
+  return { name, at, condition: 'started', isRequired: true, restarts: false };
 }
 
 function dependencies(service: ServiceReading, node: FileNode): Dependency[] {
@@ -93,12 +97,6 @@ function dependencies(service: ServiceReading, node: FileNode): Dependency[] {
   return node.entries.map(({ key, at, value }) => {
     service.fieldsIn(value, join('depends_on', key), ['condition', 'required', 'restart']);
     const of = (field: string): string | undefined => textIn(value, field);
-    if (of('restart') === 'true')
-      service.warn(
-        at,
-        join('depends_on', key),
-        `does not restart this service when ${key} is restarted`,
-      );
     const word = of('condition') ?? 'service_started';
     const condition = Object.hasOwn(conditions, word) ? conditions[word] : undefined;
     if (condition === undefined)
@@ -108,6 +106,7 @@ function dependencies(service: ServiceReading, node: FileNode): Dependency[] {
         `condition must be one of ${Object.keys(conditions).join(', ')}`,
       );
     const isRequired = of('required') !== 'false';
-    return { name: key, at, condition: condition ?? 'started', isRequired };
+    const restarts = of('restart') === 'true';
+    return { name: key, at, condition: condition ?? 'started', isRequired, restarts };
   });
 }

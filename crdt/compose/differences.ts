@@ -4,6 +4,7 @@
  */
 import { isHostAddress } from '../addresses/host-address.ts';
 import { listed } from '../listed.ts';
+import { nodeAt } from './nodes.ts';
 import type { ComposeMount, ComposeService } from './reading.ts';
 
 export interface Difference {
@@ -23,12 +24,23 @@ interface ConvertedProject {
   readonly hasOtherHosts: boolean;
   /** Whether the project can continue on another host. */
   readonly canMove: boolean;
+  /** Whether the private network is off. */
+  readonly isPlainNetwork: boolean;
 }
 
 /** Describes one difference. It is left out if it affects no service. */
 type Rule = (project: ConvertedProject) => Difference;
 
-const rules: readonly Rule[] = [copiedDirectories, portsThatMove, clientAddresses];
+const rules: readonly Rule[] = [
+  copiedDirectories,
+  portsThatMove,
+  clientAddresses,
+  balancedNames,
+  sharedNetworkNames,
+  internalSharedNetworks,
+  undeclaredPorts,
+  restartsAfterErrors,
+];
 
 const namedMax = 5;
 
@@ -76,6 +88,84 @@ function clientAddresses({ services, hasOtherHosts }: ConvertedProject): Differe
     remedy:
       'Publish the port with `mode: host`, or serve HTTP through `trellis site add`, which sets X-Forwarded-For.',
   };
+}
+
+/** Lists the services that may run apart from others on their networks. */
+function separableServices(project: ConvertedProject): readonly string[] {
+  const isSpread = (service: ComposeService): boolean =>
+    service.fields['follows'] === undefined && networksOf(service).length > 0;
+  return project.services
+    .filter(
+      (one) => (isSpread(one) && project.services.length > 1) || isOnSharedNetwork(one, project),
+    )
+    .map(({ name }) => name);
+}
+
+function balancedNames(project: ConvertedProject): Difference {
+  return {
+    code: 'balanced-names',
+    services: separableServices(project),
+    message:
+      "Replicas and other projects may run on any host, so each name is one balanced address in /etc/hosts. Docker's DNS server (127.0.0.11) and `ipv4_address` reach only containers on the same host, and connections come from a host's address.",
+    remedy:
+      'Connect by name through the system resolver; in nginx, write the name in `proxy_pass` without a variable.',
+  };
+}
+
+function sharedNetworkNames(project: ConvertedProject): Difference {
+  const affected = project.services.filter((service) => isOnSharedNetwork(service, project));
+  return {
+    code: 'shared-network-names',
+    services: affected.map(({ name }) => name),
+    message:
+      "On a shared network, a name that this project uses never reaches another project's service of the same name.",
+    remedy: 'Reach such a service as PROJECT-SERVICE.',
+  };
+}
+
+function internalSharedNetworks(project: ConvertedProject): Difference {
+  const affected = project.services.filter(
+    (service) => service.fields['internal'] === true && isOnSharedNetwork(service, project),
+  );
+  return {
+    code: 'internal-shared-network',
+    services: project.hasOtherHosts ? affected.map(({ name }) => name) : [],
+    message:
+      'A service that has only `internal` networks can talk to another project only while both run on the same host.',
+    remedy: 'Add a network that is not internal, or put both services into one project.',
+  };
+}
+
+function undeclaredPorts(project: ConvertedProject): Difference {
+  return {
+    code: 'undeclared-ports',
+    services: project.hasOtherHosts && project.isPlainNetwork ? separableServices(project) : [],
+    message:
+      'The private network is off, so services on different hosts reach each other only on the ports in `ports`, in `expose` and in the image.',
+    remedy: 'List the other ports under `expose`, or run `trellis env set network.encrypt on`.',
+  };
+}
+
+function restartsAfterErrors({ services }: ConvertedProject): Difference {
+  const affected = services.filter(
+    ({ written, fields }) =>
+      fields['restart'] === 'on-error' &&
+      (nodeAt(written, 'restart') ?? nodeAt(written, 'deploy', 'restart_policy')) === undefined,
+  );
+  return {
+    code: 'restarted-after-error',
+    services: affected.map(({ name }) => name),
+    message: 'Without `restart`, a process is started again after an error or a reboot.',
+    remedy: 'Set `restart: "no"` for a process that must run only once.',
+  };
+}
+
+function networksOf({ fields }: ComposeService): readonly string[] {
+  return Object.keys(fields['networks'] ?? {});
+}
+
+function isOnSharedNetwork(service: ComposeService, { name }: ConvertedProject): boolean {
+  return networksOf(service).some((network) => !network.startsWith(`${name}.`));
 }
 
 interface Port {

@@ -58,6 +58,7 @@ export const origins: Readonly<Record<string, readonly string[]>> = {
   update: ['deploy'],
   userMode: ['userns_mode'],
   utsMode: ['uts'],
+  restartWith: ['depends_on'],
   waitFor: ['depends_on'],
   workingDir: ['working_dir'],
 };

@@ -7,6 +7,7 @@ const composeNames: ReadonlyMap<string, string> = new Map([
   ['imageVolumes', 'volumes of the image replicated'],
   ['keeps', 'writable file'],
   ['waitFor', 'depends_on'],
+  ['restartWith', 'depends_on/restart'],
 ]);
 
 /** Converts the path of a changed field: 'services/shop-web/waitFor/shop-db' gets 'depends_on' in place of 'waitFor'. */

@@ -194,7 +194,7 @@ function spreadOf(service: ServiceReading): boolean | undefined {
 
 /** Removes the mounts, ports and dependencies of a service with zero replicas, so that it reserves nothing. */
 function withoutData(fields: DesiredFields): DesiredFields {
-  const needed = ['mounts', 'imageVolumes', 'keeps', 'ports', 'waitFor'];
+  const needed = ['mounts', 'imageVolumes', 'keeps', 'ports', 'waitFor', 'restartWith'];
   const isKept = ([name, value]: readonly [string, unknown]): boolean =>
     !needed.includes(name) && !(typeof value === 'string' && value.startsWith('with:'));
   return Object.fromEntries(Object.entries(fields).filter(isKept));

@@ -133,6 +133,16 @@ function readExit(value: unknown): InstanceExit | null {
   };
 }
 
+/**
+ * Whether an instance is 'started', 'healthy' or 'done', as `waitFor` requires. A process that has exited has started,
+ * and one that has finished successfully meets every condition.
+ */
+export function hasReached({ state, health, lastEnd }: InstanceFact, condition: string): boolean {
+  if (condition === 'started') return state === 'running' || lastEnd !== undefined;
+  if (state === 'exited') return lastEnd?.exitCode === 0;
+  return condition === 'healthy' && state === 'running' && ['healthy', 'none'].includes(health);
+}
+
 /** The status that a host publishes about its container engine and the containers it runs. */
 export interface InstancesFact {
   readonly engine: {

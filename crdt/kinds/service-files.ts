@@ -132,17 +132,11 @@ function isGiven(value: unknown): boolean {
   );
 }
 
-/**
- * The field type for the snapshot of the configuration values and files that a service uses. The snapshot exists only
- * in plans; it is never read from a file or stored in the configuration.
- */
-export const givenForm: Form<ResolvedInputs> = {
-  type: 'values and files',
-  schema: {},
-  leaves: '',
-  read: () => undefined,
-  store: () => undefined,
-  find: () => undefined,
-  print: () => undefined,
-  fits: isGiven,
-};
+/** Returns the type of a field that exists only in plans. It is never read from a file or stored in the configuration. */
+export function plannedForm<T>(type: string, fits: (value: unknown) => boolean): Form<T> {
+  const none = (): undefined => undefined;
+  return { type, schema: {}, leaves: '', read: none, store: none, find: none, print: none, fits };
+}
+
+/** The field type for the snapshot of the configuration values and files that a service uses. */
+export const givenForm = plannedForm<ResolvedInputs>('values and files', isGiven);

@@ -29,7 +29,7 @@ import { placementDefault, placementForm, type PlacementSpec } from './placement
 import { portsForm, publishForm, type PortSpec } from './ports.ts';
 import { settingFields } from './settings.ts';
 import { runForm, timeZoneForm } from './run.ts';
-import { givenForm, mountsForm, reloadForm } from './service-files.ts';
+import { givenForm, mountsForm, plannedForm, reloadForm } from './service-files.ts';
 import { updateForm } from './update.ts';
 import { windowForm } from './window.ts';
 import { secretsField } from './secret.ts';
@@ -454,6 +454,16 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       about: 'The values and files that the service uses. Set by the planner.',
       form: givenForm,
       level: filesLevel,
+      change: 'restart',
+      privilege: 'none',
+    },
+    dependencyRevisions: {
+      title: 'restart',
+      promotion: 'stays',
+      inFile: null,
+      about: 'The revisions of the services in `restartWith`. Set by the planner.',
+      form: plannedForm('revisions', (value) => typeof value === 'string'),
+      level: 8,
       change: 'restart',
       privilege: 'none',
     },

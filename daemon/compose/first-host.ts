@@ -1,11 +1,13 @@
 /** Chooses the first host of a new project, checks that it leaves no data behind, and whether it can move later. */
 import { ClusterError } from '../errors.ts';
+import type { Desired } from './file-input.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
 import type { ComposeVolume } from '../../crdt/compose/read.ts';
 import { shellWord } from '../../crdt/compose/shell-words.ts';
 
 type ClusterInfo = Pick<ProjectGround, 'hosts'>;
+type Host = ProjectGround['hosts'][number];
 
 interface StartRequirements {
   /** The project's role, or null if a new role will be created for all hosts. */
@@ -17,6 +19,7 @@ interface StartRequirements {
   readonly ports: readonly string[];
   /** Whether the project uses paths or devices of the host where it is applied. */
   readonly isBound: boolean;
+  readonly services: Desired['services'];
 }
 
 interface StartHost {
@@ -29,13 +32,13 @@ interface StartHost {
 }
 
 /**
- * Chooses the host on which a new project starts: the local host if it is eligible and the project's ports are free
- * there. A host with data from an earlier project of the same name takes priority; if there are several, the user must
- * choose.
+ * Chooses the host on which a new project starts: the one with the fewest projects where its ports are free, and the
+ * local host among equals. A host with data from an earlier project of the same name takes priority; if there are
+ * several, the user must choose.
  */
 export function firstHost(
   { hosts }: ClusterInfo,
-  { role, ports, isBound }: StartRequirements,
+  { role, ports, isBound, services = {} }: StartRequirements,
 ): StartHost {
   const able = hosts.filter(({ roles }) => role === null || roles.includes(role));
   const full = able.filter(({ hasFiles }) => hasFiles);
@@ -59,8 +62,18 @@ export function firstHost(
   // In a two-host cluster only one host votes on leases, so a project on the other host would stop if either failed.
   // Leave the choice to the planner, which prefers the voting host and knows whether the project fits there.
   if (voter !== undefined && voter !== self && !isBound) return { host: null, notes: [] };
-  const takenOn = ({ ports: taken = [] }: ClusterInfo['hosts'][number]): string | undefined =>
+  const takenOn = ({ ports: taken = [] }: Host): string | undefined =>
     ports.find((port) => taken.includes(port));
+  const all = Object.values(services);
+  const free = able.filter((host) => host.leaseFault === null && takenOn(host) === undefined);
+  const idler =
+    isBound || voter !== undefined || all.some(usesItsHost) ? undefined : lessBusy(free, self);
+  // Only the planner knows which hosts have the capacity and metadata that such a project needs.
+  if (idler !== undefined && all.some(hasRequirements)) return { host: null, notes: [] };
+  if (idler !== undefined) {
+    const note = `the project starts on ${idler.name}, which runs the fewest projects; choose another host with --init-on HOST`;
+    return { host: idler.name, notes: [note] };
+  }
   const taken = self === undefined ? undefined : takenOn(self);
   const other = able.find((host) => takenOn(host) === undefined);
   if (self === undefined || taken === undefined || isBound || other === undefined)
@@ -69,6 +82,25 @@ export function firstHost(
     ? `another service runs the same image with host networking on ${self.name}`
     : `port ${taken} of ${self.name} belongs to another service`;
   return { host: other.name, notes: [`the project starts on ${other.name}: ${why}`] };
+}
+
+/** Returns the host with the fewest projects, if it has fewer than the local host. */
+function lessBusy(hosts: readonly Host[], self: Host | undefined): Host | undefined {
+  const load = (host: Host | undefined): number => host?.projects ?? Number.POSITIVE_INFINITY;
+  const fewest = Math.min(...hosts.map(load));
+  return fewest < load(self) ? hosts.find((host) => load(host) === fewest) : undefined;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Whether it matters to the user which host runs the service, in which case they expect the local one. */
+function usesItsHost({ hostPaths, networkMode, ports = [] }: Fields): boolean {
+  const isLocal = ({ host, reach }: Fields): boolean => host !== undefined && reach !== 'cluster';
+  return hostPaths !== undefined || networkMode === 'host' || (ports as Fields[]).some(isLocal);
+}
+
+function hasRequirements({ resources, placement, platform }: Fields): boolean {
+  return (resources ?? placement ?? platform) !== undefined;
 }
 
 /** Explains why a project cannot fail over, or returns null if it can move with its data. */

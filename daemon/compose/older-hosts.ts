@@ -15,6 +15,7 @@ const levels = {
   keeps: containerSettings.keeps.level,
   pidsMax: containerSettings.pidsMax.level,
   platform: containerSettings.platform.level,
+  restartWith: containerSettings.restartWith.level,
   update: serviceKind.fields.update?.level ?? firstLevel,
 } as const;
 const limits = Object.keys(levels) as readonly (keyof typeof levels)[];

@@ -164,14 +164,14 @@ function clusterFacts(info: ProjectGround): Pick<ComposeInput, 'imageChecks' | '
 function reportOn(
   made: ComposeProject,
   { fileName }: FilePlace,
-  { hosts }: ProjectGround,
+  { hosts, isPlainNetwork }: ProjectGround,
   mayMove: boolean,
 ): Pick<DesiredInput, 'report'> & Pick<ComposeProject, 'warnings'> {
   const hasOtherHosts = hosts.length > 1;
   const canMove = hasOtherHosts && mayMove;
   const ignored = ignoredDifferences(made, fileName);
   const differences = [
-    ...differencesOf({ ...made, hasOtherHosts, canMove }),
+    ...differencesOf({ ...made, hasOtherHosts, canMove, isPlainNetwork: isPlainNetwork === true }),
     ...ignored.differences,
   ];
   return {
@@ -436,7 +436,12 @@ async function chooseStart(
   const found =
     requested === undefined
       ? await withGpu(
-          firstHost(info, { role, ports: hostPorts(desired, info), isBound }),
+          firstHost(info, {
+            role,
+            ports: hostPorts(desired, info),
+            isBound,
+            services: desired.services,
+          }),
           { ...made, role },
           ask,
         )

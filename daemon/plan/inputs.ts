@@ -19,17 +19,22 @@ import type { Service, Storage, ImageEntry } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { withPartsOf } from '../../crdt/shared-parts.ts';
 import { withGiven } from './files/resolve-values.ts';
+import { withDependencyRevisions } from './rollout/dependency-restarts.ts';
 
 /**
  * Converts the desired state into plan inputs. `committed` contains the inputs of the active plan, or null if there is
  * none.
  */
-export function decidedInputs(view: EnvView, committed: DecidedInputs | null): DecidedInputs {
+export function decidedInputs(
+  view: EnvView,
+  committed: DecidedInputs | null,
+  sha256: (bytes: Uint8Array) => Uint8Array,
+): DecidedInputs {
   const declared = <K extends ObjectKind>(kind: K): readonly ObjectOf<K>[] =>
     objectsToPlan(objectsOf(view, kind), view.problems, listedIn(committed ?? {}, kind));
   const held = leasesToPlan(view, declared('service'), committed);
   const numbers = numbersOf(held.services, view, committed?.numbers ?? []);
-  const { services, ...lacking } = withGiven(
+  const { services: resolved, ...lacking } = withGiven(
     {
       services: held.services,
       values: declared('value'),
@@ -39,6 +44,8 @@ export function decidedInputs(view: EnvView, committed: DecidedInputs | null): D
     },
     committed?.services ?? [],
   );
+  const images = imagesOf(resolved, view);
+  const services = withDependencyRevisions(resolved, images, sha256);
   const objects = listsOf((kind) => {
     const own = kind === 'service' ? services : kind === 'storage' ? held.storage : declared(kind);
     return withUnknownFields(kind, own, listedIn(committed ?? {}, kind));
@@ -46,7 +53,7 @@ export function decidedInputs(view: EnvView, committed: DecidedInputs | null): D
   const decided = {
     ...unknownLists(committed),
     ...(objects as ObjectLists),
-    images: imagesOf(services, view),
+    images,
     numbers,
     ...lacking,
     ...(view.approval === undefined ? {} : { approval: committed?.approval ?? 0 }),

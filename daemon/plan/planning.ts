@@ -5,6 +5,7 @@
  */
 import { compareText } from '../../crdt/codec.ts';
 import { decidedOf, isSamePlacements, type DecidedInputs } from '../../crdt/decided.ts';
+import { readStorageFact } from '../../crdt/facts/storage-fact.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel, soleVoterLevel } from '../../crdt/levels.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
@@ -12,6 +13,7 @@ import type { Placement, Plan, PlanInputs } from '../../crdt/plan.ts';
 import type { DesiredView } from '../../plugins/api.ts';
 import type { CommittedPlan } from '../node-api.ts';
 import { AutomaticPlanning } from './automatic-planning.ts';
+import { migrationWarning } from './rollout/migrations.ts';
 import { rolloutsAfter, changesLevel } from './rollout/rollout-records.ts';
 import { heldOver, placementsThatFit } from './moves/capacity-wait.ts';
 import { hostBoundPlacements, filesInVolumes, placementsByData } from './data/data-placements.ts';
@@ -134,13 +136,17 @@ export class Planning {
       ...change,
       ...turned.get(change.service),
     }));
-    for (const { service, isBack } of changes) {
-      if (isBack !== true || turned.get(service)?.isBack !== true) continue;
-      const name = inputs.services.find(({ id }) => id === service)?.name ?? service;
+    for (const change of changes) {
+      const service = inputs.services.find(({ id }) => id === change.service);
+      if (service === undefined || turned.get(service.id)?.isBack !== true) continue;
+      const facts = (this.#options.factsOf?.('storage') ?? []).flatMap(
+        ({ value }) => readStorageFact(value) ?? [],
+      );
+      const warning = migrationWarning(service, change, inputs, facts);
       this.#options.emit({
         kind: 'change.back',
         severity: 'warn',
-        text: `rolling back ${name} to its previous version because the new version did not become ready`,
+        text: `rolling back ${service.name} to its previous version because the new version did not become ready${warning === null ? '' : `; ${warning}`}`,
       });
     }
     const next = {
@@ -282,10 +288,11 @@ export class Planning {
     const view = this.#options.envView();
     const activePlan = this.#options.committed();
     const { inputs: committed = null, pointer } = activePlan ?? {};
-    const { changes: _before, ...decided } = decidedInputs(view, committed);
+    const sha256 = (bytes: Uint8Array): Uint8Array => this.#options.crypto.sha256(bytes);
+    const { changes: _before, ...decided } = decidedInputs(view, committed, sha256);
     if ((view.needs ?? firstLevel) < changesLevel) return decided;
     const changes = rolloutsAfter(decided, committed, {
-      sha256: (bytes) => this.#options.crypto.sha256(bytes),
+      sha256,
       number: (pointer?.seq ?? 0) + 1,
       isComplete: (service) =>
         activePlan !== null &&
@@ -365,6 +372,7 @@ export class Planning {
       addresses: this.#options.envView().addresses,
       hasOtherPorts: (this.#options.envView().encryption ?? 'off') !== 'off',
       live,
+      reported: this.hosts.instances(),
       held: this.#options.leases.held(),
       holders: this.#options.leases.holders(),
       heldBackBy: this.hosts.heldBackBy(committed),

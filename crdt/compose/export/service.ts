@@ -32,7 +32,10 @@ export function composeService(
     ...networksIn(service, context),
     depends_on: mapped(
       service.waitFor,
-      (progress) => ({ condition: conditions[progress] }),
+      (progress, name) => ({
+        condition: conditions[progress],
+        ...(service.restartWith?.includes(name) === true && { restart: true }),
+      }),
       (name) => context.keyOf(name),
     ),
     restart: composeRestartPolicy(service.restart),
@@ -47,11 +50,13 @@ export function composeService(
 
 function mapped<T, U>(
   map: Readonly<Record<string, T>> | undefined,
-  value: (one: T) => U,
+  value: (one: T, name: string) => U,
   key = (name: string): string => name,
 ): Readonly<Record<string, U>> | undefined {
   const entries = Object.entries(map ?? {});
-  return unlessEmpty(Object.fromEntries(entries.map(([name, one]) => [key(name), value(one)])));
+  return unlessEmpty(
+    Object.fromEntries(entries.map(([name, one]) => [key(name), value(one, name)])),
+  );
 }
 
 /**

@@ -134,7 +134,7 @@ export const processSettings = {
     title: 'start dependencies',
     promotion: 'travels',
     about:
-      'Services on the same host that must be `started`, `healthy` or `done` before this service starts for the first time or after a configuration change.',
+      'Services that must be `started`, `healthy` or `done` before this service starts for the first time or after a configuration change. One instance on any host is enough.',
     example: '{ db: healthy }',
     as: 'pairs',
     isKey: isName,
@@ -142,6 +142,18 @@ export const processSettings = {
     words: 'a map of services to started, healthy or done',
     change: 'nothing',
     level: 2,
+    privilege: 'none',
+  },
+  restartWith: {
+    title: 'restart dependencies',
+    promotion: 'travels',
+    about: 'Services after whose update or restart this service is restarted too.',
+    example: '[api]',
+    as: 'texts',
+    isText: isName,
+    words: 'a list of services',
+    change: 'nothing',
+    level: 8,
     privilege: 'none',
   },
   imageHealth: {

@@ -31,6 +31,8 @@ export interface ProjectGround {
   } | null;
   /** What each Compose project has that Docker would share by name or path. Omitted by older releases. */
   readonly resources?: readonly ProjectResources[];
+  /** Set if the private network is off, so that only declared ports work between hosts. */
+  readonly isPlainNetwork?: true;
   /** Set if `apply` accepts the parameter `empty`. Omitted by older releases. */
   readonly takesEmpty?: true;
   /** The source of each secret that has a value and whose name starts with the project's. Omitted if there are none. */
@@ -48,6 +50,11 @@ export interface ProjectGround {
      * exist yet.
      */
     readonly isSoleVoter?: true;
+    /**
+     * The number of projects that the host runs. Omitted by older releases, and for a host that should get no new one
+     * because it is drained, has no container engine or has another CPU architecture than the host that responds.
+     */
+    readonly projects?: number;
     /** Whether the host already has files in the directory where a new project would store its data. */
     readonly hasFiles: boolean;
     /** When an earlier storage stopped using those files, by that host's clock. Omitted if it is unknown. */

@@ -5,6 +5,7 @@
  */
 import { projectsDir } from '../../../crdt/compose/project-name.ts';
 import { claimsWith, hasImagePorts } from '../../../crdt/addresses/host-claims.ts';
+import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -74,6 +75,7 @@ export const projectOperations: readonly Operation[] = [
                 ...holderRow(node, storage),
               },
         takesEmpty: true as const,
+        ...((node.envView().encryption ?? 'off') === 'off' && { isPlainNetwork: true as const }),
         resources: projectResources(node),
         ...secretsRow(node, given.project),
         roles: roleRows(node).map(({ name, hosts: carriers }) => ({ name, hosts: carriers })),
@@ -84,6 +86,7 @@ export const projectOperations: readonly Operation[] = [
           isAlive: host.liveness === 'alive',
           leaseFault: faults.get(host.id) ?? null,
           ...(host.id === voter?.id ? { isSoleVoter: true as const } : {}),
+          ...projectCountRow(node, host),
           hasFiles: full.some(({ id }) => id === host.id),
           ...lastUseRow(node, host, { name: given.project, path }),
           ports: portsOn(node, host, declared),
@@ -109,6 +112,21 @@ function secretsRow(node: NodeApi, project: string): Pick<ProjectGround, 'secret
     .filter(({ name, version }) => name.startsWith(`${project}.`) && version !== undefined)
     .map(({ name, source }) => [name, source] as const);
   return secrets.length === 0 ? {} : { secrets: Object.fromEntries(secrets) };
+}
+
+function projectCountRow(
+  node: NodeApi,
+  host: HostView,
+): Pick<ProjectGround['hosts'][number], 'projects'> {
+  const self = node.hosts().find(({ id }) => id === node.self.host);
+  const { engine } = (node.fact('host', host.node)?.value ?? {}) as Partial<HostFact>;
+  const isAlike = host.processors?.[0] === self?.processors?.[0];
+  if (host.isDrained || engine !== 'ok' || !isAlike) return {};
+  const holders = node.leaseHolders();
+  const hostOf = ({ id, begin }: Storage): HostId | undefined =>
+    holders.get(leaseNameOf(node.env, { kind: 'storage', id }))?.host ?? begin?.host;
+  const own = [...node.envView().storage.values()].filter((one) => hostOf(one) === host.id);
+  return { projects: own.length };
 }
 
 function lacksRow(

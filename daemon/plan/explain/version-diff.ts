@@ -27,11 +27,12 @@ const nonContainerFields: ReadonlySet<string> = new Set(
   ),
 );
 
+const describedSeparately = ['image', 'env', 'restarts', 'given', 'dependencyRevisions'];
+
 /** Lists the differences between two versions as short phrases. Empty if both produce the same containers. */
 export function describeVersionChanges(before: Version, after: Version): readonly string[] {
   const fields = changedFields(before.service, after.service).filter(
-    (field) =>
-      !nonContainerFields.has(field) && !['image', 'env', 'restarts', 'given'].includes(field),
+    (field) => !nonContainerFields.has(field) && !describedSeparately.includes(field),
   );
   const variables = changedFields(before.service.env, after.service.env);
   return [
@@ -39,8 +40,15 @@ export function describeVersionChanges(before: Version, after: Version): readonl
     ...(variables.length === 0 ? [] : [`env ${firstOf(variables, variablesNamedMax)}`]),
     ...describeGivenChanges(before.service.given, after.service.given),
     ...(fields.length === 0 ? [] : [fieldTitles('service', fields)]),
-    ...(before.service.restarts === after.service.restarts ? [] : ['restart']),
+    ...(isRestarted(before.service, after.service) ? ['restart'] : []),
   ];
+}
+
+function isRestarted(before: Service, after: Service): boolean {
+  const [was, is] = [before.dependencyRevisions, after.dependencyRevisions];
+  return (
+    before.restarts !== after.restarts || (was !== undefined && is !== undefined && was !== is)
+  );
 }
 
 export function isOtherImage(before: Version, after: Version): boolean {

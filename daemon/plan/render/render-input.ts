@@ -1,6 +1,6 @@
 /** The inputs for generating one host's desired state. */
 import type { ClusterId, HostId, ObjectId } from '../../../crdt/ids.ts';
-import type { InstanceExit } from '../../../crdt/facts/instances-fact.ts';
+import type { InstanceExit, InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import type { Epoch, LeaseName } from '../../lease/model.ts';
@@ -100,6 +100,8 @@ export interface RenderInput extends ListSources {
   /** Whether services are reachable on undeclared ports, which needs the private network. */
   readonly hasOtherPorts?: boolean;
   readonly live: readonly LiveInstance[];
+  /** The last report on every instance in the environment, including those on dead hosts. */
+  readonly reported?: readonly { readonly instance: InstanceFact; readonly isDead: boolean }[];
   /**
    * The leases under which this host may run services now, each with its epoch (a number that increases with every new
    * holder).

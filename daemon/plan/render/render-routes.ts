@@ -8,10 +8,9 @@ import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import { serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
 import { leaseNameOfService } from '../leases/leases.ts';
 import { isRoutable } from './render-settings.ts';
-import type { FixedPort, RoutePort, ServiceRoute, DesiredInstance } from '../../../plugins/api.ts';
+import type { FixedPort, RoutePort, ServiceRoute } from '../../../plugins/api.ts';
 
 import type { LiveInstance, RenderInput } from './render-input.ts';
-import type { Placement } from '../../../crdt/plan.ts';
 import { imageOf } from '../rollout/rollout-records.ts';
 import { aliasOf } from '../../../crdt/addresses/tunnel-address.ts';
 
@@ -92,9 +91,13 @@ export function renderRoutes(
     });
 }
 
-/** The undeclared ports of a service in the host's network would be those of the host itself. */
-function hasOtherPorts({ networkMode, run }: Service, input: RenderInput): boolean {
-  return input.hasOtherPorts === true && networkMode !== 'host' && run === undefined;
+/**
+ * The undeclared ports of a service in the host's network would be those of the host itself. Without the private
+ * network, a service with `networks` is still reachable on all ports from its own host.
+ */
+function hasOtherPorts({ networkMode, run, networks }: Service, input: RenderInput): boolean {
+  const isOpen = input.hasOtherPorts === true || networks !== undefined;
+  return isOpen && networkMode !== 'host' && run === undefined;
 }
 
 function hostAddressesOf(instances: readonly LiveInstance[]): readonly string[] {
@@ -180,36 +183,4 @@ function narrowed<T>(
 
 export function serviceHost(service: string, env: string): string {
   return `${service}.${env}.internal`;
-}
-
-/**
- * Returns a lookup of the names by which a container reaches the other services of its project. `placements` are those
- * of this host. The container engine resolves the names of services on the same host; a service on another host is
- * reached at its service IP address. Names that the engine resolves must stay out of the container's hosts file, which
- * would take precedence.
- */
-export function namesInNetworks(
-  services: readonly Service[],
-  known: { readonly placements: readonly Placement[]; readonly routes: readonly ServiceRoute[] },
-): (service: Service) => Pick<DesiredInstance, 'networkNames'> {
-  const here = new Set(known.placements.map(({ serviceName }) => serviceName));
-  const addresses = new Map(known.routes.map(({ service, address }) => [service, address]));
-  const byNetwork = new Map<string, Map<string, string | null>>();
-  for (const { name, networks = {} } of services) {
-    const address = here.has(name) ? null : (addresses.get(name) ?? null);
-    for (const [network, aliases] of Object.entries(networks)) {
-      const names = byNetwork.get(network) ?? new Map<string, string | null>();
-      byNetwork.set(network, names);
-      // If several services share an alias, the one on this host wins.
-      for (const alias of aliases)
-        if (address === null || !names.has(alias)) names.set(alias, address);
-    }
-  }
-  return ({ networks = {} }) => {
-    const names = new Map<string, string | null>();
-    for (const network of Object.keys(networks))
-      for (const [alias, address] of byNetwork.get(network) ?? [])
-        if (address === null || !names.has(alias)) names.set(alias, address);
-    return names.size === 0 ? {} : { networkNames: Object.fromEntries(names) };
-  };
 }

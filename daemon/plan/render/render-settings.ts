@@ -69,14 +69,18 @@ export function isRoutable({
   return networkMode !== 'none' && internal !== true;
 }
 
-/**
- * Returns the settings that control when a container is started and restarted. They are not part of the container
- * itself.
- */
-export function startPolicyOf(service: Service): Pick<DesiredInstance, 'waitFor' | 'whenEnded'> {
-  const { waitFor, restart, run } = service;
+/** Whether two services run on the same host wherever they are placed, because they follow the same storage. */
+export function sharesHost(one: Service, other: Service): boolean {
+  return one.follows !== undefined && one.follows === other.follows;
+}
+
+/** Returns the settings that control how a container is started and restarted. Changing them does not recreate it. */
+export function startPolicyOf(
+  service: Service,
+): Pick<DesiredInstance, 'whenEnded' | 'healthStartIntervalMs'> {
+  const { restart, run, healthStartIntervalMs } = service;
   return {
-    ...(waitFor === undefined ? {} : { waitFor }),
+    ...(healthStartIntervalMs !== undefined && { healthStartIntervalMs }),
     ...(run !== undefined ? { whenEnded: 'never' } : {}),
     ...(restart !== undefined && isJob(service) ? { whenEnded: restart } : {}),
   };
@@ -121,6 +125,7 @@ export function containerOf(service: Service): Pick<DesiredInstance, 'settings'>
     imageVolumes: _kept,
     keeps: _written,
     waitFor: _order,
+    restartWith: _dependencies,
     restart: _end,
     ...settings
   } = settingsOf(service);

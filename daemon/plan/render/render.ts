@@ -13,6 +13,7 @@ import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import { renderTemplate, renderSecrets, type TemplateRef } from '../../../crdt/file/templates.ts';
 import { virtualAddressOf } from '../../../crdt/addresses/virtual-address.ts';
 import type { LeaseName } from '../../lease/model.ts';
+import { Goals } from '../rollout/rollout-goals.ts';
 import { imageOf } from '../rollout/rollout-records.ts';
 import { containerHash, workHash } from './container-hash.ts';
 import { containerFiles, hostFiles, immutableFileSettings } from '../files/render-files.ts';
@@ -27,7 +28,9 @@ import {
 } from '../leases/leases.ts';
 import { renderDuringRollout } from './render-rollout.ts';
 import type { LiveInstance, RenderInput } from './render-input.ts';
-import { renderRoutes, serviceHost, namesInNetworks } from './render-routes.ts';
+import { namesInNetworks } from './network-names.ts';
+import { renderRoutes, serviceHost } from './render-routes.ts';
+import { startConditions } from './start-conditions.ts';
 import {
   containerOf,
   engineRestart,
@@ -54,18 +57,24 @@ export function renderView(given: RenderInput): DesiredView {
   const { level = knownLevel } = input;
   const unsupported: string[] = [];
   const routes = renderRoutes(input, numbers);
-  const namesOf = namesInNetworks(input.inputs.services, { placements: input.placements, routes });
+  const namesOf = namesInNetworks(input.inputs.services, routes);
+  const goals = new Goals(input.inputs, (bytes) => input.sha256(bytes));
+  const conditionsOf = startConditions(input, goals);
   const instances = input.placements.flatMap((placement) => {
     const service = services.get(placement.service);
     if (service === undefined) return [];
-    if ((service.needs ?? firstLevel) <= level)
+    if ((service.needs ?? firstLevel) <= level) {
+      const revision = goals.of(service.id)?.wanted.revision ?? '';
+      const instance = { revision, ...renderPlaced(service, placement, numbers, input) };
       return [
         {
-          ...renderPlaced(service, placement, numbers, input),
+          ...instance,
           ...namesOf(service),
+          ...conditionsOf(service, instance),
           ...(isServedElsewhere(placement, input) ? { isComing: true as const } : {}),
         },
       ];
+    }
     // The service requires a newer release. Keep its existing container, because one created here would be missing the
     // settings that this release does not support.
     unsupported.push(`${service.name}-${placement.slot}`);
@@ -282,7 +291,9 @@ function renderInstance(
   const turn = jobTurnOf(service, input.jobTurns);
   const ofRun = turn.run === undefined ? {} : { number: turn.run.number };
   const given = containerFiles(service, input);
-  const made = { ...shaping, ...ofRun, ...immutableFileSettings(given.files) };
+  const { dependencyRevisions } = service;
+  const after = dependencyRevisions === undefined ? {} : { dependencyRevisions };
+  const made = { ...shaping, ...ofRun, ...after, ...immutableFileSettings(given.files) };
   const spec = containerHash(made, lease, service.restarts, sha256);
   // Port publishing is configured outside the container, so it does not affect the hash.
   const applied = {
@@ -293,7 +304,7 @@ function renderInstance(
     ...startPolicyOf(service),
     ...turn,
     ...(isJob(service) && turn.run === undefined
-      ? jobOf(instance, workHash(shaping, service, sha256), input)
+      ? jobOf(instance, workHash({ ...shaping, ...after }, service, sha256), input)
       : {}),
     spec,
   };

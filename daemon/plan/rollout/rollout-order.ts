@@ -27,9 +27,9 @@ export function blockingDependency(
   { wanted, change: own }: Pick<Goal, 'wanted' | 'change'>,
   { services, changes = [] }: Pick<PlanInputs, 'services' | 'changes'>,
 ): BlockingDependency | null {
-  if (wanted.isFormer || wanted.service.dependsOn.length === 0) return null;
+  if (wanted.isFormer) return null;
   const byName = servicesByName(services);
-  for (const { service: name } of wanted.service.dependsOn) {
+  for (const name of dependenciesOf(wanted.service)) {
     const other = byName.get(name);
     const change = changes.find(({ service }) => service === other?.id);
     if (other?.isEnabled !== true || other.run !== undefined || change === undefined) continue;
@@ -42,7 +42,11 @@ export function blockingDependency(
 
 function neededBy(service: Service, all: ReadonlyMap<string, Service>): ReadonlySet<string> {
   const names = new Set([service.name]);
-  for (const name of names)
-    for (const { service: next } of all.get(name)?.dependsOn ?? []) names.add(next);
+  for (const name of names) for (const next of dependenciesOf(all.get(name))) names.add(next);
   return names;
+}
+
+function dependenciesOf(service: Service | undefined): readonly string[] {
+  const { dependsOn = [], restartWith = [] } = service ?? {};
+  return [...dependsOn.map((dependency) => dependency.service), ...restartWith];
 }

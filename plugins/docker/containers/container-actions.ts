@@ -188,7 +188,7 @@ export class ContainerActions {
       view,
       network: network.name,
       address,
-      shared: surroundings.networks.of(instance),
+      shared: await surroundings.networks.atCreation(instance),
       joined,
       hostsFile,
       networkVolumes: await surroundings.networkVolumes.mounts(instance),

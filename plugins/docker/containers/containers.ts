@@ -219,6 +219,7 @@ export class Containers {
     const containers = await listContainers(engine);
     await this.#parts.volumes.adopt(containers);
     this.places.follow(containers);
+    this.#parts.surroundings.networks.learnAddresses(containers, view);
     const places = [
       ...view.instances.flatMap((instance) => this.places.all(instance)),
       ...view.keep.map((instance) => this.places.of(instance)),
@@ -247,12 +248,14 @@ export class Containers {
   #writeHosts(view: DesiredView): ReadonlyMap<string, Promise<void>> {
     const described = new Map(view.instances.map((one) => [one.instance, one]));
     const writes = new Limiter(hostsWritesMax);
+    const hasRules = this.#parts.forwarding()?.hasRules !== false;
     const write = async (instance: string): Promise<void> => {
       const of = described.get(instance);
       const { gateway } = this.#parts.network;
       for (const place of of === undefined ? [this.places.of(instance)] : this.places.all(of)) {
         const address = this.#parts.network.addressOf(place);
-        if (address !== null) await this.#parts.hosts.keep(view, place, { of, address, gateway });
+        if (address !== null)
+          await this.#parts.hosts.keep(view, place, { of, address, gateway, hasRules });
       }
     };
     return new Map(

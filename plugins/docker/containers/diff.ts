@@ -36,6 +36,8 @@ export interface Observed {
    * networks.
    */
   readonly endpoints?: Readonly<Record<string, string>>;
+  /** The container's static or current IPv4 address on each network where it has one. */
+  readonly addresses?: Readonly<Record<string, string>>;
   /** The Docker volumes that the container mounts, with their paths inside the container. */
   readonly volumes: readonly { readonly name: string; readonly path: string }[];
   /** The host directories that the container can write to. */

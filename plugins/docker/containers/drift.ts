@@ -23,7 +23,7 @@ import type { BaseParts } from '../parts.ts';
 type Parts = Pick<BaseParts, 'engine' | 'context' | 'gates' | 'network' | 'surroundings'>;
 
 interface Differences {
-  /** Networks that are disconnected, or connected with the wrong address or without their aliases. */
+  /** Networks that are disconnected, or connected with the wrong address or aliases. */
   readonly networks: readonly SharedNetwork[];
   /** The body of the `docker update` that restores the settings. */
   readonly update: Readonly<Record<string, unknown>>;
@@ -80,7 +80,7 @@ export class Drift {
     if (this.#networksOf(instance, labels).some(({ name }) => !(name in endpoints))) return true;
     if (state !== 'running') return false;
     const known = this.#inspections.get(id);
-    const current = JSON.stringify(endpoints);
+    const current = JSON.stringify([endpoints, instance.hiddenAliases]);
     if (known?.endpoints === current) return known.found !== null && isRepairable(known.found);
     // Inspect a container that needs a lease only while the lease is held. Otherwise it may be frozen, and the
     // inspection would hang.
@@ -147,7 +147,8 @@ export class Drift {
       const { address = endpoint.IPAddress } = network;
       // A stopped container has no IP address, which does not count as a changed setting.
       const isMoved = endpoint.IPAddress !== '' && endpoint.IPAddress !== address;
-      return isMoved || network.aliases.some((alias) => !aliases.includes(alias));
+      const isExposed = network.hiddenAliases?.some((alias) => aliases.includes(alias)) === true;
+      return isMoved || isExposed || network.aliases.some((alias) => !aliases.includes(alias));
     });
     const limits = resourceLimits(instance);
     // A value of 0 means that the kernel does not support the limit, so `docker update` cannot set it.

@@ -7,7 +7,7 @@ import type { ContainerCreateOptions, ContainerInfo } from 'dockerode';
 import { type DesiredInstance, PluginError } from '../../api.ts';
 import type { Observed } from './diff.ts';
 import { parseStartFailure } from '../status/exit-reasons.ts';
-import { isMissing, reasonOf, takenPortIn, statusIn } from '../engine/errors.ts';
+import { isAddressTaken, isMissing, reasonOf, takenPortIn, statusIn } from '../engine/errors.ts';
 import { explainMissing, missingResourceError, missingDevice } from './host-resources.ts';
 import { isOurs, label } from '../labels.ts';
 import { nameOf, toObserved } from '../engine/list-containers.ts';
@@ -169,7 +169,7 @@ export class Lifecycle {
     return list.find((one) => toObserved(one).names.includes(name));
   }
 
-  async #startPrepared(instance: DesiredInstance, id: string): Promise<void> {
+  async #startPrepared(instance: DesiredInstance, id: string, isRetry = false): Promise<void> {
     await this.#assertPorts(instance);
     const missing = missingDevice(instance.settings);
     if (missing !== null) throw missingResourceError(`${this.hostName} ${missing}`);
@@ -182,6 +182,11 @@ export class Lifecycle {
       );
     } catch (error) {
       if (isUnchanged(error)) return;
+      // A container from an earlier release has a dynamic address, and may have taken this one's while it was stopped.
+      if (!isRetry && isAddressTaken(error) && instance.settings?.networks !== undefined) {
+        await this.#parts.surroundings.networks.readdress(instance, id);
+        return await this.#startPrepared(instance, id, true);
+      }
       throw (
         this.#parts.surroundings.networkVolumes.explain(instance, error) ??
         (await this.#explainStart(instance, error))

@@ -13,6 +13,8 @@ export interface SharedNetwork {
   readonly name: string;
   /** The DNS names under which other containers on the network reach the instance. */
   readonly aliases: readonly string[];
+  /** The instance's aliases that the engine must not resolve on this network. */
+  readonly hiddenAliases?: readonly string[];
   /** The instance's static address on the network. If omitted, the engine assigns one. */
   readonly address?: string;
   /** The subnet that the network must use. If omitted, a free one is chosen. */
@@ -59,7 +61,8 @@ export function networkOptions(
     return { ...named, ...exposed, HostConfig: { ...others, NetworkMode: networkMode } };
   const [first] = place.shared ?? [];
   if (!hasOwnAddress(settings) && first !== undefined) {
-    const aliases = [...new Set([...first.aliases, hostname])];
+    const own = first.hiddenAliases?.includes(hostname) === true ? [] : [hostname];
+    const aliases = [...new Set([...first.aliases, ...own])];
     return {
       ...named,
       ...exposed,

@@ -9,7 +9,11 @@
  */
 import { uptime } from 'node:os';
 import { join } from 'node:path';
-import type { InstanceExit, InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import {
+  hasReached,
+  type InstanceExit,
+  type InstanceFact,
+} from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView, PluginContext } from '../../api.ts';
 import type { Observed } from './diff.ts';
 import { saveJobResult, readJobResults, replicatedStoragePath } from '../status/job-results.ts';
@@ -69,12 +73,20 @@ export class StartOrder {
     view: Pick<DesiredView, 'instances'>,
   ): string | null {
     if (container !== null && container.state !== 'created') return null;
-    for (const [service, progress] of Object.entries(instance.waitFor ?? {})) {
+    for (const [service, condition] of Object.entries(instance.waitFor ?? {})) {
       const others = view.instances.filter((one) => one.service === service && one.isEnabled);
-      if (others.some((one) => !hasReached(this.#factOf(one.instance), one, progress)))
-        return progress === 'started' ? service : `${service} to be ${progress}`;
+      if (others.some((one) => !this.#hasReached(one, condition)))
+        return describeWait(service, condition);
     }
-    return null;
+    const { awaited } = instance;
+    return awaited === undefined ? null : describeWait(awaited.service, awaited.condition);
+  }
+
+  #hasReached({ instance, spec }: DesiredInstance, condition: string): boolean {
+    const fact = this.#factOf(instance);
+    // Ignore a dependency's container if it is outdated. For example, the previous version's migration having finished
+    // does not mean that the new one has run.
+    return fact?.spec === spec && hasReached(fact, condition);
   }
 
   /**
@@ -108,7 +120,7 @@ export class StartOrder {
    */
   endOf(instance: DesiredInstance, view: View): InstanceExit | null {
     const { instance: name, work, endedElsewhere } = instance;
-    if (work === undefined || !isOnce(instance, view)) return null;
+    if (work === undefined || !isOnce(instance)) return null;
     const storage = replicatedStoragePath(instance, view);
     const past = storage === null ? this.#finished.get(name) : readJobResults(storage)[name];
     if (past?.work === work && past.end !== undefined) return past.end;
@@ -181,7 +193,7 @@ export class StartOrder {
     const { instance: name, work, whenEnded } = instance;
     const { end, view } = now;
     const isFinal = end.exitCode === 0 || whenEnded === 'never';
-    const job = work !== undefined && isFinal && isOnce(instance, view) ? { work, end } : null;
+    const job = work !== undefined && isFinal && isOnce(instance) ? { work, end } : null;
     const before = this.#finished.get(name);
     this.#finished.set(name, { ...run, ...job });
     const storage = job === null ? null : replicatedStoragePath(instance, view);
@@ -202,24 +214,12 @@ export class StartOrder {
 }
 
 /** Whether a job runs only once, either by its restart policy or because other services wait for it to finish. */
-function isOnce({ service, whenEnded }: DesiredInstance, { instances }: View): boolean {
-  if (whenEnded === undefined) return false;
-  return whenEnded === 'never' || instances.some(({ waitFor }) => waitFor?.[service] === 'done');
+function isOnce({ whenEnded, isAwaited }: DesiredInstance): boolean {
+  return whenEnded === 'never' || (whenEnded !== undefined && isAwaited === true);
 }
 
-/** Whether a dependency has reached the required state. A finished job also satisfies a wait for 'healthy'. */
-function hasReached(
-  fact: InstanceFact | null,
-  { spec }: Pick<DesiredInstance, 'spec'>,
-  progress: string,
-): boolean {
-  // Ignore a dependency's container if it is outdated. For example, the previous version's migration having finished
-  // does not mean that the new one has run.
-  if (fact?.spec !== spec) return false;
-  const isDone = fact.state === 'exited' && fact.lastEnd?.exitCode === 0;
-  if (progress === 'done') return isDone;
-  if (fact.state !== 'running') return isDone;
-  return progress === 'started' || fact.health === 'healthy' || fact.health === 'none';
+function describeWait(service: string, condition: string): string {
+  return condition === 'started' ? service : `${service} to be ${condition}`;
 }
 
 /** Returns the restart limit of a policy. For example, 'on-error:3' restarts three times. */

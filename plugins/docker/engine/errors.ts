@@ -63,6 +63,11 @@ export function takenPortIn(said: string): number | null {
   return Number(/:(\d+)(?:\/(?:tcp|udp))?(?::| failed)/.exec(said)?.[1]);
 }
 
+/** Whether a container could not start because another one has its IP address. The engine then names no port. */
+export function isAddressTaken(error: unknown): boolean {
+  return Number.isNaN(takenPortIn(reasonOf((error as Error).cause ?? error)));
+}
+
 /** Error codes for failures that recur until something is changed on this host. */
 export const permanentCodes: ReadonlySet<string> = new Set([
   'CONTAINER_FOREIGN',

@@ -22,6 +22,11 @@ export function toObserved(info: ContainerInfo): Observed {
   const endpoints = Object.entries(listed ?? {}).map(
     ([name, one]) => [name, one.EndpointID] as const,
   );
+  const addresses = Object.entries(listed ?? {}).flatMap(([name, one]) => {
+    const { IPv4Address } = (one.IPAMConfig ?? {}) as { IPv4Address?: string };
+    const found = one.IPAddress || IPv4Address;
+    return found ? [[name, found] as const] : [];
+  });
   return {
     id: info.Id,
     names: info.Names.map((name) => name.replace(/^\//, '')),
@@ -34,6 +39,7 @@ export function toObserved(info: ContainerInfo): Observed {
       Type === 'bind' && RW ? [Source] : [],
     ),
     ...(listed === undefined ? {} : { endpoints: Object.fromEntries(endpoints) }),
+    addresses: Object.fromEntries(addresses),
     isAddressed: address !== undefined && networks.some((one) => one.IPAddress === address),
   };
 }

@@ -34,7 +34,8 @@ export class HostsFiles {
 
   /**
    * Updates an instance's hosts file. `of` is the instance's configuration, or undefined if it is no longer assigned to
-   * this host but still runs here. `gateway` is this host's address on the container bridge.
+   * this host but still runs here. `gateway` is this host's address on the container bridge. `hasRules` is false if
+   * service addresses do not work on this host.
    */
   async keep(
     view: DesiredView,
@@ -43,16 +44,19 @@ export class HostsFiles {
       readonly of: DesiredInstance | undefined;
       readonly address: string;
       readonly gateway: string;
+      readonly hasRules: boolean;
     },
   ): Promise<void> {
-    const { of, ...place } = known;
+    const { of, hasRules, ...place } = known;
     // If the instance is no longer assigned to this host, leave its hosts file as it is, because the configuration
     // needed to rebuild the file is gone.
     if (of === undefined && existsSync(this.pathOf(instance))) return;
     const hostname = hostnameOf(instance, of?.settings);
     const { virtualAddress } = view;
     const own = await ownHosts(of?.settings, { ...place, hostname, virtualAddress });
-    const names = of === undefined ? {} : { networkNames: of.networkNames ?? {} };
+    const table = Object.entries(of?.networkNames ?? {});
+    const usable = table.map(([name, target]) => [name, hasRules ? target : []] as const);
+    const names = of === undefined ? {} : { networkNames: Object.fromEntries(usable) };
     await this.write(instance, hostsText(view, { ...own, ...names }));
   }
 
@@ -130,7 +134,7 @@ export function hostsText(
     ...view.routes.map((route) => `${view.virtualAddress}\t${route.name}`).toSorted(),
     ...(networkNames === undefined
       ? []
-      : shortNameLines(view.routes, { hostname, lines: own }, networkNames)),
+      : shortNameLines(view.routes, { ...self, lines: own }, networkNames)),
     ...[...(view.names ?? []), ...(view.siteNames ?? [])]
       .filter(({ name }) => name.includes('.') && !name.startsWith('*') && !taken.has(name))
       .map(({ name, address }) => `${address}\t${name}`),
@@ -143,24 +147,28 @@ const reservedNames = ['ip6-localnet', 'ip6-mcastprefix', 'ip6-allnodes', 'ip6-a
 
 /**
  * Builds the lines that map short service names, such as `db`, to service addresses. `own` contains the container's
- * hostname and the file's non-service lines.
+ * hostname and address, and the file's non-service lines.
  *
  * Names that appear on other lines are skipped, and services in the container's own project take precedence. A name
  * that Docker's DNS resolves gets no line, because the hosts file would override DNS.
  */
 function shortNameLines(
   routes: readonly ServiceRoute[],
-  own: { readonly hostname: string; readonly lines: readonly string[] },
+  own: Pick<OwnHosts, 'hostname' | 'address'> & { readonly lines: readonly string[] },
   networkNames: NonNullable<DesiredInstance['networkNames']>,
 ): string[] {
   const existing = own.lines.flatMap((line) => line.split(/\s+/).slice(1));
   const taken = new Set([...reservedNames, own.hostname, ...existing]);
-  const ofOthers = routes.flatMap(({ service, address = null }) =>
-    Object.hasOwn(networkNames, service) ? [] : [[service, address] as const],
+  const ofOthers = routes.flatMap(({ service, address }) =>
+    address === undefined || Object.hasOwn(networkNames, service)
+      ? []
+      : [[service, [address]] as const],
   );
+  const self = own.address === null ? [] : [own.address];
   return [...Object.entries(networkNames), ...ofOthers]
-    .flatMap(([name, address]) =>
-      address === null || taken.has(name) ? [] : [`${address}\t${name}`],
+    .filter(([name]) => !taken.has(name))
+    .flatMap(([name, target]) =>
+      (target === 'self' ? self : target).map((address) => `${address}\t${name}`),
     )
     .toSorted();
 }

@@ -19,6 +19,9 @@ import {
   parseSubnet,
   dynamicRange,
 } from './subnets.ts';
+import type { Observed } from '../containers/diff.ts';
+import { servingNameOf } from './address-keys.ts';
+import { StaticAddresses } from './static-addresses.ts';
 import { inspectContainer } from '../engine/calls.ts';
 import {
   usedSubnets,
@@ -37,6 +40,9 @@ export class SharedNetworks {
   readonly #context: PluginContext;
   readonly #prefix: string;
   readonly #making = new Map<string, Promise<void>>();
+  readonly #addresses = new StaticAddresses();
+  /** The subnet of each network that was found or created, by name. */
+  readonly #subnets = new Map<string, Subnet | null>();
   /** The names of shared networks that may exist, or null until they are first listed. */
   #known: Set<string> | null = null;
   /** The bridge interface of each existing shared network, or null until they are first listed. */
@@ -61,6 +67,12 @@ export class SharedNetworks {
     this.#fixed = instances.flatMap(({ settings }) => Object.values(settings?.addresses ?? {}));
   }
 
+  /** Call this with the engine's containers before any of them is removed. */
+  learnAddresses(containers: readonly Observed[], { instances }: DesiredView): void {
+    const wanted = new Set(instances.map(({ containerName }) => containerName));
+    this.#addresses.follow(containers, (name) => wanted.has(servingNameOf(name)));
+  }
+
   /** The bridge interfaces of the shared networks, for the firewall. Null until the engine has reported them. */
   get bridges(): readonly string[] | null {
     return this.#bridges === null ? null : [...this.#bridges.values()];
@@ -78,33 +90,58 @@ export class SharedNetworks {
    * Returns an instance's shared networks. A network's name includes its subnet, so after a change the old and new
    * network coexist until all containers are recreated.
    */
-  of({ settings = {} }: Pick<DesiredInstance, 'settings'>): SharedNetwork[] {
-    const { networks = {}, subnets = {}, addresses = {} } = settings;
+  of(instance: Pick<DesiredInstance, 'settings' | 'hiddenAliases'>): SharedNetwork[] {
+    const { networks = {}, subnets = {}, addresses = {} } = instance.settings ?? {};
     return Object.entries(networks).map(([network, aliases]) => {
       const range = subnets[network];
       const address = addresses[network];
       const name = `${this.#prefix}${network}`;
+      const hiddenAliases = instance.hiddenAliases?.[network];
       return {
         name: range === undefined ? name : `${name}.${range.replace('/', '-')}`,
-        aliases,
+        aliases: aliases.filter((alias) => hiddenAliases?.includes(alias) !== true),
+        ...(hiddenAliases === undefined ? {} : { hiddenAliases }),
         ...(address === undefined ? {} : { address }),
         ...(range === undefined ? {} : { range }),
       };
     });
   }
 
+  /** Returns the networks that a container is created on. Only one without external access has any; see `join`. */
+  async atCreation(instance: DesiredInstance): Promise<SharedNetwork[]> {
+    if (instance.settings?.internal !== true) return [];
+    await this.ensure(instance);
+    return this.#addressed(instance);
+  }
+
+  #addressed(instance: DesiredInstance): SharedNetwork[] {
+    return this.of(instance).map((network) => {
+      const { name } = network;
+      const subnet = this.#subnets.get(name) ?? null;
+      if (network.address !== undefined || subnet === null) return network;
+      const container = instance.containerName;
+      const address = this.#addresses.addressOf(container, { name, subnet }, this.#fixed);
+      return address === undefined ? network : { ...network, address };
+    });
+  }
+
   /**
-   * Connects a newly created container to its networks, and is safe to repeat. If `isNamed` is false, the container
-   * does not get its instance's DNS aliases yet.
+   * Connects a newly created container to its networks, which must exist, and is safe to repeat. If `isNamed` is false,
+   * the container does not get its instance's DNS aliases yet.
    */
   async join(instance: DesiredInstance, containerId: string, isNamed = true): Promise<void> {
-    const all = this.of(instance).map((one) => (isNamed ? one : { ...one, aliases: [] }));
+    const all = this.#addressed(instance).map((one) => (isNamed ? one : { ...one, aliases: [] }));
     // Skip the first network for a container without external access, because it was connected to that one when it was
     // created.
-    for (const network of instance.settings?.internal === true ? all.slice(1) : all) {
-      await this.#ensure(network);
+    for (const network of instance.settings?.internal === true ? all.slice(1) : all)
       await this.#connect(network, containerId);
-    }
+  }
+
+  /** Gives new addresses to a stopped container, one of whose addresses the engine has given to another container. */
+  async readdress(instance: DesiredInstance, containerId: string): Promise<void> {
+    this.#addresses.abandon(instance.containerName);
+    const found = await inspectContainer(this.#engine, containerId);
+    for (const network of this.#addressed(instance)) await this.#forceConnect(network, found);
   }
 
   /** Adds the instance's DNS aliases to a container that was connected without them. */
@@ -164,6 +201,7 @@ export class SharedNetworks {
       try {
         await removeNetwork(this.#engine, name);
         this.#bridges?.delete(name);
+        this.#subnets.delete(name);
       } catch (error) {
         if (isMissing(error)) continue;
         // A container is still connected, so try again later.
@@ -192,7 +230,10 @@ export class SharedNetworks {
     const found = await inspectNetwork(this.#engine, name);
     // Record the bridge of an existing network too, because Docker may have created the network after our request timed
     // out.
-    if (found !== null) return void this.#bridges?.set(name, bridgeOf(found.Id));
+    if (found !== null) {
+      this.#subnets.set(name, parseSubnet(found.IPAM?.Config?.[0]?.Subnet ?? ''));
+      return void this.#bridges?.set(name, bridgeOf(found.Id));
+    }
     const own = range === undefined ? null : parseSubnet(range);
     // Never fall back to another subnet, because the user who configured this one relies on its addresses.
     if (own !== null) return await this.#createIn(name, own);
@@ -220,6 +261,7 @@ export class SharedNetworks {
     const network = { Name: name, Internal: true, IPAM: { Config: [config] } };
     const made = await createBridge(this.#engine, this.#context.self, this.#advertise, network);
     if ('refusal' in made) return made.refusal;
+    this.#subnets.set(name, subnet);
     this.#bridges?.set(name, bridgeOf(made.id));
     return null;
   }

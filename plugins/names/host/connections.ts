@@ -112,6 +112,15 @@ function emptyOnError(): string {
   return '';
 }
 
+/**
+ * Forgets the attempts to connect to a host that is no longer a target and has not responded. Each client repeats its
+ * attempt within seconds, which then reaches another instance instead of hanging. Never rejects.
+ */
+export async function forgetUnanswered(address: string, signal: AbortSignal): Promise<void> {
+  const which = ['-p', 'tcp', '--reply-src', address, '--state', 'SYN_SENT'];
+  await runTool('conntrack', ['-D', ...which], { signal });
+}
+
 /** The conntrack states of connections that were closed normally or reset. */
 const closedStates = ['TIME_WAIT', 'CLOSE'];
 

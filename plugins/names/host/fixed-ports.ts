@@ -68,6 +68,10 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
     return this.#privileges.loopback;
   }
 
+  get hasRules(): boolean {
+    return this.#privileges.rules;
+  }
+
   canForward(port: FixedPort, advertise: string): boolean {
     return isOnLoopback(port, advertise) ? this.#privileges.loopback : this.#privileges.rules;
   }

@@ -17,7 +17,7 @@ import type {
   ReconcileOutcome,
   RunningPlugin,
 } from '../../api.ts';
-import { closeConnections, forgetClosed, flushUdp } from './connections.ts';
+import { closeConnections, forgetClosed, forgetUnanswered, flushUdp } from './connections.ts';
 import { readShared, replaceShared } from './files.ts';
 import { FixedPorts } from './fixed-ports.ts';
 import {
@@ -102,6 +102,8 @@ export class RunningNames implements RunningPlugin {
    */
   #forwardedTo: ReadonlySet<string> | null = null;
   #leads: ReturnType<typeof leadsOf> = {};
+  /** The other hosts to which each port was forwarded after the last reconcile. */
+  #remote: ReadonlyMap<string, readonly string[]> = new Map();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -111,6 +113,7 @@ export class RunningNames implements RunningPlugin {
   get forwarding(): PortForwarding {
     const { fixed } = this.#parts;
     return {
+      hasRules: fixed.hasRules,
       canForward: (port, advertise) => fixed.canForward(port, advertise),
       takenBy: (port, place) => fixed.takenBy(port, place),
       leadsTo: (address) => this.#forwardedTo?.has(address) !== false,
@@ -168,6 +171,7 @@ export class RunningNames implements RunningPlugin {
       await run.step('udp-flows', () => this.#forgetFlows(ways, places, signal));
       await run.step('connections', () => this.#closeStaleConnections(ways, view, signal));
       await run.step('connections', () => this.#forgetOtherPorts(otherPorts, view, signal));
+      await run.step('connections', () => this.#redirectAttempts(routes, otherPorts, signal));
     }
     this.#parts.context.publish({
       virtualAddress: view.virtualAddress,
@@ -335,6 +339,23 @@ export class RunningNames implements RunningPlugin {
     // After an abort, keep the previous targets on record so that the next reconcile closes their connections.
     signal.throwIfAborted();
     await this.#parts.state.save({ exclusive });
+  }
+
+  /** Lets clients that are still connecting to a service's previous hosts reach its current ones. */
+  async #redirectAttempts(
+    routes: readonly UsableRoute[],
+    otherPorts: readonly OtherPorts[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const remote = new Map<string, readonly string[]>([
+      ...routes.map((route) => [keyOf(route), route.port.remote] as const),
+      ...otherPorts.map((one) => [one.address, one.remote] as const),
+    ]);
+    const gone = [...this.#remote].flatMap(([key, before]) =>
+      before.filter((address) => remote.get(key)?.includes(address) === false),
+    );
+    this.#remote = remote;
+    for (const address of new Set(gone)) await forgetUnanswered(address, signal);
   }
 
   /** Deletes stale UDP flows and closes stale connections on undeclared ports. */

@@ -38,7 +38,7 @@ test('turns any document into a plan that hosts can decode and render', () => {
       const doc = new MemoryDocument();
       const all = Object.entries({ ...good, ...leaves });
       doc.put(all.map(([pointer, leaf]) => ({ object, pointer, value: leaf })));
-      const decided = decidedInputs(buildEnvView('prod', doc), null);
+      const decided = decidedInputs(buildEnvView('prod', doc), null, sha256);
       const hosts = [hostOf(0), hostOf(1)];
       const inputs = canonicalInputs({ ...inputsOf([], hosts, {}), ...decided });
       expect(decodePlanInputs(encode(inputs))).not.toBe(null);

@@ -57,6 +57,25 @@ describe('differences from Docker Compose', () => {
       );
     },
   );
+
+  test('name what changes between services that may run on different hosts', async () => {
+    const directory = project('tiers', {
+      'compose.yaml': `services:
+  web: { image: demo/a, restart: always, deploy: { replicas: 3 } }
+  db: { image: demo/a, restart: on-failure }
+  edge: { image: demo/a, restart: always, networks: [default, edge] }
+  vault: { image: demo/a, networks: [closed] }
+networks: { edge: { name: edge }, closed: { name: closed, internal: true } }`,
+    });
+    const { differences } = await answerOf(`plan -f ${directory} --strict`);
+    expect(Object.fromEntries(differences.map(({ code, services }) => [code, services]))).toEqual({
+      'balanced-names': ['web', 'edge', 'vault'],
+      'undeclared-ports': ['web', 'edge', 'vault'],
+      'shared-network-names': ['edge', 'vault'],
+      'internal-shared-network': ['vault'],
+      'restarted-after-error': ['vault'],
+    });
+  });
 });
 
 const service = (fields: string): string =>

@@ -36,6 +36,7 @@ test.each([
   ['volumes: ["./conf:/etc/conf"]\nsecrets: [s]'],
   ['volumes: ["./conf:/etc/conf", "./conf:/again:ro", "./own.env:/own.env:ro"]'],
   ['depends_on: { b_1: { condition: service_healthy } }\nrestart: "on-failure:3"'],
+  ['depends_on: { b_1: { condition: service_started, restart: true } }'],
   ['depends_on: { b_1: { condition: service_completed_successfully } }\nrestart: always'],
   ['links: ["b_1:database"]\nrestart: "no"'],
   ['healthcheck: { test: [CMD, a, "$$b"], interval: 1m30s, start_period: 500ms, retries: 9 }'],

@@ -63,6 +63,18 @@ describe('a container with dependencies', () => {
     expect(order.waitsFor(web, null, view)).toBeNull();
   });
 
+  test('waits for a dependency on another host, unless it has run before', () => {
+    const replica = one('web', { awaited: { service: 'db', condition: 'healthy' } });
+    expect(turns().waitsFor(replica, null, view)).toBe('db to be healthy');
+    expect(turns().waitsFor(replica, { state: 'exited' }, view)).toBeNull();
+  });
+
+  test('counts a process that has failed as started, as Docker Compose does', () => {
+    facts.set('setup-0', ended(3));
+    const after = one('web', { waitFor: { setup: 'started' } });
+    expect(turns().waitsFor(after, null, view)).toBeNull();
+  });
+
   test('ignores a job run from before the job was changed', () => {
     facts.set('db-0', { state: 'running', health: 'healthy' });
     facts.set('setup-0', { ...ended(0), spec: 'before' });
@@ -124,7 +136,7 @@ describe('an exited container', () => {
 describe('a one-time job', () => {
   const lease = 'storage/prod/1';
   const exclusive = { lease } as DesiredInstance['exclusive'] & object;
-  const job = one('job', { whenEnded: 'on-error', work: 'w', exclusive });
+  const job = one('job', { whenEnded: 'on-error', work: 'w', isAwaited: true, exclusive });
   const web = one('web', { waitFor: { job: 'done' }, exclusive });
   const project = (changes: Partial<DesiredStorage> = {}) => ({
     instances: [job, web],
@@ -179,11 +191,15 @@ describe('a one-time job', () => {
   });
 
   test('runs again after a reboot if nothing depends on it and its restart policy allows', () => {
-    const alone = { instances: [job] };
+    const unawaited = one('job', { whenEnded: 'on-error', work: 'w', exclusive });
+    const alone = { instances: [unawaited] };
     const here = turns();
     facts.set('job-0', ended(0));
-    expect(here.isOver(job, '1', alone)).toBe(true);
-    expect([here.hasEndedIn('1', job), here.hasEndedIn('2', job)]).toEqual([true, false]);
-    expect(here.isOver(job, null, alone)).toBe(false);
+    expect(here.isOver(unawaited, '1', alone)).toBe(true);
+    expect([here.hasEndedIn('1', unawaited), here.hasEndedIn('2', unawaited)]).toEqual([
+      true,
+      false,
+    ]);
+    expect(here.isOver(unawaited, null, alone)).toBe(false);
   });
 });

@@ -336,7 +336,9 @@ export class FakeNode implements NodeApi {
     { view, without }: HypotheticalCluster = { view: this.envView(), without: null },
   ): PlanInputs {
     const hosts = this.hosts(view).filter(({ id }) => id !== without);
-    const decided = decidedInputs(view, this.committed?.inputs ?? null);
+    const decided = decidedInputs(view, this.committed?.inputs ?? null, (bytes) =>
+      systemCrypto.sha256(bytes),
+    );
     const { services, storage, images = [], ...others } = decided;
     const changes = rolloutsAfter(decided, this.committed?.inputs ?? null, {
       sha256: (bytes) => systemCrypto.sha256(bytes),

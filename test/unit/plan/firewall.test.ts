@@ -19,6 +19,7 @@ import { decidedInputs } from '../../../daemon/plan/inputs.ts';
 import type { DesiredFirewall } from '../../../plugins/firewall/schema/desired.ts';
 import { idMaker, MemoryDocument } from '../../property/plan/arbitraries.ts';
 import { declaredListeners } from '../../../daemon/plan/listeners.ts';
+import { sha256 } from '../../property/plan/plan-arbitraries.ts';
 
 const roles = { w1: 'web', w2: 'web', d1: 'data', d2: 'data', l1: 'lb' };
 type Name = keyof typeof roles;
@@ -93,7 +94,7 @@ function firewallOn(
     memoryBytes: 1,
   }));
   const inputs: PlanInputs = {
-    ...decidedInputs(view, null),
+    ...decidedInputs(view, null, sha256),
     v: 1,
     env: 'prod',
     hosts: planHosts,

@@ -126,11 +126,10 @@ describe('ports that only an image declares', () => {
   });
 });
 
-/** Renders the view of h0. `elsewhere` lists the indexes of the services that run on another host. */
+/** Renders the view of h0, which runs all services. */
 function view(
   specs: readonly Partial<ServiceSpec>[],
   addresses: ReadonlyMap<string, number> | undefined,
-  elsewhere: readonly number[] = [],
 ): DesiredView {
   const services = specs.map((spec, n) => serviceOf(n, spec));
   const numbers = services.flatMap(({ name, ports }, n) => [
@@ -150,9 +149,12 @@ function view(
     clusterId,
     env: 'prod',
     self: { id: hostId(0), name: 'h0', meta: {}, advertise: '10.0.0.0' },
-    placements: services
-      .filter((service) => !elsewhere.includes(services.indexOf(service)))
-      .map(({ id, name }) => ({ service: id, serviceName: name, slot: '0', host: hostId(0) })),
+    placements: services.map(({ id, name }) => ({
+      service: id,
+      serviceName: name,
+      slot: '0',
+      host: hostId(0),
+    })),
     inputs: inputsOf(services, [hostOf(0), hostOf(1)], { numbers, images }),
     addresses,
     storage: [],
@@ -191,32 +193,6 @@ describe('short service names in containers', () => {
     expect(linesFor(given, 's2-0')).toEqual(['169.254.16.1\ts0', '169.254.16.2\ts1']);
     // Without service addresses, as with an older release, no short names are added.
     expect(linesFor(view([{ ports: http }], undefined), 's0-0')).toEqual([]);
-  });
-
-  test("omit services of the same project, which the engine's DNS resolves", () => {
-    const given = view(
-      [
-        { ports: http },
-        { ports: http, networks: { shop: ['s0', 'store'] } },
-        { networks: { shop: ['app'] } },
-      ],
-      places,
-    );
-    expect(linesFor(given, 's2-0')).toEqual(['169.254.16.2\ts1']);
-    expect(linesFor(given, 's0-0')).toEqual(['169.254.16.1\ts0', '169.254.16.2\ts1']);
-  });
-
-  test('include services of the same project that run on another host', () => {
-    const given = view(
-      [
-        { ports: http },
-        { ports: http, networks: { shop: ['s0'] } },
-        { networks: { shop: ['app'] } },
-      ],
-      places,
-      [1],
-    );
-    expect(linesFor(given, 's2-0')).toEqual(['169.254.16.2\ts0', '169.254.16.2\ts1']);
   });
 
   test('never override a name that the container already uses', () => {

@@ -9,7 +9,13 @@ import { buildEnvView } from '../../../crdt/view.ts';
 import { matchesKnownHosts } from '../../../daemon/plan/host-validation.ts';
 import { decidedInputs } from '../../../daemon/plan/inputs.ts';
 import { MemoryDocument } from '../../property/plan/arbitraries.ts';
-import { hostOf, roleOf, serviceOf, storageOf } from '../../property/plan/plan-arbitraries.ts';
+import {
+  hostOf,
+  roleOf,
+  serviceOf,
+  sha256,
+  storageOf,
+} from '../../property/plan/plan-arbitraries.ts';
 
 const byName = <T extends { readonly name: string }>(objects: readonly T[]) =>
   new Map(objects.map((one) => [one.name, one]));
@@ -40,13 +46,13 @@ describe('a plan made by a host on an older release', () => {
     const { health: _, ...plain } = site;
     const after = { ...plain, restarts: 2 };
     const view = viewOf([after], { storage: byName([data]) });
-    expect(decidedInputs(view, committed)).toMatchObject({
+    expect(decidedInputs(view, committed, sha256)).toMatchObject({
       // Known fields that were removed stay removed.
       services: [{ ...after, jobs: ['nightly'] }],
       storage: [{ ...data, quota: 5 }],
       certificates: [{ name: 'shop' }],
     });
-    expect(decidedInputs(view, committed).services[0]).not.toHaveProperty('health');
+    expect(decidedInputs(view, committed, sha256).services[0]).not.toHaveProperty('health');
   });
 
   test('keeps an unreadable service unchanged, with its service numbers unless they were reassigned', () => {
@@ -62,7 +68,7 @@ describe('a plan made by a host on an older release', () => {
     });
     const numbers = new Map([['s0/http', 20_002]]);
     const problems = poison(broken, roleOf('web'));
-    const after = decidedInputs(viewOf([readable], { numbers, problems }), committed);
+    const after = decidedInputs(viewOf([readable], { numbers, problems }), committed, sha256);
     expect(after.services.map(({ name }) => name)).toEqual(['s0', 's1']);
     expect(after.roles).toEqual(committed.roles);
     expect(after.numbers).toEqual([
@@ -70,9 +76,9 @@ describe('a plan made by a host on an older release', () => {
       ['s1/http', 20_001],
     ]);
     const other = serviceOf(5, { name: 's1' });
-    const taken = decidedInputs(viewOf([readable, other], { problems }), committed);
+    const taken = decidedInputs(viewOf([readable, other], { problems }), committed, sha256);
     expect(taken.services.map(({ id }) => id)).not.toContain(broken.id);
-    expect(decidedInputs(viewOf([readable]), committed).services).toHaveLength(1);
+    expect(decidedInputs(viewOf([readable]), committed, sha256).services).toHaveLength(1);
   });
 });
 

@@ -1,0 +1,97 @@
+/**
+ * Decides what the names on a container's networks refer to. The result depends only on the configuration, so it is the
+ * same on every host and after every failover. All functions in this module are pure. See ADR 44.
+ */
+import { memoized } from '../../../crdt/memoized.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import type { DesiredInstance, NameTarget, ServiceRoute } from '../../../plugins/api.ts';
+import { sharesHost } from './render-settings.ts';
+
+interface NameIndex {
+  /** The services that have each name, by network. */
+  readonly networks: ReadonlyMap<string, ReadonlyMap<string, readonly Service[]>>;
+  /** All names of each project's services, by project. */
+  readonly names: ReadonlyMap<string, ReadonlySet<string>>;
+  /** The projects that have a service on each network. */
+  readonly projects: ReadonlyMap<string, ReadonlySet<string>>;
+}
+
+const indexOf = memoized((services: readonly Service[]): NameIndex => {
+  const networks = new Map<string, Map<string, Service[]>>();
+  const names = new Map<string, Set<string>>();
+  const projects = new Map<string, Set<string>>();
+  for (const service of services)
+    for (const [network, aliases] of Object.entries(service.networks ?? {})) {
+      entryOf(projects, network, () => new Set()).add(service.source);
+      const owners = entryOf(networks, network, () => new Map());
+      for (const name of aliases.map((alias) => alias.toLowerCase())) {
+        entryOf(owners, name, () => []).push(service);
+        entryOf(names, service.source, () => new Set()).add(name);
+      }
+    }
+  return { networks, names, projects };
+});
+
+function entryOf<T>(map: Map<string, T>, key: string, create: () => NoInfer<T>): T {
+  const value = map.get(key) ?? create();
+  map.set(key, value);
+  return value;
+}
+
+/** Returns a lookup of each service's name table, and of the aliases that the engine must not resolve to it. */
+export function namesInNetworks(
+  services: readonly Service[],
+  routes: readonly ServiceRoute[],
+): (service: Service) => Pick<DesiredInstance, 'networkNames' | 'hiddenAliases'> {
+  const index = indexOf(services);
+  const addresses = new Map(routes.map(({ service, address }) => [service, address]));
+  return (service) => {
+    if (service.networks === undefined) return {};
+    const hiddenAliases = hiddenAliasesOf(service, index);
+    return {
+      networkNames: Object.fromEntries(nameTable(service, index, addresses)),
+      ...(Object.keys(hiddenAliases).length > 0 && { hiddenAliases }),
+    };
+  };
+}
+
+/** A name that the client's own project has anywhere never refers to a service of another project. */
+function nameTable(
+  client: Service,
+  index: NameIndex,
+  addresses: ReadonlyMap<string, string | undefined>,
+): ReadonlyMap<string, NameTarget> {
+  const ownNames = index.names.get(client.source) ?? new Set<string>();
+  const visible = new Map([...ownNames].map((name) => [name, new Set<Service>()]));
+  for (const network of Object.keys(client.networks ?? {}))
+    for (const [name, owners] of index.networks.get(network) ?? [])
+      for (const owner of owners) entryOf(visible, name, () => new Set()).add(owner);
+  const targetOf = (name: string, all: readonly Service[]): NameTarget => {
+    // A container on internal networks has no route to service addresses.
+    if (client.internal === true) return [];
+    const meant = ownNames.has(name) ? all.filter(({ source }) => source === client.source) : all;
+    if (meant.length === all.length && meant.every((one) => sharesHost(client, one))) return [];
+    if (meant.length === 1 && meant[0]?.id === client.id && isSingle(client)) return 'self';
+    return meant.flatMap((one) => addresses.get(one.name) ?? []);
+  };
+  return new Map([...visible].map(([name, all]) => [name, targetOf(name, [...all])]));
+}
+
+function isSingle({ follows, count }: Service): boolean {
+  return follows !== undefined || count.perRole?.max === 1;
+}
+
+/** Lists, by network, the service's aliases that another project on that network uses for a service of its own. */
+function hiddenAliasesOf(
+  { networks = {}, source }: Service,
+  { names, projects }: NameIndex,
+): Readonly<Record<string, readonly string[]>> {
+  const entries = Object.entries(networks).flatMap(([network, aliases]) => {
+    const others = [...(projects.get(network) ?? [])].filter((project) => project !== source);
+    const hidden = aliases.filter((alias) =>
+      others.some((project) => names.get(project)?.has(alias.toLowerCase())),
+    );
+    return hidden.length === 0 ? [] : [[network, hidden] as const];
+  });
+  return Object.fromEntries(entries);
+}

@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest';
+import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
+import { describeVersionChanges } from '../../../daemon/plan/explain/version-diff.ts';
+import { withDependencyRevisions } from '../../../daemon/plan/rollout/dependency-restarts.ts';
+import { revisionOf } from '../../../daemon/plan/rollout/revisions.ts';
+import { blockingDependency } from '../../../daemon/plan/rollout/rollout-order.ts';
+import { serviceOf, sha256 } from '../../property/plan/plan-arbitraries.ts';
+
+/** s1 restarts with s0, s2 restarts with s1, and s3 only waits for s0. */
+function planned(first: Partial<ServiceSpec> = {}) {
+  const specs = [
+    first,
+    { restartWith: ['s0'] },
+    { restartWith: ['s1'] },
+    { waitFor: { s0: 'started' } },
+  ];
+  const services = specs.map((spec, n) => serviceOf(n, spec));
+  return withDependencyRevisions(services, [], sha256);
+}
+
+function restarted(change: Partial<ServiceSpec>): string[] {
+  const before = planned().map((one) => revisionOf(one, null, sha256));
+  return planned(change).flatMap((one, n) =>
+    revisionOf(one, null, sha256) === before[n] ? [] : one.name,
+  );
+}
+
+test('an update or restart of a dependency restarts the chain of its dependents, and scaling does not', () => {
+  expect(restarted({ image: 'new' })).toEqual(['s0', 's1', 's2']);
+  expect(restarted({ restarts: 1 })).toEqual(['s0', 's1', 's2']);
+  expect(restarted({ count: { perRole: { min: 3, max: 3 } } })).toEqual([]);
+});
+
+test("the dependent's change is a restart, which waits for the dependency's rollout", () => {
+  const [[first, before], services] = [planned(), planned({ image: 'new' })];
+  const [was, is] = [before!, services[1]!].map((service) => ({ service, image: null }));
+  expect(describeVersionChanges(was!, is!)).toEqual(['restart']);
+  const goal = { wanted: { ...is!, revision: '', isFormer: false }, change: null };
+  const change = { service: first!.id, number: 2, former: first!, formerImage: null };
+  expect(blockingDependency(goal, { services, changes: [change] })?.name).toBe('s0');
+  expect(blockingDependency(goal, { services, changes: [{ ...change, isDone: true }] })).toBeNull();
+});
+
+test('a cycle from concurrent edits ends', () => {
+  expect(planned({ restartWith: ['s2'] })).toHaveLength(4);
+});
