@@ -67,6 +67,7 @@ export const otherCommands: Group = {
   'host undrain': { weight: 1, args: ofHost },
   'role add': { weight: 2, args: ofRole },
   'role start': { weight: 1, args: ofRole },
+  'service scale': { weight: 1, args: ({ project, pick }) => `${project}-web ${pick(1, 3)}` },
   'plan apply': { weight: 1, args: () => 'ID' },
   'plan spread': { weight: 1, args: () => '' },
   'project start': { weight: 1, args: ofProject },

@@ -26,15 +26,12 @@ const layouts = [
   'three',
   'five',
 ] as const;
+/** The features of a proxy in front of replicas that wait for their database, which rarely meet by chance. */
+const tiers: readonly Feature[] = ['replicas', 'dependency', 'proxy'];
 const [stepsMin, stepsMax] = [4, 8];
 const attemptsMax = 50;
 /** Pauses that end within a lease, after a failover, and beyond the lag that a replica may have. */
 const pauseSeconds = [0.5, 3, 3, 6, 14];
-
-/** Replicas on other hosts never start if they depend on an exclusive service, so that pair is not generated. */
-function supported(chosen: readonly Feature[]): readonly Feature[] {
-  return chosen.includes('replicas') ? chosen.filter((one) => one !== 'dependency') : chosen;
-}
 
 export class Generator {
   readonly setup: Setup;
@@ -53,10 +50,13 @@ export class Generator {
     const hasStaging = random.chance(0.08);
     const names =
       hasStaging || random.chance(0.08) ? (['shop', 'blog'] as const) : (['shop'] as const);
-    const projects = names.map((name) => ({
-      name,
-      features: supported(features.filter(() => random.chance(0.08))),
-    }));
+    const projects = names.map((name) => {
+      const own = random.fork(name);
+      const isTiered = own.chance(0.08);
+      const isChosen = (one: Feature): boolean =>
+        (isTiered && tiers.includes(one)) || own.chance(one === 'shared-network' ? 0.3 : 0.06);
+      return { name, features: features.filter(isChosen) };
+    });
     this.setup = { layout: random.pick(layouts), hasStaging, projects };
     // Slow seeds widen the races between hosts, and take a third less time.
     if (seed % 5 !== 0) this.#queue.push({ kind: 'slow down' });

@@ -1,7 +1,15 @@
 /** The Compose projects that the explorer deploys. Each has a database that appends every write to one file. */
 import { stringify } from 'yaml';
 
-export const features = ['replicas', 'dependency', 'secret', 'site', 'second-volume'] as const;
+export const features = [
+  'replicas',
+  'dependency',
+  'secret',
+  'site',
+  'second-volume',
+  'proxy',
+  'shared-network',
+] as const;
 export type Feature = (typeof features)[number];
 
 export interface Project {
@@ -35,16 +43,20 @@ export function filesOf(project: Project): Readonly<Record<string, string>> {
     ports: [`${portOf(project)}:80`],
     volumes: [`data:${dataPath}`, `${hostFile}:/host:ro`],
     ...(has('secret') && { secrets: ['password'] }),
+    ...(has('shared-network') && { networks: ['default', 'shared'] }),
   };
   const web = {
     ...common,
     ...(has('replicas') && { deploy: { replicas: 2 } }),
-    ...(has('dependency') && { depends_on: ['db'] }),
+    ...(has('dependency') && { depends_on: { db: { condition: 'service_healthy' } } }),
     ...(has('second-volume') && { volumes: ['uploads:/uploads'] }),
     ...(has('site') && { expose: [80] }),
   };
+  const proxy = { ...common, depends_on: { web: { condition: 'service_started', restart: true } } };
+  const hasWeb = project.features.some((one) => one !== 'secret' && one !== 'shared-network');
   const compose = {
-    services: { db, ...(project.features.some((one) => one !== 'secret') && { web }) },
+    services: { db, ...(hasWeb && { web }), ...(has('proxy') && { proxy }) },
+    ...(has('shared-network') && { networks: { shared: { name: 'shared' } } }),
     volumes: { data: null, ...(has('second-volume') && { uploads: null }) },
     ...(has('secret') && { secrets: { password: { file: './password' } } }),
     'x-trellis': {
