@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../await.ts';
-import { nginxFiles } from '../testbed/cached-files.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
-import { makeImage, webImage } from '../testbed/image.ts';
+import { webImage } from '../testbed/image.ts';
+import { nginxImage } from '../testbed/nginx-image.ts';
 
 const guide: URL = new URL('../../daemon/docs/guides/own-load-balancer.md', import.meta.url);
 let cluster: TestCluster;
@@ -12,25 +12,14 @@ let cluster: TestCluster;
 const onHost = (script: string): Promise<string> => cluster.bed.host(0).mustExec(script);
 
 beforeAll(async () => {
-  const nginx = readFileSync(`${await nginxFiles()}/usr/sbin/nginx`);
   cluster = await TestCluster.create({
     hosts: 2,
     roles: [['web'], ['web']],
     daemonEnv: relaxedTimeouts,
   });
   const host = cluster.bed.host(0);
-  host.writeFile('/var/lib/nginx-program', nginx, 0o755);
   await webImage(host, 'demo/shop:1', 'shop');
-  await makeImage(host, 'nginx:1.27', {
-    programs: ['/var/lib/nginx-program'],
-    files: {
-      '/bin/nginx':
-        '#!/bin/sh\nmkdir -p /run /var/lib/nginx /var/log/nginx\nexec /var/lib/nginx-program "$@"\n',
-      '/etc/passwd': 'root:x:0:0::/:\nnobody:x:65534:65534::/:\n',
-      '/etc/group': 'root:x:0:\nnogroup:x:65534:\n',
-    },
-    command: ['nginx', '-g', 'daemon off;'],
-  });
+  await nginxImage(host, 'nginx:1.27');
 }, 600_000);
 
 afterAll(() => cluster?.destroy());

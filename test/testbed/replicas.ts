@@ -3,6 +3,8 @@ import type {
   StorageCopyRow,
   StorageRow,
 } from '../../plugins/storage/operations/storage-answers.ts';
+import { eventually } from '../await.ts';
+import type { TestCluster } from './cluster.ts';
 
 /**
  * The precision of the reported lag. The primary scans its files about every second, and at least every 1.5 s. A
@@ -27,4 +29,17 @@ export function areReplicasCurrent(
     copies.length === count &&
     copies.every((copy) => copy.isInSync && (hasLatestVersion(copy) || isNewer(copy)))
   );
+}
+
+/** Waits until every storage has two replicas with everything that was written before this call. */
+export async function untilReplicated(cluster: TestCluster, through: number): Promise<void> {
+  const writtenMs = Date.now();
+  const isCurrent = async (): Promise<boolean> => {
+    const times = { writtenMs, askedMs: Date.now() };
+    const rows = await cluster.ask<StorageRow[]>(through, 'storage/ls');
+    const behind = rows.find((row) => !areReplicasCurrent(row, { count: 2, ...times }));
+    if (behind !== undefined) throw new Error(JSON.stringify(behind));
+    return true;
+  };
+  await eventually(isCurrent, { withinMs: 120_000, everyMs: 250, what: 'current replicas' });
 }

@@ -1,0 +1,55 @@
+/** Tests the recovery from an update whose migration job succeeds, but whose application then fails. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { TestCluster, type CliResult } from '../testbed/cluster.ts';
+import { makeImage } from '../testbed/image.ts';
+
+/** Each image migrates the data to its own version. Only version 1 of the application works. */
+const composeFile = (tag: number): string => `name: notes
+services:
+  migrate:
+    image: notes:${tag}
+    command: [sh, -c, 'cat /tag >>/data/schema']
+    volumes: ['data:/data']
+  app:
+    image: notes:${tag}
+    command: [sh, -c, 'grep -q 1 /tag || exit 1; trap exit TERM; while :; do sleep 0.2; done']
+    healthcheck: { test: 'true', interval: 1h, start_period: 1h, start_interval: 500ms }
+    depends_on: { migrate: { condition: service_completed_successfully } }
+    restart: always
+volumes: { data: }
+`;
+
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.create({ hosts: 1 });
+  for (const tag of [1, 2])
+    await makeImage(cluster.bed.host(0), `notes:${tag}`, { files: { '/tag': `${tag}` } });
+}, 240_000);
+
+afterAll(() => cluster?.destroy());
+
+function apply(tag: number): Promise<CliResult> {
+  cluster.bed.host(0).writeFile('/root/compose.yaml', composeFile(tag));
+  return cluster.trellis(0, ['apply', '-f', '/root/compose.yaml', '--wait']);
+}
+
+it('the rollback names a snapshot that has the data from before the migration', async () => {
+  const host = cluster.bed.host(0);
+  const schema = (): string => host.readFile('/srv/trellis/notes/volumes/data/schema');
+  const first = await apply(1);
+  expect(first.code, first.stdout + first.stderr).toBe(0);
+  const inspect = 'docker inspect -f "{{.Config.Healthcheck.StartInterval}}" $(docker ps -q)';
+  expect(await host.mustExec(inspect)).toContain('500ms');
+
+  const { code, stderr } = await apply(2);
+  expect([code, schema()], stderr).toEqual([1, '12']);
+  expect(stderr).toContain('the job notes-migrate may have migrated');
+  const [, command = ''] = /`trellis (storage rollback notes --to \S+)`/.exec(stderr) ?? [];
+  expect(command, stderr).not.toBe('');
+  expect((await cluster.trellis(0, ['events'])).stdout).toContain(command);
+
+  await cluster.json(0, ['service', 'rollback', '--wait', '--yes']);
+  await cluster.json(0, [...command.split(' '), '--yes']);
+  expect(schema()).toBe('1');
+}, 180_000);
