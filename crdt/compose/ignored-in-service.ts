@@ -50,7 +50,7 @@ function warnOfRelabeling(service: ServiceReading): void {
       service.warn(
         item,
         'volumes.bind.selinux',
-        `(\`:z\`) is ignored for ${mount.source}: on hosts with SELinux, label it with \`chcon\``,
+        '(`:z`) is ignored for paths outside the project: on hosts with SELinux, label them with `chcon`',
       );
   }
 }

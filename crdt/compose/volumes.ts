@@ -108,7 +108,10 @@ export function volumesOf(service: ServiceReading): DesiredFields {
 
 function describeMount(service: string, mount: Mount, backing: MountBacking): ComposeMount {
   const { target, isReadOnly } = mount;
-  const as = (kind: ComposeMount['kind'], source = mount.source): ComposeMount => ({
+  const as = (
+    kind: ComposeMount['kind'],
+    source = mount.source.replace(/(?<=.)\/+$/, ''),
+  ): ComposeMount => ({
     service,
     source,
     target,

@@ -164,13 +164,14 @@ function pinnedObstacle(services: readonly Service[], host: string): Obstacle {
     ...services.flatMap(({ gpus = '' }) => (gpus.startsWith('ids:') ? `GPU ${gpus.slice(4)}` : [])),
   ];
   const used = [...new Set([...devices, ...paths])];
+  const declaration = paths.map((path) => `${path}: shared`).join(', ');
   return {
     code: 'pinned',
-    message: `It is pinned to ${host}${used.length === 0 ? '' : `, because it uses ${listed(used, namedMax)} there`}.`,
+    message: `It is pinned to ${host}${used.length === 0 ? '' : `, because it uses ${listed(used)} there`}.`,
     remedy:
       devices.length > 0 || paths.length === 0
         ? 'Move the services that need that host into a project of their own.'
-        : `To replicate the files, use volumes or paths inside the project directory. Otherwise declare each path, as in \`x-trellis: { paths: { ${paths[0]}: shared } }\`: \`shared\` if all hosts see the same files there, or \`local\` if each host keeps its own.`,
+        : `To replicate the files, use volumes or paths inside the project directory. Otherwise add \`x-trellis: { paths: { ${declaration} } }\`: use \`shared\` if all hosts see the same files there, or \`local\` if each host keeps its own.`,
   };
 }
 

@@ -5,6 +5,7 @@
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Placement, PlanInputs, PlanStep, Plan } from '../../../crdt/plan.ts';
+import { pinOf } from '../../plan/explain/lease-warnings.ts';
 import { isImmediateDrain } from '../../plan/moves/deferred-moves.ts';
 import { servicesNeedingWindow, freezeOf, type Move } from '../../plan/moves/move-blockers.ts';
 import { reservedBy, usableMemory } from '../../plan/placement/capacity.ts';
@@ -155,7 +156,10 @@ export function adjustStepsForLeases(
     if (subject === undefined) return [step];
     const holder = inputs.holderOf(subject.lease);
     const { title: lease } = subject;
-    if (step.kind !== 'move') return [{ ...step, host: holder ?? '', lease }];
+    if (step.kind !== 'move')
+      return [
+        { ...step, host: holder ?? (step.kind === 'start' ? pinOf(subject) : null) ?? '', lease },
+      ];
     // Show a move only if the service currently runs on the host that it is being moved from. Otherwise it stays on the
     // host that holds its lease.
     return holder !== null && holder === step.from ? [{ ...step, host: '', lease }] : [];

@@ -33,7 +33,7 @@ export function pinWarnings(inputs: PlanInputs, before: PlanInputs | null): read
 }
 
 /** Returns the only host to which the lease is pinned, or null if there are several or none. */
-function pinOf({ placement: { policy, hosts = [] } }: LeaseSubject): string | null {
+export function pinOf({ placement: { policy, hosts = [] } }: LeaseSubject): string | null {
   const [only, ...others] = hosts;
   return policy === 'pinned' && others.length === 0 ? (only ?? null) : null;
 }

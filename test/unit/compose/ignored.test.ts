@@ -26,7 +26,7 @@ test.each([
   [inService('deploy: { placement: { preferences: [{ spread: x }] } }'), 'preferences'],
   [inService('gpus: [{ driver: amd, count: 1 }]'), 'ignoring amd'],
   [inService('gpus: [{ capabilities: [gpu, video] }]'), 'ignoring video'],
-  [inService('volumes: ["/mnt/a:/a:ro,z"]'), 'is ignored for /mnt/a'],
+  [inService('volumes: ["/mnt/a:/a:ro,z"]'), 'volumes.bind.selinux'],
   [
     inService(
       'volumes: [{ type: bind, source: /mnt/a, target: /a, bind: { recursive: disabled } }]',
