@@ -4,6 +4,7 @@
  */
 import { readCompose, type ComposeProject, type ComposeInput } from '../../crdt/compose/read.ts';
 import { differencesOf } from '../../crdt/compose/differences.ts';
+import { mountDifferences } from '../../crdt/compose/mount-differences.ts';
 import { ignoredDifferences } from '../../crdt/compose/ignored-differences.ts';
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import { unreadableNotes } from '../../crdt/compose/unreadable-files.ts';
@@ -172,6 +173,7 @@ function reportOn(
   const ignored = ignoredDifferences(made, fileName);
   const differences = [
     ...differencesOf({ ...made, hasOtherHosts, canMove, isPlainNetwork: isPlainNetwork === true }),
+    ...mountDifferences(made),
     ...ignored.differences,
   ];
   return {
