@@ -2,11 +2,12 @@
  * Reads a Compose file for the CLI, using its directory and the caller's environment variables, and compares its
  * location with where the project was last applied from.
  */
-import { mkdirSync, existsSync, realpathSync, statSync } from 'node:fs';
-import { sep } from 'node:path';
+import { mkdirSync, existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { basename, join, sep } from 'node:path';
 import type { Variables } from '../../crdt/compose/variables.ts';
 import type { DesiredInput, ProjectImages, ProjectInput } from './file-input.ts';
 import type { Run } from '../cli/spec.ts';
+import { plainName } from '../../crdt/compose/project-name.ts';
 import { shellWord } from '../../crdt/compose/shell-words.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 import { projectDirectory } from './project-directory.ts';
@@ -28,7 +29,8 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
     call: (name, params) => run.client.call(name, params),
     placeOf: (ground, made, services) => {
       const directory = file.isPipe ? null : file.directory;
-      const project = projectInput(ground, made, { directory, services }, run);
+      const others = (ground.others ?? []).filter(({ name }) => !hasOwnFile(name, file));
+      const project = projectInput({ ...ground, others }, made, { directory, services }, run);
       return { project, refusal: renamedProjectError(made, project) };
     },
   } satisfies Parameters<typeof readProject>[0];
@@ -45,6 +47,28 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
       await files.send(run, String(made.params['text']));
     },
   };
+}
+
+const siblingBytesMax = 1 << 20;
+
+/** Whether another Compose file in the directory defines a project, which was therefore not renamed to this one. */
+function hasOwnFile(project: string, { directory, fileName, isPipe }: ComposeFile): boolean {
+  if (isPipe || fileName === '') return false;
+  const defines = (name: string): boolean => {
+    const path = join(directory, name);
+    try {
+      if (statSync(path).size > siblingBytesMax) return false;
+      const [, named] = /^name:\s*["']?([\w-]+)/m.exec(readFileSync(path, 'utf8')) ?? [];
+      const isDefault = /^(docker-)?compose\.ya?ml$/.test(name);
+      return plainName(named ?? (isDefault ? basename(directory) : '')) === project;
+    } catch {
+      // A file that this user cannot read says nothing about the project.
+      return false;
+    }
+  };
+  return readdirSync(directory).some(
+    (name) => name !== fileName && /\.ya?ml$/.test(name) && defines(name),
+  );
 }
 
 /** Creates a mounted directory. On failure, throws INVALID with a command that creates it. */

@@ -27,7 +27,7 @@ beforeAll(async () => {
   await makeImage(cluster.bed.host(0), 'writer:1', {});
   for (const method of methods) {
     cluster.bed.host(0).writeFile(`/root/${method}.yaml`, composeFile(method));
-    await cluster.json(0, ['apply', '-f', `/root/${method}.yaml`, '--project', method, '--wait']);
+    await cluster.json(0, ['apply', '-f', `/root/${method}.yaml`, '--wait']);
     await untilReplicated();
     await cluster.json(0, ['lease', 'switch', method, '--to', 'h1', '--yes']);
   }

@@ -596,6 +596,12 @@ describe('a renamed directory', () => {
     expect(await applied(path.dirname(dir), whole)).not.toContain('old');
   });
 
+  test('is not suspected if another file in the directory defines the other project', async () => {
+    write('docker-compose.yml', two);
+    write('old.yaml', `name: old\n${two}`);
+    expect(await applied(dir, whole)).not.toContain('old');
+  });
+
   test('is a new project if only its service names match another project', async () => {
     write('docker-compose.yml', 'services: { db: { image: "redis:7" } }');
     for (const images of [{ db: 'postgres' }, { db: 'redis', web: 'wiki' }, {}])
