@@ -1,10 +1,12 @@
 /**
  * Names the ways in which a converted project behaves differently than under Docker Compose. To add one, add a function
- * to `rules`, and list its code in daemon/docs/reference/compose.md. Unlike warnings, differences never fail `--strict`.
+ * to `rules`, and list its code in daemon/docs/reference/compose-plan.md. Unlike warnings, differences never fail `--strict`.
  */
 import { isHostAddress } from '../addresses/host-address.ts';
+import type { FileNode } from '../file/file-tree.ts';
 import { listed } from '../listed.ts';
-import { nodeAt } from './nodes.ts';
+import { itemsOf, nodeAt, scalarText, textIn } from './nodes.ts';
+import { projectsDir } from './project-name.ts';
 import type { ComposeMount, ComposeService } from './reading.ts';
 
 export interface Difference {
@@ -33,6 +35,9 @@ type Rule = (project: ConvertedProject) => Difference;
 
 const rules: readonly Rule[] = [
   copiedDirectories,
+  unpublishedPorts,
+  engineSocket,
+  gpuHosts,
   portsThatMove,
   clientAddresses,
   balancedNames,
@@ -48,15 +53,55 @@ export function differencesOf(project: ConvertedProject): readonly Difference[] 
   return rules.map((rule) => rule(project)).filter(({ services }) => services.length > 0);
 }
 
-function copiedDirectories({ mounts }: ConvertedProject): Difference {
+function copiedDirectories({ name, mounts }: ConvertedProject): Difference {
   const copied = mounts.filter(({ kind }) => kind === 'directory');
   const paths = distinct(copied.map(({ source }) => source));
   return {
     code: 'directory-copied-once',
     services: distinct(copied.map(({ service }) => service)),
-    message: `Files that you put into ${listed(paths, namedMax)} later do not reach the containers, and files that the containers write do not appear there.`,
+    message: `Files that you put into ${listed(paths, namedMax)} later do not reach the containers, and files that the containers write are in ${projectsDir}/${name}/files on the project's host instead.`,
     remedy:
-      'For an inbox or an export directory, mount an absolute path outside the project directory, or an NFS volume. Mount a directory with `:ro` to copy it on every apply.',
+      'For an inbox or an export directory, mount an absolute path outside the project directory, which pins the project, or an NFS volume. Mount a directory with `:ro` to copy it on every apply.',
+  };
+}
+
+function unpublishedPorts({ services }: ConvertedProject): Difference {
+  const hasNoHostPort = (port: FileNode): boolean =>
+    ['', '0'].includes(scalarText(port)?.split(':').at(-2) ?? textIn(port, 'published') ?? '');
+  const affected = services.filter(
+    ({ written, fields }) =>
+      fields['networkMode'] !== 'host' && itemsOf(nodeAt(written, 'ports')).some(hasNoHostPort),
+  );
+  return {
+    code: 'port-not-published',
+    services: affected.map(({ name }) => name),
+    message: 'A port without a host port is not published on a random one.',
+    remedy: 'Write it as `HOST:CONTAINER`.',
+  };
+}
+
+function engineSocket({ services }: ConvertedProject): Difference {
+  const affected = services.filter(({ fields }) =>
+    Object.values(fields['hostPaths'] ?? {}).some((path) => /\/docker\.sock(:|$)/.test(path)),
+  );
+  return {
+    code: 'engine-socket',
+    services: affected.map(({ name }) => name),
+    message:
+      'The Docker socket shows only the containers of one host, with other names and without `com.docker.compose` labels.',
+    remedy: 'Select containers by your own labels or by `trellis.service`.',
+  };
+}
+
+function gpuHosts({ services, hasOtherHosts }: ConvertedProject): Difference {
+  const affected = services.filter(({ fields }) => fields['gpus'] !== undefined);
+  return {
+    code: 'gpu-hosts',
+    services: hasOtherHosts ? affected.map(({ name }) => name) : [],
+    message:
+      'The project does not fail over to a host without a GPU, and a replica that is spread to such a host does not start.',
+    remedy:
+      'Label the hosts that have one with `trellis host set`, and select them in `deploy.placement.constraints`.',
   };
 }
 

@@ -75,7 +75,7 @@ function dataRows({ services, mounts }: Converted, { isReplicated }: Survival): 
   const spread = services.flatMap(({ name, fields }) =>
     fields['follows'] === undefined ? name : [],
   );
-  const implied = { source: '(volumes that images declare)', target: '', isReadOnly: false };
+  const implied = { source: 'volumes declared by images', target: '', isReadOnly: false };
   const all: readonly ComposeMount[] = [
     // A service that is spread across hosts only gets a read-only copy of a file.
     ...mounts.map((one) =>

@@ -45,6 +45,9 @@ test('keeps the values of a pasted project out of its plan, its draft and the co
     'shop.db.LICENSE': btoa('zq-two'),
     'shop.pin': btoa('zq-three'),
   });
+  await page.getByRole('table', { name: 'Data' }).getByText('volumes declared by images').waitFor();
+  await page.getByText('Differences from Docker Compose').waitFor();
+  await page.getByText('Secrets, images and replication').click();
   await page.getByText('Secret shop.db.LICENSE will get a new value').waitFor();
   const plan = await page.getByRole('region', { name: 'Plan', exact: true }).first().textContent();
   const drafts = await page.evaluate('JSON.stringify(sessionStorage)');
@@ -70,6 +73,7 @@ test('stores a password that is added in the editor as a secret, and remembers w
     before.replace('PASSWORD: zq-one', 'PASSWORD: zq-one\n      API_TOKEN: zq-two'),
   );
   await page.getByRole('button', { name: 'Show plan' }).click();
+  await page.getByText('Secrets, images and replication').click();
   await page.getByText('Secret blog.db.API_TOKEN will get a new value').waitFor();
   expect(await page.getByText('Secret blog.db.PASSWORD').count()).toBe(0);
 });

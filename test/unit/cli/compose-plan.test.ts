@@ -45,13 +45,15 @@ describe('differences from Docker Compose', () => {
   smtp: { image: demo/a, ports: ['25:25', '587'] }
   admin: { image: demo/a, ports: ['127.0.0.1:81:80'] }
   direct: { image: demo/a, ports: [{ target: 80, published: 82, mode: host }] }
-  lan: { image: demo/a, network_mode: host }`,
+  lan: { image: demo/a, network_mode: host, use_api_socket: true }`,
       });
       const { differences } = await answerOf(`${verb} -f ${directory} --strict`);
       expect(differences).toEqual(
         expect.arrayContaining([
           expect.objectContaining({ code: 'directory-copied-once', services: ['inbox'] }),
           expect.objectContaining({ code: 'port-moves', services: ['admin', 'direct', 'lan'] }),
+          expect.objectContaining({ code: 'port-not-published', services: ['smtp'] }),
+          expect.objectContaining({ code: 'engine-socket', services: ['lan'] }),
           expect.objectContaining({ code: 'client-address', services: ['smtp'] }),
         ]),
       );
@@ -109,7 +111,7 @@ volumes: { data: }`,
       data.map(({ mount, handling, isReplicated }) => [mount, handling, isReplicated]),
     ).toEqual([
       ['data', 'replicated', true],
-      ['(volumes that images declare)', 'replicated', true],
+      ['volumes declared by images', 'replicated', true],
       ['./inbox', 'copied-once', true],
       ['./state.json', 'copied-on-change', true],
       ['./app.conf', 'copied-on-apply', false],
@@ -148,6 +150,7 @@ volumes: { data: }`,
     });
     const { output } = await runLine(world, `plan -f ${directory} --verbose`);
     expect(output).toContain('pinned to h1, because it uses /mnt/meet there');
+    expect(output).toMatch(/meet-db +starts on h1/);
     expect(output).not.toContain('replicated');
     const [declaration] = /x-trellis: \{ paths: [^`]*/.exec(output) ?? [];
     const declared = `${declaration}\n${service('volumes: ["/mnt/meet:/config"]')}`;
@@ -188,6 +191,7 @@ describe('a project does not survive the loss of a host', () => {
     const { output } = await runLine(world, `plan -f ${project('ml', { 'compose.yaml': text })}`);
     expect(output).toContain('Only h3 can run the project: h1 has no GPU, h2 has no GPU');
     expect(output).toContain('the project starts on h3');
+    expect(output).toContain('does not fail over to a host without a GPU');
   });
 
   test.each([
