@@ -205,6 +205,9 @@ export class HostReports {
   live(places: readonly Placement[]): readonly LiveInstance[] {
     const planned = new Map(places.map((one) => [keyOf(one), one.host]));
     const pathTo = hostPaths(this.#options);
+    const dead = new Set(
+      this.members().flatMap(({ id, liveness }) => (liveness === 'dead' ? id : [])),
+    );
     return this.instances().flatMap(({ host, instance, isDead }) => {
       // Containers survive a restart of the container engine, so instances in an unknown state are usable as a last
       // resort.
@@ -213,7 +216,8 @@ export class HostReports {
       const isComing = host.id === this.#options.self && !goneStates.has(instance.state);
       const path = pathTo(host);
       if (path === null || !(isRunning || isComing)) return [];
-      const isPlanned = planned.get(slotKey(instance.serviceId, instance.slot)) === host.id;
+      const home = planned.get(slotKey(instance.serviceId, instance.slot));
+      const isPlanned = home === host.id || (home !== undefined && dead.has(home));
       const { service, slot, address } = instance;
       const isSuspect = host.liveness === 'suspect';
       return [

@@ -98,7 +98,7 @@ beforeAll(async () => {
     roles: [['main'], ['main'], ['main'], ['main']],
   });
   const host = cluster.bed.host(staging);
-  await cluster.login(staging);
+  for (const index of [1, 2, staging]) await cluster.login(index);
   await nginxImage(host, 'nginx:1.27');
   await importImage(host, postgresImage, 'postgres:15');
   host.writeFile('/root/shop/nginx.conf', nginxConf);

@@ -30,7 +30,7 @@ export interface LiveInstance extends HostPath {
   readonly isSuspect: boolean;
   /** Whether the instance's host is considered dead. Its last report may still be accurate if only the daemon died. */
   readonly isDead: boolean;
-  /** Whether the plan places the instance on the host where it runs. */
+  /** Whether the plan places the instance on the host where it runs, or on a dead host that it substitutes for. */
   readonly isPlanned: boolean;
   /** Whether `address` is that of a server outside the cluster. */
   readonly isExternal?: boolean;

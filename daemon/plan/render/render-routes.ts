@@ -16,8 +16,8 @@ import { aliasOf } from '../../../crdt/addresses/tunnel-address.ts';
 
 /**
  * Routes traffic to healthy instances, or to all running ones if none is healthy. Hosts that have stopped responding
- * are avoided while others are available, which keeps most requests away from a host that has just died. Substitutes
- * started by a failover are used only if no planned instance is available.
+ * are avoided while others are available, which keeps most requests away from a host that has just died. Once that
+ * host is back, the substitutes that a failover started are used only if no planned instance is available.
  */
 export function renderRoutes(
   input: RenderInput,
