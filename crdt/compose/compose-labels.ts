@@ -9,7 +9,7 @@ import { extensionKey } from './parse-file.ts';
 import type { DesiredFields, Named, Project } from './reading.ts';
 
 const prefix = 'com.docker.compose.';
-export const projectLabel = `${prefix}project`;
+const projectLabel = `${prefix}project`;
 
 export function hasDockerSocket({ hostPaths = {} }: DesiredFields): boolean {
   return Object.values(hostPaths as object).some((path: string) => /\/docker\.sock\b/.test(path));

@@ -5,6 +5,7 @@
 import { isHostAddress } from '../addresses/host-address.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { listed } from '../listed.ts';
+import { hasDockerSocket } from './compose-labels.ts';
 import { itemsOf, nodeAt, scalarText, textIn } from './nodes.ts';
 import { projectsDir } from './project-name.ts';
 import type { ComposeMount, ComposeService } from './reading.ts';
@@ -81,15 +82,13 @@ function unpublishedPorts({ services }: ConvertedProject): Difference {
 }
 
 function engineSocket({ services }: ConvertedProject): Difference {
-  const affected = services.filter(({ fields }) =>
-    Object.values(fields['hostPaths'] ?? {}).some((path) => /\/docker\.sock(:|$)/.test(path)),
-  );
+  const affected = services.filter(({ fields }) => hasDockerSocket(fields));
   return {
     code: 'engine-socket',
     services: affected.map(({ name }) => name),
-    message:
-      'The Docker socket shows only the containers of one host, with other names and without `com.docker.compose` labels.',
-    remedy: 'Select containers by your own labels or by `trellis.service`.',
+    message: 'The Docker socket shows only the containers of one host, and under other names.',
+    remedy:
+      "Select containers by label. `x-trellis: { composeLabels: true }` gives a project's containers the labels com.docker.compose.project and com.docker.compose.service.",
   };
 }
 

@@ -1,7 +1,6 @@
 /** Names the differences from Docker Compose that follow from a project's mounts. */
 import { listed } from '../listed.ts';
 import { isAtOrBelow } from '../files/names.ts';
-import { hasDockerSocket, projectLabel } from './compose-labels.ts';
 import type { Difference } from './differences.ts';
 import { plainPath } from './paths.ts';
 import type { ComposeProject } from './read.ts';
@@ -10,8 +9,7 @@ import type { ComposeMount } from './reading.ts';
 const namedMax = 5;
 
 export function mountDifferences(project: ComposeProject): readonly Difference[] {
-  const all = [separateCopies(project), missingLabels(project)];
-  return all.filter(({ services }) => services.length > 0);
+  return [separateCopies(project)].filter(({ services }) => services.length > 0);
 }
 
 /** Finds paths that are mounted on their own although a writable directory mount contains them. */
@@ -28,18 +26,5 @@ function separateCopies({ mounts }: ComposeProject): Difference {
     message: `The mount of ${listed(paths, namedMax)} is a separate copy from the writable directory that contains it, so writes to one do not appear in the other.`,
     remedy:
       'If the containers change it, mount the same directory in each service, or use an absolute path outside the project directory.',
-  };
-}
-
-function missingLabels({ services }: ComposeProject): Difference {
-  const affected = services.filter(
-    ({ fields }) => hasDockerSocket(fields) && !Object.hasOwn(fields['labels'] ?? {}, projectLabel),
-  );
-  return {
-    code: 'no-compose-labels',
-    services: affected.map(({ name }) => name),
-    message:
-      'A program with the Docker socket cannot find containers by their com.docker.compose.project and com.docker.compose.service labels.',
-    remedy: 'Set `x-trellis: { composeLabels: true }` in each project that it must find.',
   };
 }

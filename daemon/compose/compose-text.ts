@@ -1,7 +1,8 @@
 /** Whether text looks like a Compose file: it has `services` or `include`, and no `apiVersion`. */
 export function isComposeText(text: string): boolean {
-  return (
-    /^\s*\{?\s*["']?(services|include)["']?\s*:/m.test(text) &&
-    !/^\s*\{?\s*["']?apiVersion["']?\s*:/im.test(text)
-  );
+  // In JSON, a key can follow others on the same line.
+  const start = /^\s*\{/.test(text) ? '(?:^|[{,])' : String.raw`^\s*\{?`;
+  const hasKey = (key: string, flags: string): boolean =>
+    new RegExp(String.raw`${start}\s*["']?(${key})["']?\s*:`, flags).test(text);
+  return hasKey('services|include', 'm') && !hasKey('apiVersion', 'im');
 }

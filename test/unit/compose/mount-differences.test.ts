@@ -22,9 +22,3 @@ test('names the mounts that do not see writes to the directory that contains the
   shared: { image: x, volumes: ['./conf:/conf:ro', './config.ini:/config.ini'] }`),
   ).toEqual([['separate-copy', 'file', 'inner']]);
 });
-
-test('names the missing Compose labels for a service with the Docker socket', () => {
-  const text = `services: { a: { image: x }, ui: { image: x, use_api_socket: true } }`;
-  expect(differencesIn(text)).toEqual([['no-compose-labels', 'ui']]);
-  expect(differencesIn(`${text}\nx-trellis: { composeLabels: true }`)).toEqual([]);
-});

@@ -167,5 +167,7 @@ test.each([
 test('does not mistake a Trellis file with a misspelled apiVersion for a Compose file', () => {
   expect(isComposeText('ApiVersion: trellis/v1\nservices: {}\n')).toBe(false);
   expect(isComposeText("{'services': {}}")).toBe(true);
+  expect(isComposeText('{"name":"shop","services":{}}')).toBe(true);
+  expect(isComposeText('{"services":{},"apiVersion":"trellis/v1"}')).toBe(false);
   expect(read('apiversion: trellis/v1\nservices: {}\n').errors[0]).toContain('mean apiVersion?');
 });
