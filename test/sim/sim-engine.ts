@@ -371,7 +371,7 @@ export class SimEngine implements Engine {
 
   #isRefused(name: string, place: Slot, container: Container): boolean {
     if (container.hasFailed) return true;
-    const { healthTimeoutMs } = place.wanted.replacement ?? atOnce;
+    const { healthTimeoutMs = atOnce.healthTimeoutMs } = place.wanted.replacement ?? {};
     return !container.isWell && this.#isOver(name, place.workSinceMs, healthTimeoutMs);
   }
 

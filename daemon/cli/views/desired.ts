@@ -17,7 +17,7 @@ import {
   shellQuote,
   summaryLines,
 } from './parts.ts';
-import { composeFieldPath } from '../../../crdt/compose/field-names.ts';
+import { composeFieldPath } from '../../compose/field-names.ts';
 import { isProjectReport, reportLines } from './project-report.ts';
 import { briefNotes, briefPlan } from '../../compose/project-report.ts';
 import { count, listed } from '../../../crdt/listed.ts';

@@ -1,7 +1,7 @@
 /** Builds the errors for a rejected desired state file, with a message for users and all error locations for scripts. */
 import type { StaleField } from '../../../crdt/file/apply-result.ts';
 import { arePortsTaken } from '../../../crdt/addresses/cluster-ports.ts';
-import { composeFieldPath } from '../../../crdt/compose/field-names.ts';
+import { composeFieldPath } from '../../compose/field-names.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { segmentsOf } from '../../../crdt/document/pointer.ts';
 import { andMore } from '../../../crdt/listed.ts';

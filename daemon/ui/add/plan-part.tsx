@@ -1,5 +1,5 @@
 /** The parts that all forms for adding or editing services share: the plan, and the buttons that compute and apply it. */
-import { composeFieldPath } from '../../../crdt/compose/field-names.ts';
+import { composeFieldPath } from '../../compose/field-names.ts';
 import { useEffect, useRef } from 'preact/hooks';
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { missingPermission } from '../data/permissions.ts';

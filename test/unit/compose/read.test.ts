@@ -442,12 +442,13 @@ test.each([['deploy: { resources: { reservations: { memory: 1g } } }', /reservat
   },
 );
 
-test('warns that a service is not restarted along with its dependencies', () => {
-  const text =
-    'services:\n  a: { image: x, depends_on: { b: { restart: true } } }\n  b: { image: x }';
-  expect(read(text).warnings).toEqual([
-    expect.stringMatching(/depends_on\.b does not restart this service/),
-  ]);
+test('restarts a service along with the dependencies that ask for it', () => {
+  const text = `services:
+  a: { image: x, depends_on: { b: { restart: true }, c: { restart: false } } }
+  b: { image: x }
+  c: { image: x }`;
+  const { services, warnings } = read(text);
+  expect([services['my-shop1-a']?.['restartWith'], warnings]).toEqual([['my-shop1-b'], []]);
 });
 
 test('publishes a `mode: host` port on one host only, without a warning', () => {

@@ -142,7 +142,13 @@ function rig(
       fillNetworkVolumes: () => Promise.resolve(),
       networkVolumes: { mounts: () => Promise.resolve([]), explain: () => null },
       given: new MountedFiles({ stateDir: '/nowhere' } as PluginContext),
-      networks: { ensure: () => Promise.resolve(), join: () => Promise.resolve(), of: () => [] },
+      networks: {
+        ensure: () => Promise.resolve(),
+        join: () => Promise.resolve(),
+        of: () => [],
+        atCreation: () => Promise.resolve([]),
+        learnAddresses: () => undefined,
+      },
     },
     lastEnds: { willEnd: quiet },
     past: {

@@ -72,6 +72,8 @@ const clientFlags = new Set([
   'ssh --option',
   'plain',
   'keep-secrets',
+  'apply --verbose',
+  'plan --verbose',
   'passphrase-file',
   'new-passphrase-file',
   'key-file',
