@@ -208,6 +208,14 @@ export class HostReports {
     const dead = new Set(
       this.members().flatMap(({ id, liveness }) => (liveness === 'dead' ? id : [])),
     );
+    // A report from before the daemon's start may also be from before a reboot.
+    const restarted = new Set(
+      this.#options
+        .facts()
+        .flatMap(({ owner, run = 0 }) =>
+          run < (this.#options.factOf?.('host', owner)?.run ?? 0) ? owner : [],
+        ),
+    );
     return this.instances().flatMap(({ host, instance, isDead }) => {
       // Containers survive a restart of the container engine, so instances in an unknown state are usable as a last
       // resort.
@@ -219,7 +227,7 @@ export class HostReports {
       const home = planned.get(slotKey(instance.serviceId, instance.slot));
       const isPlanned = home === host.id || (home !== undefined && dead.has(home));
       const { service, slot, address } = instance;
-      const isSuspect = host.liveness === 'suspect';
+      const isSuspect = host.liveness === 'suspect' || restarted.has(host.node);
       return [
         {
           service,

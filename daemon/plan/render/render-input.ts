@@ -26,7 +26,7 @@ export interface LiveInstance extends HostPath {
   /** False only for local instances that have not started yet. */
   readonly isRunning: boolean;
   readonly isHealthy: boolean;
-  /** Whether the instance's host is unresponsive but not yet considered dead. */
+  /** Whether the instance's host is unresponsive but not yet considered dead, or has not reported since it restarted. */
   readonly isSuspect: boolean;
   /** Whether the instance's host is considered dead. Its last report may still be accurate if only the daemon died. */
   readonly isDead: boolean;
