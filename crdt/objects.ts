@@ -39,7 +39,7 @@ export interface Service extends ContainerSettings {
   readonly reload?: string | readonly string[];
   /** A snapshot of the values and files that the service uses. Set only in plans, and only if it uses any. */
   readonly given?: ResolvedInputs;
-  /** The revisions of the services in `restartWith`. Set only in plans. */
+  /** Changes whenever a dependency requires a restart; see `dependency-restarts.ts`. Set only in plans. */
   readonly dependencyRevisions?: string;
   readonly resources: {
     readonly cpu?: number;

@@ -45,6 +45,8 @@ const rules: readonly Rule[] = [
   sharedNetworkNames,
   internalSharedNetworks,
   undeclaredPorts,
+  unisolatedNetworks,
+  portRanges,
   restartsAfterErrors,
 ];
 
@@ -162,7 +164,7 @@ function sharedNetworkNames(project: ConvertedProject): Difference {
     code: 'shared-network-names',
     services: affected.map(({ name }) => name),
     message:
-      "On a shared network, a name that this project uses never reaches another project's service of the same name.",
+      "On a shared network, a name that this project uses never reaches another project's service of the same name. A missing `external` network is created.",
     remedy: 'Reach such a service as PROJECT-SERVICE.',
   };
 }
@@ -187,6 +189,37 @@ function undeclaredPorts(project: ConvertedProject): Difference {
     message:
       'The private network is off, so services on different hosts reach each other only on the ports in `ports`, in `expose` and in the image.',
     remedy: 'List the other ports under `expose`, or run `trellis env set network.encrypt on`.',
+  };
+}
+
+function unisolatedNetworks({ services }: ConvertedProject): Difference {
+  const open = services.filter(
+    (one) => networksOf(one).length > 0 && one.fields['internal'] !== true,
+  );
+  const isApart = (one: ComposeService, other: ComposeService): boolean =>
+    !networksOf(one).some((network) => networksOf(other).includes(network));
+  return {
+    code: 'networks-not-isolated',
+    services: open.flatMap((one) => (open.some((other) => isApart(one, other)) ? one.name : [])),
+    message:
+      'Separate networks hide names, but by default every container can reach a service as PROJECT-SERVICE.',
+    remedy: 'Run `trellis env set firewall declared` to allow only services that share a network.',
+  };
+}
+
+function portRanges({ services }: ConvertedProject): Difference {
+  const affected = services.filter(({ written }) =>
+    itemsOf(nodeAt(written, 'ports')).some((port) =>
+      port.kind === 'scalar'
+        ? /\d-\d+:\d+(\/\w+)?$/.test(port.text)
+        : textIn(port, 'published')?.includes('-') === true,
+    ),
+  );
+  return {
+    code: 'port-range',
+    services: affected.map(({ name }) => name),
+    message: 'A range of host ports for one container port opens only the first, for all replicas.',
+    remedy: 'Connect to that port.',
   };
 }
 

@@ -71,7 +71,12 @@ export function expandReplicas(
   if (refusal !== null) {
     const field = isGlobal ? 'deploy.mode' : count === 1 ? extensionKey : 'deploy.replicas';
     const at = service.at(service.node('deploy') === undefined ? 'scale' : 'deploy');
-    service.error(at, field, `${refusal}: it ${tie}`);
+    const todo = isGlobal
+      ? 'remove `mode: global` to run one instance'
+      : count === 1
+        ? 'remove `spread`'
+        : 'run fewer replicas, or publish the port on a proxy in front of them';
+    service.error(at, field, `${refusal}: it ${tie}; ${todo}`);
     return [[name, follower]];
   }
   const further = Array.from({ length: count - 1 }, (_, i) => `${name}-${i + 2}`);

@@ -461,7 +461,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       title: 'restart',
       promotion: 'stays',
       inFile: null,
-      about: 'The revisions of the services in `restartWith`. Set by the planner.',
+      about: 'Changes whenever a dependency requires a restart. Set by the planner.',
       form: plannedForm('revisions', (value) => typeof value === 'string'),
       level: 8,
       change: 'restart',

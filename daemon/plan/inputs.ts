@@ -1,5 +1,7 @@
 /** Builds the part of a plan's inputs that operators control. */
 import { compareText } from '../../crdt/codec.ts';
+import { containerSettings } from '../../crdt/containers/container-settings.ts';
+import { firstLevel } from '../../crdt/levels.ts';
 import { decidedOf, type DecidedInputs } from '../../crdt/decided.ts';
 import { differsFromDefaults } from '../../crdt/kinds/lease.ts';
 import {
@@ -19,7 +21,7 @@ import type { Service, Storage, ImageEntry } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { withPartsOf } from '../../crdt/shared-parts.ts';
 import { withGiven } from './files/resolve-values.ts';
-import { withDependencyRevisions } from './rollout/dependency-restarts.ts';
+import { withDependencyRevisions, withSpreadDependencies } from './rollout/dependency-restarts.ts';
 
 /**
  * Converts the desired state into plan inputs. `committed` contains the inputs of the active plan, or null if there is
@@ -45,7 +47,9 @@ export function decidedInputs(
     committed?.services ?? [],
   );
   const images = imagesOf(resolved, view);
-  const services = withDependencyRevisions(resolved, images, sha256);
+  const mayRestart = (view.needs ?? firstLevel) >= containerSettings.restartWith.level;
+  const marked = withSpreadDependencies(resolved, mayRestart ? (committed?.services ?? []) : []);
+  const services = withDependencyRevisions(marked, images, sha256);
   const objects = listsOf((kind) => {
     const own = kind === 'service' ? services : kind === 'storage' ? held.storage : declared(kind);
     return withUnknownFields(kind, own, listedIn(committed ?? {}, kind));

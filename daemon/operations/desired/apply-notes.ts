@@ -22,7 +22,9 @@ interface Applied {
 }
 
 export function applyNotes({ before, after, services, summary }: Applied): ApplyNotes {
-  const apart = services
+  // The private network carries all ports between hosts.
+  const isPlain = (after.encryption ?? 'off') === 'off';
+  const apart = (isPlain ? services : [])
     .flatMap((name) => splitNetworkPairs(before, after, name))
     .slice(0, apartShownMax);
   const foreign = foreignFields(summary);

@@ -30,6 +30,7 @@ import { requiredHostPaths } from './host-path-warnings.ts';
 type HostCheck = (host: PlanHost) => string | null;
 
 const namedMax = 5;
+const notChecked = 'could not be checked for the required paths and devices';
 
 /** Returns nothing unless `source` is a project, which has a storage with its own name. */
 export async function survivalNotes(
@@ -202,6 +203,15 @@ function serviceObstacles(services: readonly Service[]): Obstacle[] {
 function tooFewHosts(what: string, hosts: readonly PlanHost[], check: HostCheck): Obstacle[] {
   const [able, other] = hosts.filter((host) => check(host) === null);
   if (other !== undefined) return [];
+  const unchecked = hosts.filter((host) => check(host) === notChecked).map(({ name }) => name);
+  if (unchecked.length + (able === undefined ? 0 : 1) > 1)
+    return [
+      {
+        code: 'unchecked',
+        message: `Trellis cannot check whether the paths and devices of ${what} exist on ${listed(unchecked, namedMax)}.`,
+        remedy: 'Try each host with `trellis project move`.',
+      },
+    ];
   const reasons = hosts.flatMap((host) => (host === able ? [] : `${host.name} ${check(host)}`));
   return [
     {
@@ -229,8 +239,7 @@ async function deviceCheck(
     const paths = requiredHostPaths(services);
     if (paths.length === 0 && !needsGpu(services)) return null;
     const missing = lacking?.get(host.name);
-    if (missing === undefined || paths.some((path) => !asked.includes(path)))
-      return 'could not be checked for the required paths and devices';
+    if (missing === undefined || paths.some((path) => !asked.includes(path))) return notChecked;
     if (needsGpu(services) && lacksGpu(missing)) return 'has no GPU';
     const path = paths.find((one) => missing.includes(one));
     return path === undefined ? null : `has no ${path}`;

@@ -46,9 +46,7 @@ export function describeVersionChanges(before: Version, after: Version): readonl
 
 function isRestarted(before: Service, after: Service): boolean {
   const [was, is] = [before.dependencyRevisions, after.dependencyRevisions];
-  return (
-    before.restarts !== after.restarts || (was !== undefined && is !== undefined && was !== is)
-  );
+  return before.restarts !== after.restarts || (is !== undefined && was !== is);
 }
 
 export function isOtherImage(before: Version, after: Version): boolean {

@@ -2,6 +2,7 @@
  * Decides what the names on a container's networks refer to. The result depends only on the configuration, so it is the
  * same on every host and after every failover. All functions in this module are pure. See ADR 44.
  */
+import { clusterName } from '../../../crdt/compose/project-name.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { DesiredInstance, NameTarget, ServiceRoute } from '../../../plugins/api.ts';
@@ -74,7 +75,21 @@ function nameTable(
     if (meant.length === 1 && meant[0]?.id === client.id && isSingle(client)) return 'self';
     return meant.flatMap((one) => addresses.get(one.name) ?? []);
   };
-  return new Map([...visible].map(([name, all]) => [name, targetOf(name, [...all])]));
+  const named = [...visible].map(([name, all]) => [name, targetOf(name, [...all])] as const);
+  const peers = client.internal === true ? [] : [...visible.values()].flatMap((all) => [...all]);
+  const containers = [...new Set(peers)].flatMap((peer) => {
+    const [name, address] = [firstContainerName(peer), addresses.get(peer.name)];
+    return name === null || address === undefined || addresses.has(name)
+      ? []
+      : [[name, [address]] as const];
+  });
+  return new Map<string, NameTarget>([...containers, ...named]);
+}
+
+/** Returns the name that Docker Compose gives to a service's first container, or null for other services. */
+function firstContainerName({ name, source, networks = {} }: Service): string | null {
+  const [[key = ''] = []] = Object.values(networks);
+  return name === clusterName(source, key) ? `${source}-${key}-1` : null;
 }
 
 function isSingle({ follows, count }: Service): boolean {

@@ -1,5 +1,6 @@
-/** Makes a service restart together with the services in its `restartWith`. All functions in this module are pure. */
+/** Makes a service restart when its dependencies change. All functions in this module are pure. */
 import type { ImageEntry, Service } from '../../../crdt/objects.ts';
+import { sharesHost } from '../render/render-settings.ts';
 import { revisionOf } from './revisions.ts';
 import { imageOf } from './rollout-records.ts';
 
@@ -30,4 +31,28 @@ export function withDependencyRevisions(
     return result;
   };
   return services.map(complete);
+}
+
+/**
+ * Restarts a service when one of its dependencies is spread across hosts. The address that it may have resolved at its
+ * start belongs to a container that is about to be removed. `dependencyRevisions` counts these restarts.
+ */
+export function withSpreadDependencies(
+  services: readonly Service[],
+  committed: readonly Service[],
+): readonly Service[] {
+  const byName = (all: readonly Service[]) => new Map(all.map((one) => [one.name, one]));
+  const [before, now] = [byName(committed), byName(services)];
+  return services.map((service) => {
+    const was = before.get(service.name);
+    if (was?.id !== service.id) return service;
+    const isSpreadNow = Object.keys(service.waitFor ?? {}).some((name) => {
+      const [earlier, dependency] = [before.get(name), now.get(name)];
+      if (earlier === undefined || dependency?.networks === undefined) return false;
+      return sharesHost(was, earlier) && !sharesHost(service, dependency);
+    });
+    const { dependencyRevisions: mark } = was;
+    if (isSpreadNow) return { ...service, dependencyRevisions: `${(Number(mark) || 0) + 1}` };
+    return mark === undefined ? service : { ...service, dependencyRevisions: mark };
+  });
 }

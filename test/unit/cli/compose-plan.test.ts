@@ -64,10 +64,11 @@ describe('differences from Docker Compose', () => {
     const directory = project('tiers', {
       'compose.yaml': `services:
   web: { image: demo/a, restart: always, deploy: { replicas: 3 } }
-  db: { image: demo/a, restart: on-failure }
+  db: { image: demo/a, restart: on-failure, ports: ['8091-8092:80', '91-92:91-92'] }
+  lone: { image: demo/a, restart: always, networks: [lone], ports: ['93-94:93-94'] }
   edge: { image: demo/a, restart: always, networks: [default, edge] }
   vault: { image: demo/a, networks: [closed] }
-networks: { edge: { name: edge }, closed: { name: closed, internal: true } }`,
+networks: { lone: {}, edge: { name: edge }, closed: { name: closed, internal: true } }`,
     });
     const { differences } = await answerOf(`plan -f ${directory} --strict`);
     expect(Object.fromEntries(differences.map(({ code, services }) => [code, services]))).toEqual({
@@ -76,6 +77,9 @@ networks: { edge: { name: edge }, closed: { name: closed, internal: true } }`,
       'shared-network-names': ['edge', 'vault'],
       'internal-shared-network': ['vault'],
       'restarted-after-error': ['vault'],
+      'networks-not-isolated': ['web', 'db', 'lone', 'edge'],
+      'port-range': ['db'],
+      'client-address': ['db', 'lone'],
     });
   });
 });

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import { describeVersionChanges } from '../../../daemon/plan/explain/version-diff.ts';
-import { withDependencyRevisions } from '../../../daemon/plan/rollout/dependency-restarts.ts';
+import {
+  withDependencyRevisions,
+  withSpreadDependencies,
+} from '../../../daemon/plan/rollout/dependency-restarts.ts';
 import { revisionOf } from '../../../daemon/plan/rollout/revisions.ts';
 import { blockingDependency } from '../../../daemon/plan/rollout/rollout-order.ts';
 import { serviceOf, sha256 } from '../../property/plan/plan-arbitraries.ts';
@@ -43,4 +46,18 @@ test("the dependent's change is a restart, which waits for the dependency's roll
 
 test('a cycle from concurrent edits ends', () => {
   expect(planned({ restartWith: ['s2'] })).toHaveLength(4);
+});
+
+test('a dependent restarts each time that its dependency leaves their host, and at no other time', () => {
+  const networks = { 'shop.default': ['api'] };
+  const proxy = serviceOf(1, { follows: 'shop', waitFor: { s0: 'started' } });
+  const other = serviceOf(2, { follows: 'shop' });
+  let committed = [serviceOf(0, { follows: 'shop', networks }), proxy, other];
+  const marks = [true, false, false, true, false].map((isTied) => {
+    const api = serviceOf(0, { networks, ...(isTied && { follows: 'shop' }) });
+    committed = [...withSpreadDependencies([api, proxy, other], committed)];
+    expect(committed[2]).toBe(other);
+    return committed[1]?.dependencyRevisions;
+  });
+  expect(marks).toEqual([undefined, '1', '1', '1', '2']);
 });

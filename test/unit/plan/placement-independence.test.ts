@@ -117,6 +117,11 @@ describe('a name', () => {
     expect(resolve(specs, 'shop-api', 'api')).toEqual(['itself']);
   });
 
+  test('that Docker Compose gives to the first container of a service works on its networks', () => {
+    expect(resolve({ ...shop, ...blog }, 'shop-proxy', 'blog-db-1')).toEqual(['blog-db']);
+    expect(resolve({ ...shop, ...blog }, 'shop-web', 'blog-db-1')).toEqual([]);
+  });
+
   test('does not affect whether a container is recreated', () => {
     const spec = (specs: Specs) => render(specs, 'blog-db').instance.spec;
     expect(spec({ ...blog, ...shop })).toBe(spec(blog));
