@@ -29,6 +29,7 @@ import { Testbed } from '../testbed/testbed.ts';
 /** Every two seeds make three projects. Docker has subnets for about 30 networks, which limits a round. */
 const seeds = process.env['TRELLIS_COMPOSE_SEEDS'] ?? testSize({ quick: '1-2', full: '1-134' });
 const seedsPerRound = 8;
+const checksAtOnce = 3;
 const [first = 1, last = first] = seeds.split('-').map(Number);
 const rounds = Array.from({ length: Math.ceil((last - first + 1) / seedsPerRound) }, (_, index) => {
   const from = first + index * seedsPerRound;
@@ -65,7 +66,7 @@ async function untilEach(
   { bed, runs, what }: { bed: Testbed; runs: readonly Run[]; what: string },
   check: (run: Run, containers: readonly ProbeContainer[]) => Promise<void> | void,
 ): Promise<void> {
-  for (const run of runs) {
+  const untilMet = async (run: Run): Promise<void> => {
     const { name, services } = run.project;
     const wanted = services.flatMap((one) =>
       Array.from({ length: one.exitCode === null ? one.replicas : 0 }, () => one.name),
@@ -79,7 +80,9 @@ async function untilEach(
     };
     const file = filesOf(run.project)['compose.yaml'];
     await eventually(isMet, { ...patiently, what: `${file}\n${name} ${what}` });
-  }
+  };
+  for (let at = 0; at < runs.length; at += checksAtOnce)
+    await Promise.all(runs.slice(at, at + checksAtOnce).map(untilMet));
   console.log(`${new Date().toISOString()} ${runs.length} projects ${what}`);
 }
 

@@ -123,6 +123,8 @@ export function filesOf(project: ProbeProject, updated = ''): Readonly<Record<st
     const definition = {
       image: probeImage,
       stop_grace_period: '2s',
+      // Nothing listens there, so an unknown name fails at once.
+      dns: ['127.0.0.1'],
       ...fields,
       depends_on: Object.fromEntries(dependencies),
       healthcheck: hasHealthCheck
