@@ -94,9 +94,13 @@ function lessBusy(hosts: readonly Host[], self: Host | undefined): Host | undefi
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Whether it matters to the user which host runs the service, in which case they expect the local one. */
-function usesItsHost({ hostPaths, networkMode, ports = [] }: Fields): boolean {
+function usesItsHost({ hostPaths, subnets, networkMode, ports = [] }: Fields): boolean {
   const isLocal = ({ host, reach }: Fields): boolean => host !== undefined && reach !== 'cluster';
-  return hostPaths !== undefined || networkMode === 'host' || (ports as Fields[]).some(isLocal);
+  return (
+    (hostPaths ?? subnets) !== undefined ||
+    networkMode === 'host' ||
+    (ports as Fields[]).some(isLocal)
+  );
 }
 
 function hasRequirements({ resources, placement, platform }: Fields): boolean {

@@ -124,7 +124,9 @@ describe('Compose projects with unusual requirements', { timeout: 240_000 }, () 
     host.writeFile('/root/base/db/init.sql', 'select 1;\n');
     for (const name of names) {
       host.writeFile(`/root/${name}/compose.yaml`, files[name]);
-      output.set(name, cluster.trellis(0, ['apply', '-f', `/root/${name}`]));
+      // The last test disconnects h1, which must run this project.
+      const first = name === 'base' ? ['--init-on', 'h1'] : [];
+      output.set(name, cluster.trellis(0, ['apply', '-f', `/root/${name}`, ...first]));
     }
     await Promise.all(output.values());
   }, 240_000);

@@ -6,7 +6,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ChangeAnswer } from '../../daemon/operations/services/rollout-answers.ts';
 import { eventually } from '../await.ts';
 import { TestCluster, type CliResult } from '../testbed/cluster.ts';
-import { makeImage } from '../testbed/image.ts';
+import { makeImage, webImage } from '../testbed/image.ts';
+import { nginxImage } from '../testbed/nginx-image.ts';
 import { siteImage } from '../testbed/site-image.ts';
 import { underLoad } from '../testbed/under-load.ts';
 
@@ -104,6 +105,48 @@ describe('a Compose service without `restart`', { timeout: 300_000 }, () => {
     const good = await up('quick', '2', more);
     expect(good.code, output(good)).toBe(0);
     expect(await imagesOf('quick-web')).toEqual(['demo/site:2']);
+  });
+});
+
+describe('nginx, which resolves its upstream only at its start', { timeout: 300_000 }, () => {
+  const apply = (version: string): Promise<unknown> => {
+    const text = `x-common: &common { restart: always, stop_grace_period: 1s }
+services:
+  api: { <<: *common, image: 'demo/api:${version}' }
+  proxy:
+    <<: *common
+    image: nginx:1.27
+    ports: ['8100:80']
+    depends_on: [api]
+    volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']`;
+    cluster.bed.host(0).writeFile('/root/edge/compose.yaml', text);
+    return cluster.json(0, ['apply', '-f', '/root/edge', '--wait']);
+  };
+  const answers = async (path: string): Promise<string[]> => {
+    const script = `curl -fsS -m 2 'http://127.0.0.1:8100/${path}?[1-20]'`;
+    return [...new Set((await cluster.bed.host(0).mustExec(script)).trim().split('\n'))];
+  };
+  const proxy = async () =>
+    (await cluster.ps(0, 'edge-proxy')).find(({ state }) => state === 'running')?.containerId;
+
+  it('reaches an updated upstream without a restart', async () => {
+    const host = cluster.bed.host(0);
+    for (const version of ['1', '2']) await webImage(host, `demo/api:${version}`, version);
+    await nginxImage(host, 'nginx:1.27');
+    const conf = 'events {} http { server { location / { proxy_pass http://api; } } }';
+    host.writeFile('/root/edge/nginx.conf', conf);
+    await apply('1');
+    const before = await proxy();
+    expect([before, await answers('')]).toEqual([expect.any(String), ['1']]);
+    await apply('2');
+    expect([await proxy(), await answers('')]).toEqual([before, ['2']]);
+  });
+
+  it('reaches all replicas once a single upstream has been scaled', async () => {
+    await cluster.json(0, ['service', 'scale', 'edge-api', '2', '--wait', '--yes']);
+    await until('edge-api', ['demo/api:2', 'demo/api:2']);
+    const reachesBoth = async (): Promise<boolean> => (await answers('hostname')).length === 2;
+    await eventually(reachesBoth, { withinMs: 30_000, everyMs: 250, what: 'both replicas answer' });
   });
 });
 

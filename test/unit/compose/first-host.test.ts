@@ -27,6 +27,7 @@ test('a new project starts on the host with the fewest projects, and on the loca
 
 test.each([
   ['a port on loopback', { ports: [{ host: 80, reach: 'loopback' }] }, {}],
+  ['a subnet', { subnets: { 'shop.default': '192.0.2.0/24' } }, {}],
   ['the host network', { networkMode: 'host' }, {}],
   ['a host path', { hostPaths: { '/var/run/docker.sock': '/var/run/docker.sock' } }, {}],
   ['files from an earlier project', {}, { hasFiles: true }],
