@@ -102,15 +102,17 @@ export class PublicProjects {
   }
 
   /**
-   * Disconnects the host that runs all these projects once their replicas are up to date, and expects each project to
-   * continue on another host with its data.
+   * Gathers these projects on one host and disconnects it once their replicas are up to date. Each project must continue
+   * on another host with its data.
    */
   async cutOff(names: readonly ProjectName[]): Promise<void> {
     const { bed } = this.#cluster;
     const before = await this.runsOn(names[0] as ProjectName);
     const starts = new Map<ProjectName, ReturnType<typeof startsOf>>();
     for (const name of names) {
-      expect(await this.runsOn(name)).toBe(before);
+      if ((await this.runsOn(name)) !== before)
+        await this.#cluster.json(0, ['project', 'move', name, bed.host(before).name, '--yes']);
+      await eventually(async () => (await this.runsOn(name)) === before, { withinMs: worksMsMax });
       await this.work(name, before);
       starts.set(name, startsOf(bed.host(before), name));
     }
