@@ -142,6 +142,20 @@ services:
     expect([await proxy(), await answers('')]).toEqual([before, ['2']]);
   });
 
+  it('does not keep an upstream from starting if another container has taken its address', async () => {
+    const api = (await cluster.ps(0, 'edge-api')).find(({ state }) => state === 'running');
+    const host = cluster.bed.hosts.find(({ name }) => name === api?.host)!;
+    const format =
+      '{{range $name, $one := .NetworkSettings.Networks}}--network {{$name}} --ip {{$one.IPAddress}} {{$.Image}}{{println}}{{end}}';
+    const inspected = await host.mustExec(['docker', 'inspect', '-f', format, api!.containerId]);
+    const same = inspected.split('\n').find((line) => line.includes('edge.default'));
+    await cluster.json(0, ['service', 'stop', 'edge-api', '--wait', '--yes']);
+    await host.mustExec(`docker run -d --name squatter ${same}`);
+    await cluster.json(0, ['service', 'start', 'edge-api', '--wait']);
+    expect(await imagesOf('edge-api')).toEqual(['demo/api:2']);
+    await host.mustExec('docker rm -f squatter');
+  });
+
   it('reaches all replicas once a single upstream has been scaled', async () => {
     await cluster.json(0, ['service', 'scale', 'edge-api', '2', '--wait', '--yes']);
     await until('edge-api', ['demo/api:2', 'demo/api:2']);
