@@ -15,3 +15,8 @@ export function composeFieldPath(path: string): string {
   const field = /(?<=^services\/[^/]+\/)(count\/perRole|\w+)/;
   return path.replace(field, (name) => composeNames.get(name) ?? name);
 }
+
+/** True for a field that a Compose file does not set, and that changes with the number of replicas. */
+export function isDerivedField(pointer: string): boolean {
+  return /^\/(follows|imageVolumes)(\/|$)/.test(pointer);
+}

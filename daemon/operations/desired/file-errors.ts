@@ -1,7 +1,7 @@
 /** Builds the errors for a rejected desired state file, with a message for users and all error locations for scripts. */
 import type { StaleField } from '../../../crdt/file/apply-result.ts';
 import { arePortsTaken } from '../../../crdt/addresses/cluster-ports.ts';
-import { composeFieldPath } from '../../compose/field-names.ts';
+import { composeFieldPath, isDerivedField } from '../../compose/field-names.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { segmentsOf } from '../../../crdt/document/pointer.ts';
 import { andMore } from '../../../crdt/listed.ts';
@@ -51,7 +51,9 @@ export function staleError(
     current,
   }));
   const isByHand = given.was !== undefined;
-  const named = stale.slice(0, 5).map(({ object, name, pointer, current }) => {
+  const written = stale.filter(({ pointer }) => !isCompose || !isDerivedField(pointer));
+  const shown = written.length > 0 ? written : stale;
+  const named = shown.slice(0, 5).map(({ object, name, pointer, current }) => {
     const place = pathOf(object, name, '');
     if (pointer === '/deleted') return `${place} (which would be removed)`;
     const field = segmentsOf(pointer).join('/');
@@ -59,7 +61,7 @@ export function staleError(
     const path = `${place}/${now.field}`;
     return `${isCompose ? composeFieldPath(path) : path} (now ${JSON.stringify(now.to)})`;
   });
-  const more = andMore(fields.length - named.length);
+  const more = andMore(shown.length - named.length);
   // If the conflict is about removing an object, suggest `trellis history` and not `trellis diff`, because `trellis
   // down` may have no file to compare with.
   const gone = fields.find(({ path }) => path.endsWith('/deleted'));

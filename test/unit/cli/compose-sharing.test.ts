@@ -114,5 +114,6 @@ test('diffs and conflicts use the words of a Compose file', async () => {
   expect((await trellis('service', 'scale', 'app', '2')).code).toBe(0);
   const stale = await trellis('apply', '-f', directory);
   expect(stale.text).toContain('shop-app/deploy.replicas/max (now 2)');
+  expect(stale.text).not.toContain('now null');
   expect(added.text + stale.text).not.toMatch(/follows|waitFor|imageVolumes/);
 });
