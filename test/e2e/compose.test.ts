@@ -374,7 +374,7 @@ describe(
       expect(jobs.some(({ state, epoch }) => state === 'done' && epoch !== null)).toBe(true);
     });
 
-    it('continues from a replica of its data when it is removed and then applied again while its host is offline', async () => {
+    it('continues from a replica only with consent when it is removed and then applied again while its host is offline', async () => {
       await cluster.bed.switch.healAll();
       await cluster.waitAsDesired(0);
       const at = await runsOn('shop-db');
@@ -404,11 +404,18 @@ describe(
       });
       host.writeFile('/root/shop/compose.yaml', shop);
       const output = await cluster.trellis(from, ['apply', '-f', '/root/shop', '--wait']);
+      // The services could write while `down` stopped them, and only the offline host has those writes.
       expect([output.code, output.stderr]).toEqual([
-        0,
-        expect.stringContaining('shop existed before'),
+        1,
+        expect.stringMatching(/shop existed before.*trellis lease force-active shop --host h\d/s),
       ]);
-      expect(await database()).toBe(`${before}started\n`);
+      const force = ['lease', 'force-active', 'shop', '--host', host.name];
+      await cluster.json(from, [...force, '--yes', '--confirm', 'shop']);
+      await eventually(async () => (await database()) === `${before}started\n`, {
+        withinMs: 60_000,
+        everyMs: 500,
+        what: 'the project continues from the replica',
+      });
     });
   },
 );
