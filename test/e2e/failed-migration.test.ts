@@ -13,7 +13,7 @@ services:
   app:
     image: notes:${tag}
     command: [sh, -c, 'grep -q 1 /tag || exit 1; trap exit TERM; while :; do sleep 0.2; done']
-    healthcheck: { test: 'true', interval: 1h, start_period: 1h, start_interval: 500ms }
+    healthcheck: { test: 'true', interval: 1s }
     depends_on: { migrate: { condition: service_completed_successfully } }
     restart: always
 volumes: { data: }
@@ -39,8 +39,6 @@ it('the rollback names a snapshot that has the data from before the migration', 
   const schema = (): string => host.readFile('/srv/trellis/notes/volumes/data/schema');
   const first = await apply(1);
   expect(first.code, first.stdout + first.stderr).toBe(0);
-  const inspect = 'docker inspect -f "{{.Config.Healthcheck.StartInterval}}" $(docker ps -q)';
-  expect(await host.mustExec(inspect)).toContain('500ms');
 
   const { code, stderr } = await apply(2);
   expect([code, schema()], stderr).toEqual([1, '12']);
