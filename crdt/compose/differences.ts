@@ -39,6 +39,7 @@ const rules: readonly Rule[] = [
   unpublishedPorts,
   engineSocket,
   gpuHosts,
+  startInterval,
   portsThatMove,
   clientAddresses,
   balancedNames,
@@ -103,6 +104,17 @@ function gpuHosts({ services, hasOtherHosts }: ConvertedProject): Difference {
       'The project does not fail over to a host without a GPU, and a replica that is spread to such a host does not start.',
     remedy:
       'Label the hosts that have one with `trellis host set`, and select them in `deploy.placement.constraints`.',
+  };
+}
+
+function startInterval({ services }: ConvertedProject): Difference {
+  const affected = services.filter(({ fields }) => fields['healthStartInterval'] !== undefined);
+  return {
+    code: 'start-interval',
+    services: affected.map(({ name }) => name),
+    message:
+      'A host with a Docker version below 25 ignores `start_interval`, so the first health check runs only after `interval`.',
+    remedy: 'On such hosts, upgrade Docker or use a short `interval`.',
   };
 }
 

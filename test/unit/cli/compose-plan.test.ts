@@ -45,6 +45,7 @@ describe('differences from Docker Compose', () => {
   smtp: { image: demo/a, ports: ['25:25', '587'] }
   admin: { image: demo/a, ports: ['127.0.0.1:81:80'] }
   direct: { image: demo/a, ports: [{ target: 80, published: 82, mode: host }] }
+  slow: { image: demo/a, healthcheck: { test: a, start_period: 1m, start_interval: 1s } }
   lan: { image: demo/a, network_mode: host, use_api_socket: true }`,
       });
       const { differences } = await answerOf(`${verb} -f ${directory} --strict`);
@@ -53,6 +54,7 @@ describe('differences from Docker Compose', () => {
           expect.objectContaining({ code: 'directory-copied-once', services: ['inbox'] }),
           expect.objectContaining({ code: 'port-moves', services: ['admin', 'direct', 'lan'] }),
           expect.objectContaining({ code: 'port-not-published', services: ['smtp'] }),
+          expect.objectContaining({ code: 'start-interval', services: ['slow'] }),
           expect.objectContaining({ code: 'engine-socket', services: ['lan'] }),
           expect.objectContaining({ code: 'client-address', services: ['smtp'] }),
         ]),

@@ -264,3 +264,9 @@ test('raises a CPU limit to the minimum that engines accept', () => {
   const limit = (cpu: number) => asked(undefined, { resources: { cpu } }).HostConfig?.NanoCpus;
   expect([0.005, 0.01, 1.5].map(limit)).toEqual([1e7, 1e7, 1.5e9]);
 });
+
+test("passes a health check's start interval in nanoseconds", () => {
+  const health = { kind: 'exec', command: ['true'], intervalMs: 1_000, startPeriodMs: 9_000 };
+  const more = { health, healthStartIntervalMs: 500 } as unknown as Partial<DesiredInstance>;
+  expect(asked(undefined, more).Healthcheck).toMatchObject({ StartInterval: 5e8 });
+});
