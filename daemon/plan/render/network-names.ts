@@ -3,6 +3,7 @@
  * same on every host and after every failover. All functions in this module are pure. See ADR 44.
  */
 import { clusterName } from '../../../crdt/compose/project-name.ts';
+import { hasOwnAddress } from '../../../crdt/containers/shared-namespaces.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { DesiredInstance, NameTarget, ServiceRoute } from '../../../plugins/api.ts';
@@ -15,7 +16,12 @@ interface NameIndex {
   readonly names: ReadonlyMap<string, ReadonlySet<string>>;
   /** The projects that have a service on each network. */
   readonly projects: ReadonlyMap<string, ReadonlySet<string>>;
+  /** The services that have each `hostname`. Docker resolves it for all containers on the host's Trellis bridge. */
+  readonly hostnames: ReadonlyMap<string, readonly Service[]>;
 }
+
+/** An address to which every connection fails at once. */
+const unreachableAddress = '255.255.255.255';
 
 const indexOf = memoized((services: readonly Service[]): NameIndex => {
   const networks = new Map<string, Map<string, Service[]>>();
@@ -30,7 +36,9 @@ const indexOf = memoized((services: readonly Service[]): NameIndex => {
         entryOf(names, service.source, () => new Set()).add(name);
       }
     }
-  return { networks, names, projects };
+  const named = services.filter((one) => one.hostname !== undefined && hasOwnAddress(one));
+  const hostnames = Map.groupBy(named, ({ hostname = '' }) => hostname.toLowerCase());
+  return { networks, names, projects, hostnames };
 });
 
 function entryOf<T>(map: Map<string, T>, key: string, create: () => NoInfer<T>): T {
@@ -67,11 +75,19 @@ function nameTable(
   for (const network of Object.keys(client.networks ?? {}))
     for (const [name, owners] of index.networks.get(network) ?? [])
       for (const owner of owners) entryOf(visible, name, () => new Set()).add(owner);
+  // A name with a dot may also be a public one, which must still be looked up.
+  for (const name of index.hostnames.keys())
+    if (!name.includes('.') && !addresses.has(name)) entryOf(visible, name, () => new Set());
   const targetOf = (name: string, all: readonly Service[]): NameTarget => {
     // A container on internal networks has no route to service addresses.
     if (client.internal === true) return [];
     const meant = ownNames.has(name) ? all.filter(({ source }) => source === client.source) : all;
-    if (meant.length === all.length && meant.every((one) => sharesHost(client, one))) return [];
+    const isAmbiguous = [...all, ...(index.hostnames.get(name) ?? [])].some(
+      (one) => !meant.includes(one),
+    );
+    if (!isAmbiguous && meant.every((one) => sharesHost(client, one))) return [];
+    if (meant.length === 0)
+      return index.hostnames.has(name) && !name.includes('.') ? [unreachableAddress] : [];
     if (meant.length === 1 && meant[0]?.id === client.id && isSingle(client)) return 'self';
     return meant.flatMap((one) => addresses.get(one.name) ?? []);
   };

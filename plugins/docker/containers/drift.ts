@@ -147,7 +147,10 @@ export class Drift {
       const { address = endpoint.IPAddress } = network;
       // A stopped container has no IP address, which does not count as a changed setting.
       const isMoved = endpoint.IPAddress !== '' && endpoint.IPAddress !== address;
-      const isExposed = network.hiddenAliases?.some((alias) => aliases.includes(alias)) === true;
+      // The engine adds the hostname on every connect, so reconnecting cannot hide it.
+      const isExposed = (network.hiddenAliases ?? []).some(
+        (alias) => alias !== info.Config.Hostname && aliases.includes(alias),
+      );
       return isMoved || isExposed || network.aliases.some((alias) => !aliases.includes(alias));
     });
     const limits = resourceLimits(instance);

@@ -83,6 +83,25 @@ test("attaches a missing network before a container's first start", async () => 
   expect(await state()).toMatchObject({ isRunning: true, hasAlias: true });
 }, 60_000);
 
+test('hides an alias once, even if another hidden one is the hostname, which the engine always resolves', async () => {
+  const named = {
+    ...db,
+    settings: { hostname: 'sql', networks: { 'shop.default': ['db', 'sql'] } },
+  };
+  await reconcile(named);
+  const hidden = { ...named, hiddenAliases: { 'shop.default': ['db', 'sql'] } };
+  const isRepaired = async () => (await reconcile(hidden)).changes.join().startsWith('repaired');
+  await eventually(isRepaired, { withinMs: 10_000, what: 'a repair' });
+  expect(await state()).toMatchObject({ isRunning: true, hasAlias: false });
+  // The next repair compares the aliases again.
+  await update({ RestartPolicy: { Name: 'no' } });
+  const changes = await eventually(async () => (await reconcile(hidden)).changes.join() || null, {
+    withinMs: 10_000,
+    what: 'another repair',
+  });
+  expect(changes).toBe(`repaired ${Container} (RestartPolicy)`);
+}, 60_000);
+
 test('reports a limit that Docker cannot remove, along with a command that fixes it', async () => {
   await reconcile();
   await update({ NanoCpus: 1e8 });

@@ -101,6 +101,27 @@ describe('a name', () => {
     expect(resolve(specs, 'shop-proxy', 'db')).toEqual([]);
   });
 
+  test("is not left to the engine if it is the hostname of another project's container", () => {
+    const wiki = { 'wiki-sql': { hostname: 'DB', networks: { 'wiki.default': ['sql', 'DB'] } } };
+    expect(resolve({ ...shop, ...wiki }, 'shop-proxy', 'db')).toEqual(['shop-db']);
+    expect(resolve({ ...shop, sql: { hostname: 'db' } }, 'shop-proxy', 'db')).toEqual(['shop-db']);
+    const own = { ...shop, 'shop-db': { ...shop['shop-db'], hostname: 'store' } };
+    expect(resolve(own, 'shop-proxy', 'store')).toEqual([]);
+  });
+
+  test("that is the hostname of a container on none of the client's networks is unreachable", () => {
+    const withHostname = (hostname: string, more: Partial<ServiceSpec> = {}): Specs => ({
+      ...shop,
+      'wiki-sql': { hostname, networks: { 'wiki.default': [hostname] }, ...more },
+    });
+    const lookUp = (name: string, more?: Partial<ServiceSpec>): string[] =>
+      resolve(withHostname(name, more), 'shop-proxy', name);
+    expect(lookUp('sql')).toEqual(['255.255.255.255']);
+    expect(lookUp('wiki-sql')).toEqual(['wiki-sql']);
+    expect(lookUp('sql.example.com')).toEqual([]);
+    expect(lookUp('nas', { networkMode: 'host' })).toEqual([]);
+  });
+
   test('that only other projects use resolves to all of them', () => {
     const specs = {
       ...blog,
