@@ -108,7 +108,7 @@ async function storageToResume(
     context.progress(`${name} does not start with ${outdated}: another host took over later`);
   const resumes =
     replica === undefined
-      ? `its files may be on a host that cannot report them (${namesOf(unknown)}): it will resume from those files or from a sufficiently recent replica`
+      ? `its files may be on a host that cannot report them (${namesOf(unknown)}): it will resume from those files or from a replica that has the last writes`
       : `${replica.host.name} has a replica of it: it will resume from that replica, or wait for \`trellis lease force-active ${name}\` if the replica is out of date`;
   context.progress(
     `${name} existed before, and ${resumes}; see \`trellis storage ls\`, or use --empty to start without that data`,

@@ -92,15 +92,18 @@ async function stayReason(context: OperationContext, service: Service): Promise<
     : 'has data in a volume that its image declares, which replicas on other hosts would start without';
 }
 
-function pinnedError({ name, source, ports }: Service, reason: string, count: Count): ClusterError {
+function pinnedError(service: Service, reason: string, count: Count): ClusterError {
+  const { name, source, ports, mounts } = service;
   const { range, perHost } = count;
   const stop = `stop it with \`trellis service stop ${name}\``;
   const isPublished = ports.some(({ host }) => host !== undefined);
   const unpublish = isPublished ? ', replace `ports` with `expose` and a site,' : '';
   const edit = `set \`deploy: { replicas: ${Math.max(range.max, 2)} }\` in the Compose file${unpublish} and apply it`;
+  const risk =
+    mounts === undefined ? '' : '; they would all use the same files, which corrupts a database';
   return new ClusterError('CONFLICT', {
     reason: `service ${name} cannot ${perHost ? 'run on every host' : 'leave the host'} of the Compose project ${source}: it ${reason}`,
-    todo: range.max === 0 ? stop : `for more instances, ${edit}`,
+    todo: range.max === 0 ? stop : `for more instances on that host, ${edit}${risk}`,
   });
 }
 
