@@ -56,6 +56,9 @@ const purgeMsMax = 300_000;
 const onceMsMax = 5_000;
 /** Cluster changes within this interval are handled in one batch. */
 const changeDebounceMs = 20;
+/** After a batch, the next one waits this many times as long as it took, so that a busy host handles larger batches. */
+const changeRestFactor = 8;
+const changeRestMsMax = 400;
 
 export class Workload {
   /** Whether the plugins have started and can be queried. */
@@ -69,6 +72,7 @@ export class Workload {
   readonly #services = new Map<string, object>();
   #stopListening: () => void = () => {};
   #changeTimer: Timer | null = null;
+  #changeRestUntilMs = 0;
   readonly #copies: BlobReplicas;
   #stopCollecting: () => void = () => {};
   readonly #initialSync: StartupWait;
@@ -237,24 +241,34 @@ export class Workload {
    */
   #onClusterChange(): void {
     if (this.#changeTimer !== null) return;
-    this.#changeTimer = this.#options.clock.setTimer(changeDebounceMs, () => {
+    const { clock } = this.#options;
+    const delayMs = Math.max(changeDebounceMs, this.#changeRestUntilMs - clock.monotonicMs());
+    this.#changeTimer = clock.setTimer(delayMs, () => {
       this.#changeTimer = null;
-      const { member } = this.#options;
-      const view = member.node.desiredView(member.ownFact.advertise());
-      const plan = member.node.committedPlan()?.pointerHash;
-      const before = this.#fields;
-      const now = new Map(
-        Object.entries({ ...view, plan }).map(([field, value]) => [field, JSON.stringify(value)]),
-      );
-      this.#fields = now;
-      const changed = [...new Set([...before.keys(), ...now.keys()])].filter(
-        (field) => before.get(field) !== now.get(field),
-      );
-      const affected = this.#parts
-        .filter((part) => changed.some((field) => this.#reads(part, field as keyof DesiredView)))
-        .map(({ plugin }) => plugin.name);
-      this.#reconciler?.requestSome((name) => affected.includes(name));
+      const startMs = clock.monotonicMs();
+      this.#reconcileChanges();
+      const endMs = clock.monotonicMs();
+      const restMs = Math.min(changeRestMsMax, (endMs - startMs) * changeRestFactor);
+      this.#changeRestUntilMs = endMs + restMs;
     });
+  }
+
+  #reconcileChanges(): void {
+    const { member } = this.#options;
+    const view = member.node.desiredView(member.ownFact.advertise());
+    const plan = member.node.committedPlan()?.pointerHash;
+    const before = this.#fields;
+    const now = new Map(
+      Object.entries({ ...view, plan }).map(([field, value]) => [field, JSON.stringify(value)]),
+    );
+    this.#fields = now;
+    const changed = [...new Set([...before.keys(), ...now.keys()])].filter(
+      (field) => before.get(field) !== now.get(field),
+    );
+    const affected = this.#parts
+      .filter((part) => changed.some((field) => this.#reads(part, field as keyof DesiredView)))
+      .map(({ plugin }) => plugin.name);
+    this.#reconciler?.requestSome((name) => affected.includes(name));
   }
 
   #reads(part: HostPart, field: keyof DesiredView): boolean {

@@ -23,6 +23,8 @@ type Row = StorageFact['storage'][number];
 type Sets = ReadonlyMap<LeaseName, KnownCopySet>;
 
 const cache = new WeakMap<object, { readonly key: readonly unknown[]; readonly sets: Sets }>();
+/** The last result for each published status. Callers ask once per storage, which would otherwise take quadratic time. */
+const corrected = new WeakMap<StorageFact, { sets: Sets; host: HostId; fact: StorageFact }>();
 
 /** Returns the newest published set of a storage, or null if there is none, as below feature level 8. */
 export function copySetOf(node: CopySetSource, id: ObjectId): KnownCopySet | null {
@@ -33,11 +35,15 @@ export function copySetOf(node: CopySetSource, id: ObjectId): KnownCopySet | nul
 export function withCopySets(node: CopySetSource, host: HostId, fact: StorageFact): StorageFact {
   const sets = fact.storage.length === 0 ? null : copySetsOf(node);
   if (sets === null || sets.size === 0) return fact;
+  const known = corrected.get(fact);
+  if (known?.sets === sets && known.host === host) return known.fact;
   const storage = fact.storage.map((row) => {
     const set = sets.get(leaseNameOf(node.env, { kind: 'storage', id: row.id }));
     return set === undefined ? row : { ...row, isInSync: isCurrent(row, host, set) };
   });
-  return { ...fact, storage };
+  const result = { ...fact, storage };
+  corrected.set(fact, { sets, host, fact: result });
+  return result;
 }
 
 function isCurrent(row: Row, host: HostId, set: KnownCopySet): boolean {

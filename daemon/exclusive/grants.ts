@@ -94,10 +94,11 @@ export function trustedStorageFact(
   const storage = fact.storage.flatMap((row) => {
     const grant = grants.get(leaseNameOf(env, { kind: 'storage', id: row.id }));
     if (grant === undefined) return [row];
-    const { newest, ...rest } = row;
     const owner = row.state === 'active' ? host : (grant.host ?? host);
     if (isDenied(grant, { host: owner, epoch: row.epoch })) return [];
-    return newest === undefined || newest.epoch <= grant.epoch ? [row] : [rest];
+    if (row.newest === undefined || row.newest.epoch <= grant.epoch) return [row];
+    const { newest: _denied, ...rest } = row;
+    return [rest];
   });
   return { ...fact, storage };
 }

@@ -6,10 +6,14 @@
  */
 import { encode } from '../../../crdt/codec.ts';
 import { hex } from '../../../crdt/ids.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 import type { HealthCheck, Service, ServicePort } from '../../../crdt/objects.ts';
 import type { DesiredInstance, ExclusiveInstance } from '../../../plugins/api.ts';
 
 const hashChars = 16;
+
+/** The last hash of each instance of a service, and its input as JSON, which is much cheaper to compute than CBOR. */
+const lastHashes = memoized((_: Service) => new Map<string, { json: string; hash: string }>());
 
 export function containerHash(
   container: Omit<
@@ -21,8 +25,9 @@ export function containerHash(
    * holder). The container is created before the lease is acquired, and must not be recreated when the epoch changes.
    */
   exclusive: Omit<ExclusiveInstance, 'epoch'> | null,
-  restarts: number,
+  service: Service,
   sha256: (bytes: Uint8Array) => Uint8Array,
+  purpose: 'container' | 'work' = 'container',
 ): string {
   const { ports, resources, health, ...others } = container;
   const hashed = {
@@ -31,9 +36,14 @@ export function containerHash(
     resources: resourcesOf(resources),
     ...(health === undefined ? {} : { health: healthOf(health) }),
     ...(exclusive === null ? {} : { exclusive }),
-    restarts,
+    restarts: service.restarts,
   };
-  return hex(sha256(encode(hashed))).slice(0, hashChars);
+  const [key, json] = [`${purpose} ${container.instance}`, JSON.stringify(hashed)];
+  const last = lastHashes(service).get(key);
+  if (last?.json === json) return last.hash;
+  const hash = hex(sha256(encode(hashed))).slice(0, hashChars);
+  lastHashes(service).set(key, { json, hash });
+  return hash;
 }
 
 /**
@@ -42,11 +52,12 @@ export function containerHash(
  */
 export function workHash(
   container: Parameters<typeof containerHash>[0],
-  { command, env, restarts, given }: Pick<Service, 'command' | 'env' | 'restarts' | 'given'>,
+  service: Service,
   sha256: (bytes: Uint8Array) => Uint8Array,
 ): string {
+  const { command, env, given } = service;
   const work = { ...container, command, env, ...(given === undefined ? {} : { given }) };
-  return containerHash(work, null, restarts, sha256);
+  return containerHash(work, null, service, sha256, 'work');
 }
 
 function portOf({ name, container, host, protocol, expose }: ServicePort): object {

@@ -294,7 +294,7 @@ function renderInstance(
   const { dependencyRevisions } = service;
   const after = dependencyRevisions === undefined ? {} : { dependencyRevisions };
   const made = { ...shaping, ...ofRun, ...after, ...immutableFileSettings(given.files) };
-  const spec = containerHash(made, lease, service.restarts, sha256);
+  const spec = containerHash(made, lease, service, sha256);
   // Port publishing is configured outside the container, so it does not affect the hash.
   const applied = {
     isEnabled: service.isEnabled,
