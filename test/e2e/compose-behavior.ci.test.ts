@@ -3,7 +3,7 @@
  * a move and after a power cut. Their containers must report the same, unless the plan has named the difference.
  * TRELLIS_COMPOSE_SEEDS, such as 5-8, selects other seeds.
  */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { Difference } from '../../crdt/compose/differences.ts';
 import type { ProjectRow } from '../../daemon/operations/projects/project-answers.ts';
@@ -26,16 +26,15 @@ import { dockerCompose } from '../testbed/docker-compose.ts';
 import { untilReplicated } from '../testbed/replicas.ts';
 import { Testbed } from '../testbed/testbed.ts';
 
-/** Every two seeds make three projects. Docker has subnets for about 30 networks, which limits a round. */
+/** Every two seeds make three projects. Each round gets new hosts, on which Docker has subnets for about 30 networks. */
 const seeds = process.env['TRELLIS_COMPOSE_SEEDS'] ?? testSize({ quick: '1-2', full: '1-134' });
 const seedsPerRound = 8;
-const checksAtOnce = 3;
 const [first = 1, last = first] = seeds.split('-').map(Number);
 const rounds = Array.from({ length: Math.ceil((last - first + 1) / seedsPerRound) }, (_, index) => {
   const from = first + index * seedsPerRound;
   return { index, from, to: Math.min(last, from + seedsPerRound - 1) };
 });
-const patiently = { withinMs: 120_000, everyMs: 500 };
+const patiently = { withinMs: 120_000, everyMs: 2_000 };
 
 interface Run {
   readonly project: ProbeProject;
@@ -47,13 +46,13 @@ interface Run {
 let cluster: TestCluster;
 let reference: Testbed;
 
-beforeAll(async () => {
+beforeEach(async () => {
   reference = await Testbed.create({ hosts: 1 });
   cluster = await TestCluster.create({ hosts: 3, daemonEnv: relaxedTimeouts });
   await Promise.all([reference, cluster.bed].map((bed) => makeProbeImage(bed.host(0))));
 }, 300_000);
 
-afterAll(() => Promise.all([cluster?.destroy(), reference?.destroy()]));
+afterEach(() => Promise.all([cluster?.destroy(), reference?.destroy()]));
 
 function write(host: LocalHost, project: ProbeProject, updated?: string): string {
   for (const [name, text] of Object.entries(filesOf(project, updated)))
@@ -81,8 +80,7 @@ async function untilEach(
     const file = filesOf(run.project)['compose.yaml'];
     await eventually(isMet, { ...patiently, what: `${file}\n${name} ${what}` });
   };
-  for (let at = 0; at < runs.length; at += checksAtOnce)
-    await Promise.all(runs.slice(at, at + checksAtOnce).map(untilMet));
+  await Promise.all(runs.map(untilMet));
   console.log(`${new Date().toISOString()} ${runs.length} projects ${what}`);
 }
 
@@ -105,18 +103,13 @@ function expectStartOrder({ project }: Run, containers: readonly ProbeContainer[
 async function runUnderCompose(runs: readonly Run[]): Promise<void> {
   const host = reference.host(0);
   const compose = await dockerCompose();
-  const each = (command: string): Promise<string[]> =>
-    Promise.all(
-      runs.map(({ project }) =>
-        host.mustExec(`${compose} -f /root/${project.name}/compose.yaml ${command}`, {
-          timeoutMs: patiently.withinMs,
-        }),
-      ),
-    );
   for (const network of new Set(runs.flatMap(({ project }) => project.sharedNetwork ?? [])))
     await host.mustExec(['docker', 'network', 'create', network]);
-  for (const { project } of runs) write(host, project);
-  await each('up -d');
+  const files = runs.map(({ project }) => write(host, project));
+  const timeoutMs = patiently.withinMs;
+  await Promise.all(
+    files.map((file) => host.mustExec(`${compose} -f ${file} up -d`, { timeoutMs })),
+  );
   const all = { bed: reference, runs, what: 'under Docker Compose' };
   await untilEach(all, expectStartOrder);
   await untilEach(all, async (run, containers) => {
@@ -124,8 +117,7 @@ async function runUnderCompose(runs: readonly Run[]): Promise<void> {
     run.expected = await reportOf(containers);
     expect(run.expected).toEqual(before);
   });
-  await each('down -v');
-  await host.mustExec('docker network prune -f');
+  await host.powerCut();
 }
 
 /**
@@ -188,7 +180,7 @@ async function apply(run: Run, updated?: string): Promise<void> {
 
 /** Updates each project's first service, on which the others may depend. */
 async function update(runs: readonly Run[]): Promise<void> {
-  for (const run of runs) await apply(run, run.project.services[0]?.name);
+  await Promise.all(runs.map((run) => apply(run, run.project.services[0]?.name)));
   await untilEach({ bed: cluster.bed, runs, what: 'is updated' }, ({ project }, containers) => {
     const of = (name = '') =>
       containers.filter(({ service, state }) => service === name && state === 'running');
@@ -203,11 +195,12 @@ async function update(runs: readonly Run[]): Promise<void> {
 /** Moves every project to one host, so that projects which were apart now meet. */
 async function moveAll(runs: readonly Run[], to: string): Promise<void> {
   const rows = await cluster.ask<ProjectRow[]>(0, 'project/ls');
-  for (const { project } of runs) {
+  const move = async ({ project }: Run): Promise<void> => {
     const isTied = project.services.some((one) => one.replicas === 1 && !one.fields['x-trellis']);
-    if (!isTied || rows.find(({ name }) => name === project.name)?.hosts[0] === to) continue;
+    if (!isTied || rows.find(({ name }) => name === project.name)?.hosts[0] === to) return;
     await cluster.json(0, ['project', 'move', project.name, to, '--yes']);
-  }
+  };
+  await Promise.all(runs.map(move));
 }
 
 it.each(rounds)(
@@ -217,24 +210,18 @@ it.each(rounds)(
       .flat()
       .map((project): Run => ({ project, expected: [], differences: [] }));
     await runUnderCompose(runs);
-    try {
-      for (const run of runs) await apply(run);
-      await untilEach({ bed: cluster.bed, runs, what: 'starts in order' }, expectStartOrder);
-      await compare(runs, 'as placed');
-      await update(runs);
-      await compare(runs, 'after an update');
-      const victim = cluster.bed.host(1 + (index % 2));
-      await moveAll(runs, victim.name);
-      await compare(runs, 'after a move');
-      await cluster.waitVoters(3);
-      await untilReplicated(cluster, 0);
-      await victim.powerCut();
-      await compare(runs, 'after a power cut');
-    } finally {
-      for (const { project } of runs) await cluster.json(0, ['down', project.name, '--yes']);
-      if (to < last)
-        for (const host of cluster.bed.hosts) if (!host.isOn) await cluster.powerOn(host.index);
-    }
+    await Promise.all(runs.map((run) => apply(run)));
+    await untilEach({ bed: cluster.bed, runs, what: 'starts in order' }, expectStartOrder);
+    await compare(runs, 'as placed');
+    await update(runs);
+    await compare(runs, 'after an update');
+    const victim = cluster.bed.host(1 + (index % 2));
+    await moveAll(runs, victim.name);
+    await compare(runs, 'after a move');
+    await cluster.waitVoters(3);
+    await untilReplicated(cluster, 0);
+    await victim.powerCut();
+    await compare(runs, 'after a power cut');
   },
   900_000,
 );

@@ -123,12 +123,13 @@ export function filesOf(project: ProbeProject, updated = ''): Readonly<Record<st
     const definition = {
       image: probeImage,
       stop_grace_period: '2s',
-      // Nothing listens there, so an unknown name fails at once.
+      // Nothing listens there, so an unknown name fails after a second.
       dns: ['127.0.0.1'],
+      dns_opt: ['timeout:1', 'attempts:1'],
       ...fields,
       depends_on: Object.fromEntries(dependencies),
       healthcheck: hasHealthCheck
-        ? { test: ['CMD', 'test', '-e', '/tmp/ready'], interval: '3s', retries: 60 }
+        ? { test: ['CMD', 'test', '-e', '/tmp/ready'], interval: '8s', retries: 60 }
         : undefined,
       environment: {
         ...(fields['environment'] as object),
