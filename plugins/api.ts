@@ -339,8 +339,11 @@ export interface DesiredInstance extends InstanceFiles {
   readonly awaitedDisk?: string;
 }
 
-/** The service addresses that a name resolves to, or the container itself. An empty list leaves it to the engine's DNS. */
-export type NameTarget = readonly string[] | 'self';
+/**
+ * What a name resolves to: service addresses, the container itself, or the local containers of some services on a shared
+ * network. An empty list leaves the name to the engine's DNS.
+ */
+export type NameTarget = readonly string[] | 'self' | { readonly peers: readonly string[] };
 
 export interface DesiredJobRun {
   /**
@@ -489,6 +492,8 @@ export interface ExclusiveInstance {
    * does not recreate the container.
    */
   readonly heldBackBy?: string;
+  /** Set while another host holds the lease. */
+  readonly isHeldElsewhere?: true;
 }
 
 export interface ServiceRoute {

@@ -43,12 +43,16 @@ const rules: readonly Rule[] = [
   portsThatMove,
   clientAddresses,
   balancedNames,
+  sharedAliases,
+  domainNames,
   sharedNetworkNames,
   internalSharedNetworks,
   undeclaredPorts,
   unisolatedNetworks,
   portRanges,
   restartsAfterErrors,
+  jobsThatRunOnce,
+  sharedAnonymousVolumes,
 ];
 
 const namedMax = 5;
@@ -164,9 +168,41 @@ function balancedNames(project: ConvertedProject): Difference {
     code: 'balanced-names',
     services: separableServices(project),
     message:
-      "Replicas and other projects may run on any host, so each name is one balanced address in /etc/hosts. Docker's DNS server (127.0.0.11) and `ipv4_address` reach only containers on the same host, and connections come from a host's address.",
+      "Replicas and other projects may run on any host, so each name is one balanced address in /etc/hosts. Docker's DNS server (127.0.0.11) and a container's own name or address reach only containers on the same host, and connections come from a host's address.",
     remedy:
       'Connect by name through the system resolver; in nginx, write the name in `proxy_pass` without a variable.',
+  };
+}
+
+function sharedAliases(project: ConvertedProject): Difference {
+  const separable = separableServices(project);
+  const sharesAlias = (one: ComposeService, other: ComposeService): boolean =>
+    one !== other &&
+    [one, other].some(({ name }) => separable.includes(name)) &&
+    aliasesOf(one).some((alias) => aliasesOf(other).includes(alias));
+  const { services } = project;
+  return {
+    code: 'alias-not-balanced',
+    services: services.flatMap((one) =>
+      services.some((to) => sharesAlias(one, to)) ? one.name : [],
+    ),
+    message:
+      'An alias of several services has one line for each in /etc/hosts, and most programs use only the first.',
+    remedy: 'Give each service its own alias, and list them all in the client.',
+  };
+}
+
+function domainNames({ services }: ConvertedProject): Difference {
+  const affected = services.filter(
+    ({ written, fields }) =>
+      nodeAt(written, 'domainname') !== undefined &&
+      fields['hostname'] !== textIn(written, 'hostname'),
+  );
+  return {
+    code: 'qualified-hostname',
+    services: affected.map(({ name }) => name),
+    message: "The container's hostname includes `domainname`.",
+    remedy: 'Use `hostname -s` for the short name.',
   };
 }
 
@@ -247,6 +283,48 @@ function restartsAfterErrors({ services }: ConvertedProject): Difference {
     message: 'Without `restart`, a process is started again after an error or a reboot.',
     remedy: 'Set `restart: "no"` for a process that must run only once.',
   };
+}
+
+function jobsThatRunOnce({ services }: ConvertedProject): Difference {
+  const awaited = services.flatMap(({ written }) => {
+    const dependencies = nodeAt(written, 'depends_on');
+    return dependencies?.kind === 'map' ? dependencies.entries : [];
+  });
+  const isAwaited = (name: string): boolean =>
+    awaited.some(
+      ({ key, value }) =>
+        key === name && textIn(value, 'condition') === 'service_completed_successfully',
+    );
+  const affected = services.filter(
+    ({ name, fields }) =>
+      fields['run'] === undefined && (fields['restart'] === 'never' || isAwaited(name)),
+  );
+  return {
+    code: 'job-runs-once',
+    services: affected.map(({ name }) => name),
+    message:
+      'Once a one-time job has finished, `apply` runs it again only if its image or settings have changed.',
+    remedy: 'Run it again with `trellis service restart SERVICE`.',
+  };
+}
+
+function sharedAnonymousVolumes({ services, mounts }: ConvertedProject): Difference {
+  const affected = services.filter(
+    ({ name, written }) =>
+      Number(textIn(nodeAt(written, 'deploy'), 'replicas') ?? textIn(written, 'scale')) > 1 &&
+      mounts.some((one) => one.service === name && one.kind === 'volume' && one.source === ''),
+  );
+  return {
+    code: 'anonymous-volume-shared',
+    services: affected.map(({ name }) => name),
+    message: 'All replicas share one anonymous volume, instead of each having its own.',
+    remedy: 'Use `tmpfs` for temporary files, or one service for each replica.',
+  };
+}
+
+function aliasesOf({ fields }: ComposeService): readonly string[] {
+  const networks = (fields['networks'] ?? {}) as Readonly<Record<string, readonly string[]>>;
+  return Object.entries(networks).flatMap(([name, all]) => all.map((alias) => `${name} ${alias}`));
 }
 
 function networksOf({ fields }: ComposeService): readonly string[] {

@@ -114,7 +114,7 @@ export function describeSurvival({ survival, data }: ProjectReport): string {
     );
   const [local, shared] = [written('each-host'), written('shared')];
   return [
-    'The project survives the loss of any one host once `trellis storage ls` shows its replicas in sync; the latest writes can be lost.',
+    'The project survives the loss of any one host once `trellis storage ls` shows its replicas in sync; the latest writes and files outside volumes can be lost.',
     ...(local.length === 0 ? [] : [`Files in ${listed(local)} stay behind on the lost host.`]),
     ...(shared.length === 0 ? [] : [`The server of ${listed(shared)} must stay available.`]),
   ].join(' ');

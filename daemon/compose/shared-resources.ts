@@ -5,6 +5,7 @@
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
 import { plainPath } from '../../crdt/compose/paths.ts';
 import type { ComposeProject } from '../../crdt/compose/read.ts';
+import { bridgeNamesOf } from '../../crdt/containers/bridge-names.ts';
 import { volumeNamesLevel } from '../../crdt/file/project-origin.ts';
 import { pathsOverlap } from '../../crdt/storage-path.ts';
 import type { Params } from '../cli/client.ts';
@@ -44,6 +45,7 @@ export function checkSharing(
     ...volumeProblems(checked, client.params['empty'] === true),
     ...others.flatMap((other) => pathProblems(checked, own, other)),
     ...others.flatMap((other) => nameProblems(made, other)),
+    ...others.flatMap((other) => hostnameProblems(made, other)),
   ];
   const refused = problems.find(({ isRefused }) => isRefused);
   if (refused !== undefined && client.isApplied)
@@ -157,4 +159,17 @@ function nameProblems({ containerNames }: ComposeProject, other: ProjectResource
       todo: 'rename one of them if other projects or commands use that name',
       isRefused: false,
     }));
+}
+
+function hostnameProblems(made: ComposeProject, other: ProjectResources): Problem[] {
+  const own = { project: made.name, ...bridgeNamesOf(made.services.map(({ fields }) => fields)) };
+  return [[own, other] as const, [other, own] as const].flatMap(([owner, client]) =>
+    owner.hostnames
+      .filter((name) => client.names.includes(name))
+      .map((name) => ({
+        reason: `\`hostname: ${name}\` in project ${owner.project} is also a name in project ${client.project}; on a host that runs both, a program that ignores /etc/hosts, such as nginx with \`resolver\`, can reach the wrong project`,
+        todo: `remove that \`hostname\` from ${owner.project}, or make it unique`,
+        isRefused: false,
+      })),
+  );
 }

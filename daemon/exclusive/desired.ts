@@ -4,6 +4,7 @@
  * daemons with the same information compute the same order. A brief disagreement is safe, because a lease still needs a
  * majority of votes.
  */
+import { stopDurationMs } from '../../crdt/containers/stop-order.ts';
 import { stopGraceMsMax } from '../../crdt/durations.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { hash32 } from '../../crdt/hash32.ts';
@@ -159,7 +160,7 @@ function leaseDesired(outlook: LeaseEvaluation, input: LeaseDesiredInput): Lease
     fence: settings.fence,
     fenceCommand: settings.fenceCommand,
     lockDelayMs: settings.lockDelayMs,
-    stopGraceMs: Math.max(0, ...subject.services.map(({ stopGraceMs }) => stopGraceMs)),
+    stopGraceMs: stopDurationMs(subject.services),
     onDaemonDown: settings.onDaemonDown,
     ...(subject.storage?.driver === 'sync' && {
       isReplicated: true,

@@ -102,6 +102,9 @@ export interface ProjectResources {
   /** The project's own networks, and its containers' names other than the service names. */
   readonly networks: readonly string[];
   readonly aliases: readonly string[];
+  /** All names of its containers in lowercase, and the `hostname`s among them that Docker resolves for the whole host. */
+  readonly names: readonly string[];
+  readonly hostnames: readonly string[];
 }
 
 export interface ProjectRow {

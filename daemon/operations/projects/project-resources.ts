@@ -2,6 +2,7 @@
 import { posix } from 'node:path';
 import { hostSpecificPaths } from '../../../crdt/compose/pinning.ts';
 import { projectsDir } from '../../../crdt/compose/project-name.ts';
+import { bridgeNamesOf } from '../../../crdt/containers/bridge-names.ts';
 import { parseStoragePart } from '../../../crdt/containers/mount-text.ts';
 import {
   namesIn,
@@ -50,5 +51,6 @@ function resourcesOf(node: NodeApi, { id, name, placement }: Storage): ProjectRe
     ],
     // The first alias is the service's name, which projects may have in common.
     aliases: [...new Set(networks.flatMap(([, aliases]) => aliases.slice(1)))],
+    ...bridgeNamesOf(services),
   };
 }

@@ -20,9 +20,6 @@ interface NameIndex {
   readonly hostnames: ReadonlyMap<string, readonly Service[]>;
 }
 
-/** An address to which every connection fails at once. */
-const unreachableAddress = '255.255.255.255';
-
 const indexOf = memoized((services: readonly Service[]): NameIndex => {
   const networks = new Map<string, Map<string, Service[]>>();
   const names = new Map<string, Set<string>>();
@@ -87,8 +84,11 @@ function nameTable(
     );
     if (!isAmbiguous && meant.every((one) => sharesHost(client, one))) return [];
     if (meant.length === 0)
-      return index.hostnames.has(name) && !name.includes('.') ? [unreachableAddress] : [];
+      return index.hostnames.has(name) && !name.includes('.') ? { peers: [] } : [];
     if (meant.length === 1 && meant[0]?.id === client.id && isSingle(client)) return 'self';
+    // A service on internal networks has no service address.
+    if (meant.every((one) => sharesHost(client, one) && !addresses.has(one.name)))
+      return { peers: meant.map((one) => one.name) };
     return meant.flatMap((one) => addresses.get(one.name) ?? []);
   };
   const named = [...visible].map(([name, all]) => [name, targetOf(name, [...all])] as const);

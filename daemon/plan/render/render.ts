@@ -323,7 +323,12 @@ function exclusiveOf(
   if (lease === null) return {};
   const heldBackBy = input.heldBackBy.get(id);
   const epoch = input.held.get(lease.lease) ?? null;
-  return { exclusive: { ...lease, epoch, ...(heldBackBy === undefined ? {} : { heldBackBy }) } };
+  const holder = placeOf(lease.lease, input);
+  const elsewhere = holder !== null &&
+    holder !== input.self.id && { isHeldElsewhere: true as const };
+  return {
+    exclusive: { ...lease, epoch, ...(heldBackBy !== undefined && { heldBackBy }), ...elsewhere },
+  };
 }
 
 function jobOf(

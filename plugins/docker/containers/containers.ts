@@ -29,7 +29,7 @@ import { Reloads } from '../volumes/reloads.ts';
 import { Replacement } from '../rollout/replacement.ts';
 import { bindOf } from '../network/published.ts';
 import { ProgressTracker } from '../status/progress-tracker.ts';
-import { TaskOrder } from './task-order.ts';
+import { TaskOrder, prematureStops } from './task-order.ts';
 import { type Batch, Tasks, newBatch } from './tasks.ts';
 import { Traffic } from '../rollout/traffic.ts';
 import { Limiter } from '../queues.ts';
@@ -252,10 +252,11 @@ export class Containers {
     const write = async (instance: string): Promise<void> => {
       const of = described.get(instance);
       const { gateway } = this.#parts.network;
+      const peers = await this.#parts.surroundings.networks.peerAddresses(of, view);
       for (const place of of === undefined ? [this.places.of(instance)] : this.places.all(of)) {
         const address = this.#parts.network.addressOf(place);
         if (address !== null)
-          await this.#parts.hosts.keep(view, place, { of, address, gateway, hasRules });
+          await this.#parts.hosts.keep(view, place, { of, address, gateway, hasRules, peers });
       }
     };
     return new Map(
@@ -332,7 +333,10 @@ export class Containers {
     const { view, batch, isBusy } = pass;
     const order = new TaskOrder(this.#parts.engine);
     const all: Promise<void>[] = [];
-    for (const action of this.#decide(pass)) {
+    const actions = this.#decide(pass);
+    const premature = prematureStops(actions);
+    if (premature.size > 0) this.exclusive.scheduleRecheck();
+    for (const action of actions.filter((one) => !premature.has(one))) {
       const isRecreated = action.kind === 'recreate' || action.kind === 'replace';
       if (isRecreated && this.#mustWaitForDependencies(action, view)) continue;
       if (this.#mustWaitForShared(action)) continue;

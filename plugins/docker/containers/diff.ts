@@ -9,7 +9,7 @@
  * - If a lease is not held, its containers may be frozen, so no active one is touched and none is started.
  * - Right after the daemon starts, no active container is removed or replaced.
  * - Of an instance's duplicates, the serving one is kept, and no running one is removed.
- * - A running container is replaced only when the rollout allows it.
+ * - A running container is replaced only when the rollout allows it, unless another host has its service's lease.
  */
 import { networkVolumesOf } from '../../../crdt/containers/network-volume.ts';
 import { hasOwnAddress, joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
@@ -378,7 +378,11 @@ function decide(
 ): Changing | 'wait' | null {
   if (container.state === 'removing') return null;
   if (isActive(container) && isBehindClosedGate(wanted, container, isClosed)) return null;
-  const { replacement, isEnabled } = wanted.instance;
+  const { replacement, isEnabled, exclusive } = wanted.instance;
+  // A container that predates its service's lease gets no traffic, and keeps the lease holder from starting the service.
+  const isOutsideLease =
+    exclusive?.isHeldElsewhere === true && container.labels[label.lease] !== exclusive.lease;
+  if (isOutsideLease && isActive(container)) return { kind: 'stop', wanted, container };
   // Never recreate a job's container during its run, because that would run the job twice.
   if (hasStartedRun(wanted.instance, container))
     return !isEnabled && isActive(container) ? { kind: 'stop', wanted, container } : null;

@@ -1,7 +1,7 @@
 /**
  * Decides when containers may start. Before its first run, a container waits for its dependencies in the project, and
  * one that has finished permanently is not restarted. After a failover or a boot, everything else starts at once and
- * retries if it was too early.
+ * retries if it was too early, except for containers whose restart policy limits their retries.
  *
  * A run-once job (`restart: never`, or one that others wait on to finish) is identified by the hash of its
  * configuration, on whichever host it ran. It runs again when its service changes, but not after a boot or on another
@@ -80,6 +80,22 @@ export class StartOrder {
     }
     const { awaited } = instance;
     return awaited === undefined ? null : describeWait(awaited.service, awaited.condition);
+  }
+
+  /**
+   * Whether an instance that could not retry indefinitely must wait for its dependencies to start again under the
+   * current lease. Their containers may still show the result of an earlier run.
+   */
+  waitsToResume(instance: DesiredInstance, view: View): boolean {
+    const { whenEnded = '', waitFor = {} } = instance;
+    if (whenEnded !== 'never' && errorsMaxOf(whenEnded) === Number.POSITIVE_INFINITY) return false;
+    return view.instances.some((other) => {
+      const condition = Object.hasOwn(waitFor, other.service) ? waitFor[other.service] : undefined;
+      if (condition === undefined || !other.isEnabled || this.hasEnded(other, view)) return false;
+      return (
+        this.#factOf(other.instance)?.state !== 'running' || !this.#hasReached(other, condition)
+      );
+    });
   }
 
   #hasReached({ instance, spec }: DesiredInstance, condition: string): boolean {

@@ -1,9 +1,21 @@
-/** Decides which container tasks of one reconcile must finish before an instance may start. */
+/** Decides which container tasks of one reconcile must finish before an instance may start or stop. */
+import { stopStages } from '../../../crdt/containers/stop-order.ts';
 import type { DesiredInstance } from '../../api.ts';
 import { type Action, type Observed, isActive, writesToSame } from './diff.ts';
 import type { Engine } from '../engine/engine.ts';
 import { listContainers, nameOf } from '../engine/list-containers.ts';
 import { conflict } from '../engine/errors.ts';
+
+/** Returns the actions that stop a container while a container that depends on it still has to stop. */
+export function prematureStops(actions: readonly Action[]): ReadonlySet<Action> {
+  const stops = actions.flatMap((action) => {
+    if (action.kind !== 'stop') return [];
+    const { service, waitFor = {} } = action.wanted.instance;
+    return { name: service, waitFor, action };
+  });
+  const [, ...later] = stopStages(stops);
+  return new Set(later.flat().map(({ action }) => action));
+}
 
 /** A task that stops or removes a container. `removed` is null if the container is only stopped. */
 interface Freeing {

@@ -17,6 +17,7 @@ import { isUnreachable, reasonOf } from '../engine/errors.ts';
 import { gateDirOf } from './gate-processes.ts';
 import type { Gates, OpenGate } from './gates.ts';
 import { joinedIds, needsOneOf } from '../containers/joined-containers.ts';
+import { label } from '../labels.ts';
 import type { LastExits } from '../status/last-exits.ts';
 import { stopLeaseContainers } from './lease-stop.ts';
 import type { Lifecycle } from '../containers/lifecycle.ts';
@@ -136,7 +137,7 @@ export class Exclusive {
     const run = hasBegun ? epoch : null;
     const isOver = container?.state === 'exited' ? turns.isOver(instance, run, view) : false;
     if (isOver === true) return 'resting';
-    if (isOver === undefined || turns.waitsFor(instance, container, view) !== null) {
+    if (isOver === undefined || this.#isWaitingForOthers(instance, container, view)) {
       this.scheduleRecheck();
       return 'resting';
     }
@@ -144,6 +145,16 @@ export class Exclusive {
     if (dueMs <= nowMs) return 'open';
     this.#wakeAt(dueMs);
     return 'resting';
+  }
+
+  #isWaitingForOthers(
+    instance: DesiredInstance,
+    container: Observed | null,
+    view: Pick<DesiredView, 'instances' | 'storage'>,
+  ): boolean {
+    const { turns } = this.#options;
+    if (turns.waitsFor(instance, container, view) !== null) return true;
+    return container !== null && !isActive(container) && turns.waitsToResume(instance, view);
   }
 
   /**
@@ -223,7 +234,7 @@ export class Exclusive {
     return all.every((one) => {
       const container = containers.find(({ names }) => names.includes(one.containerName)) ?? null;
       if (!one.isEnabled || failing.includes(one) || needsOneOf(one, failing)) return true;
-      return turns.hasEnded(one, view) || turns.waitsFor(one, container, view) !== null;
+      return turns.hasEnded(one, view) || this.#isWaitingForOthers(one, container, view);
     });
   }
 
@@ -325,7 +336,8 @@ export class Exclusive {
       if (turns.endOf(instance, view) !== null) continue;
       if (!this.#isAfterOthers(instance, view, parts)) continue;
       const isFirst = gates.epochOf(lease) === 1 || turns.isBeforeItsJobs(instance, view);
-      if (isFirst && turns.waitsFor(instance, seen, view) !== null) {
+      const isEarly = isFirst && turns.waitsFor(instance, seen, view) !== null;
+      if (isEarly || turns.waitsToResume(instance, view)) {
         this.scheduleRecheck();
         continue;
       }
@@ -431,7 +443,10 @@ function isSpent({ run }: DesiredInstance, container: Pick<Observed, 'state'> | 
 function standbyLeaseOf(action: Action): string | null {
   if (action.kind !== 'create' && action.kind !== 'recreate') return null;
   const { gate, instance } = action.wanted;
-  return gate === 'closed' ? (instance.exclusive?.lease ?? null) : null;
+  const lease = instance.exclusive?.lease ?? null;
+  // The holder waits until a container that predates the lease is gone.
+  if (action.kind === 'recreate' && action.container.labels[label.lease] !== lease) return null;
+  return gate === 'closed' ? lease : null;
 }
 
 /**

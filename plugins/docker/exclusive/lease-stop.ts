@@ -2,6 +2,7 @@
  * Stops all containers under a lease within their grace periods, through the engine or, if it is not responding,
  * directly through the kernel.
  */
+import { stopStages } from '../../../crdt/containers/stop-order.ts';
 import type { PluginContext } from '../../api.ts';
 import { type Observed, isActive } from '../containers/diff.ts';
 import type { Engine } from '../engine/engine.ts';
@@ -86,7 +87,12 @@ async function stopThroughEngine(lease: string, parts: Parts, signal: AbortSigna
     await tasks.start({ container: name, item: name, run }, { ...newBatch(), isOver: true });
   };
   // Visit all containers, not just running ones, because a start may have been in progress when they were listed.
-  await Promise.all((await parts.list()).filter(isOfLease).map(stopOne));
+  const found = (await parts.list()).filter(isOfLease).map((container) => {
+    const { service = '', waitFor = {} } = wanted.get(container.names[0] ?? '') ?? {};
+    return { name: service, waitFor, container };
+  });
+  for (const stage of stopStages(found))
+    await Promise.all(stage.map(({ container }) => stopOne(container)));
   if (failures.length > 0) throw failures[0];
   const left = (await parts.list()).filter(isOfLease).find(isActive);
   if (left !== undefined) throw new Error(`${left.names[0] ?? left.id} is still running`);

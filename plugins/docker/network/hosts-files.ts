@@ -6,7 +6,7 @@
 import { existsSync, rmSync } from 'node:fs';
 import { mkdir, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { DesiredInstance, DesiredView, ServiceRoute } from '../../api.ts';
+import type { DesiredInstance, DesiredView, NameTarget, ServiceRoute } from '../../api.ts';
 import { ownHosts, type OwnHosts } from './instance-hosts.ts';
 import { hostnameOf } from '../containers/spec.ts';
 import { namesIn } from '../state-files.ts';
@@ -14,8 +14,14 @@ import { readText } from '../../shared/atomic-file.ts';
 
 /** How long a cached file is trusted. External changes are repaired after this time. */
 const trustMs = 30_000;
+/** An address to which every connection fails at once. */
+const unreachableAddress = '255.255.255.255';
 /** Matches instance names that are safe to use as directory names. */
 export const instancePattern = /^[a-z0-9][a-z0-9._-]{0,199}$/;
+
+interface Peers {
+  readonly peers?: ReadonlyMap<string, string> | undefined;
+}
 
 export class HostsFiles {
   readonly dir: string;
@@ -35,7 +41,7 @@ export class HostsFiles {
   /**
    * Updates an instance's hosts file. `of` is the instance's configuration, or undefined if it is no longer assigned to
    * this host but still runs here. `gateway` is this host's address on the container bridge. `hasRules` is false if
-   * service addresses do not work on this host.
+   * service addresses do not work on this host. `peers` has the addresses of local containers, by service.
    */
   async keep(
     view: DesiredView,
@@ -45,9 +51,10 @@ export class HostsFiles {
       readonly address: string;
       readonly gateway: string;
       readonly hasRules: boolean;
+      readonly peers?: ReadonlyMap<string, string>;
     },
   ): Promise<void> {
-    const { of, hasRules, ...place } = known;
+    const { of, hasRules, peers, ...place } = known;
     // If the instance is no longer assigned to this host, leave its hosts file as it is, because the configuration
     // needed to rebuild the file is gone.
     if (of === undefined && existsSync(this.pathOf(instance))) return;
@@ -55,8 +62,10 @@ export class HostsFiles {
     const { virtualAddress } = view;
     const own = await ownHosts(of?.settings, { ...place, hostname, virtualAddress });
     const table = Object.entries(of?.networkNames ?? {});
-    const usable = table.map(([name, target]) => [name, hasRules ? target : []] as const);
-    const names = of === undefined ? {} : { networkNames: Object.fromEntries(usable) };
+    const usable = table.map(
+      ([name, target]) => [name, hasRules || !Array.isArray(target) ? target : []] as const,
+    );
+    const names = of === undefined ? {} : { networkNames: Object.fromEntries(usable), peers };
     await this.write(instance, hostsText(view, { ...own, ...names }));
   }
 
@@ -114,7 +123,8 @@ export function hostsText(
   view: Pick<DesiredView, 'routes' | 'virtualAddress' | 'siteNames' | 'names'>,
   self: Pick<OwnHosts, 'hostname' | 'address'> &
     Partial<OwnHosts> &
-    Pick<DesiredInstance, 'networkNames'>,
+    Pick<DesiredInstance, 'networkNames'> &
+    Peers,
 ): string {
   // The names in these lines take precedence over service and site names.
   const own = [
@@ -154,7 +164,7 @@ const reservedNames = ['ip6-localnet', 'ip6-mcastprefix', 'ip6-allnodes', 'ip6-a
  */
 function shortNameLines(
   routes: readonly ServiceRoute[],
-  own: Pick<OwnHosts, 'hostname' | 'address'> & { readonly lines: readonly string[] },
+  own: Pick<OwnHosts, 'hostname' | 'address'> & Peers & { readonly lines: readonly string[] },
   networkNames: NonNullable<DesiredInstance['networkNames']>,
 ): string[] {
   const existing = own.lines.flatMap((line) => line.split(/\s+/).slice(1));
@@ -164,11 +174,14 @@ function shortNameLines(
       ? []
       : [[service, [address]] as const],
   );
-  const self = own.address === null ? [] : [own.address];
+  const addressesOf = (target: NameTarget): readonly string[] => {
+    if (target === 'self') return own.address === null ? [] : [own.address];
+    if (!('peers' in target)) return target;
+    const found = target.peers.flatMap((service) => own.peers?.get(service) ?? []);
+    return found.length > 0 ? found : [unreachableAddress];
+  };
   return [...Object.entries(networkNames), ...ofOthers]
     .filter(([name]) => !taken.has(name))
-    .flatMap(([name, target]) =>
-      (target === 'self' ? self : target).map((address) => `${address}\t${name}`),
-    )
+    .flatMap(([name, target]) => addressesOf(target).map((address) => `${address}\t${name}`))
     .toSorted();
 }

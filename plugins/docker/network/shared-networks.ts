@@ -114,6 +114,24 @@ export class SharedNetworks {
     return this.#addressed(instance);
   }
 
+  /** Returns the addresses of the services that an instance's name table lists as peers, by service. */
+  async peerAddresses(
+    client: DesiredInstance | undefined,
+    { instances }: Pick<DesiredView, 'instances'>,
+  ): Promise<ReadonlyMap<string, string>> {
+    const found = new Map<string, string>();
+    const targets = Object.values(client?.networkNames ?? {});
+    const services = targets.flatMap((one) => (one !== 'self' && 'peers' in one ? one.peers : []));
+    if (client === undefined || services.length === 0) return found;
+    const own = this.of(client);
+    for (const network of own) if (!this.#subnets.has(network.name)) await this.#ensure(network);
+    for (const peer of instances.filter(({ service }) => services.includes(service))) {
+      const shared = this.#addressed(peer).find(({ name }) => own.some((one) => one.name === name));
+      if (shared?.address !== undefined) found.set(peer.service, shared.address);
+    }
+    return found;
+  }
+
   #addressed(instance: DesiredInstance): SharedNetwork[] {
     return this.of(instance).map((network) => {
       const { name } = network;

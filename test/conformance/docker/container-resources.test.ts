@@ -141,6 +141,28 @@ test('resolves service names within a project, but not across projects', async (
   expect(await run('blog-web', 'sh', '-c', once)).toContain('bad address');
 }, 60_000);
 
+test("resolves a peer to its own container, although it is another container's hostname", async () => {
+  const server = (text: string): string[] => [
+    'sh',
+    '-c',
+    `mkdir /www; echo ${text} >/www/index.html; httpd -f -h /www`,
+  ];
+  const networks = { 'shop.back': ['db'] };
+  await reconcile([
+    member('app', {
+      networkNames: { db: { peers: ['db'] } },
+      settings: { networks: { 'shop.back': ['app'] } },
+    }),
+    member('db', { command: server('shop'), settings: { networks, internal: true } }),
+    member('blog', { command: server('blog'), settings: { hostname: 'db' } }),
+  ]);
+  const answer = await eventually(
+    async () => /^(shop|blog)$/.exec(await run('app', 'wget', '-qO-', 'db')),
+    { withinMs: 10_000 },
+  );
+  expect(answer[0]).toBe('shop');
+}, 60_000);
+
 test("initializes an empty storage directory with the image's files, owner and mode, and leaves a non-empty one alone", async () => {
   storage = mkdtempSync(join(tmpdir(), 'trellis-parts-'));
   const wanted = member('shop-db', {

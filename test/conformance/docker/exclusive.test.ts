@@ -283,6 +283,73 @@ describe('exclusive containers', () => {
     await whenState('running');
   });
 
+  describe('with a dependency', () => {
+    const slowly = 'trap "sleep 0.5; exit 0" TERM; while :; do sleep 0.05; done';
+    const server = (changes: Partial<InstanceChanges> = {}) =>
+      db({
+        command: [
+          'sh',
+          '-c',
+          'trap "rm /ready; exit 0" TERM; sleep 1; touch /ready; while :; do sleep 0.05; done',
+        ],
+        health: {
+          kind: 'exec',
+          command: ['ls', '/ready'],
+          intervalMs: 200,
+          timeoutMs: 1_000,
+          retries: 100,
+          startPeriodMs: 0,
+        },
+        ...changes,
+      });
+    const client = (changes: Partial<InstanceChanges> = {}) =>
+      db({
+        service: 'app',
+        command: ['sh', '-c', slowly],
+        stopGraceMs: 10_000,
+        waitFor: { db: 'healthy' },
+        whenEnded: 'on-error:3',
+        ...changes,
+      });
+    const inspect = async (service: string) =>
+      (await host.docker.getContainer(name.replace('db', service)).inspect()).State;
+    /** Returns how long after the server the client reached this point. */
+    const lagMs = async (field: 'StartedAt' | 'FinishedAt'): Promise<number> =>
+      Date.parse((await inspect('app'))[field]) - Date.parse((await inspect('db'))[field]);
+    const takeOver = async (epoch: number): Promise<void> => {
+      await acquire(epoch);
+      await startNow();
+      const isRunning = async (): Promise<boolean> => {
+        await reconcile(client(), server());
+        return (await inspect('app')).Running;
+      };
+      await eventually(isRunning, { withinMs: 20_000, everyMs: 100 });
+    };
+
+    test('stop before it in a move, and wait for it afterward if their restarts are limited', async () => {
+      await reconcile(client(), server());
+      for (const epoch of [7, 8]) {
+        await takeOver(epoch);
+        expect(await lagMs('StartedAt')).toBeGreaterThan(1_000);
+        await tell(epoch, false);
+        await plugin.call.stopAll(lease);
+        expect(await lagMs('FinishedAt')).toBeLessThan(0);
+        await whenFact('exited');
+      }
+    });
+
+    test('stop before it when both are stopped', async () => {
+      await reconcile(client(), server());
+      await takeOver(9);
+      const isStopped = async (): Promise<boolean> => {
+        await reconcile(client({ isEnabled: false }), server({ isEnabled: false }));
+        return gate.processes().length === 0 && (await stateOf()) === 'exited';
+      };
+      await eventually(isStopped, { withinMs: 20_000, everyMs: 100 });
+      expect(await lagMs('FinishedAt')).toBeLessThan(0);
+    });
+  });
+
   test('are rolled back when a new revision fails to start', async () => {
     const replacement = {
       mayBegin: true,

@@ -84,6 +84,31 @@ networks: { lone: {}, edge: { name: edge }, closed: { name: closed, internal: tr
       'client-address': ['db', 'lone'],
     });
   });
+
+  test('name jobs, shared aliases, domain names and the anonymous volumes of replicas', async () => {
+    const pool = 'networks: { default: { aliases: [pool] } }';
+    const directory = project('jobs', {
+      'compose.yaml': `services:
+  migrate: { image: demo/a }
+  seed: { image: demo/a, restart: 'no', volumes: [/seed] }
+  mail: { image: demo/a, hostname: mail, domainname: example.test, ${pool} }
+  web: { image: demo/a, hostname: www, scale: 2, ${pool} }
+  cache:
+    image: demo/a
+    scale: 2
+    volumes: [/scratch]
+    depends_on: { migrate: { condition: service_completed_successfully }, mail: { condition: service_started } }`,
+    });
+    const { differences } = await answerOf(`plan -f ${directory}`);
+    expect(
+      Object.fromEntries(differences.map(({ code, services }) => [code, services])),
+    ).toMatchObject({
+      'job-runs-once': ['migrate', 'seed'],
+      'alias-not-balanced': ['mail', 'web'],
+      'qualified-hostname': ['mail'],
+      'anonymous-volume-shared': ['cache'],
+    });
+  });
 });
 
 const service = (fields: string): string =>

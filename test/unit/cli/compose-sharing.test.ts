@@ -106,6 +106,14 @@ test('joins the network of a project whose name has an underscore, and names a s
   expect(node.envView().services.get('blog-app')?.networks).toHaveProperty(['my-shop.back']);
 });
 
+test("names a hostname that is also another project's name, whichever is applied first", async () => {
+  const collision = '`hostname: app` in project blog is also a name in project';
+  await apply('shop', 'hostname: store');
+  expect(await apply('blog', 'hostname: App')).toEqual(saying(0, `${collision} shop`));
+  expect(await apply('wiki', 'init: true')).toEqual(saying(0, `${collision} wiki`));
+  expect((await apply('blog', 'hostname: posts')).text).not.toContain('is also a name');
+});
+
 test('diffs and conflicts use the words of a Compose file', async () => {
   const directory = write('shop', 'depends_on: [db] }, db: { image: demo/db:1');
   const added = await trellis('diff', '-f', directory);

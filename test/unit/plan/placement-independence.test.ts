@@ -109,6 +109,14 @@ describe('a name', () => {
     expect(resolve(own, 'shop-proxy', 'store')).toEqual([]);
   });
 
+  test("of a service on internal networks resolves to its container if it is another project's hostname", () => {
+    const specs = { ...shop, 'shop-db': { ...shop['shop-db'], internal: true } };
+    const namesOf = (more: Specs) =>
+      render({ ...specs, ...more }, 'shop-proxy').instance.networkNames;
+    expect(namesOf({})).toMatchObject({ db: [] });
+    expect(namesOf({ sql: { hostname: 'db' } })).toMatchObject({ db: { peers: ['shop-db'] } });
+  });
+
   test("that is the hostname of a container on none of the client's networks is unreachable", () => {
     const withHostname = (hostname: string, more: Partial<ServiceSpec> = {}): Specs => ({
       ...shop,
