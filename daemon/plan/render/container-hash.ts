@@ -13,7 +13,7 @@ import type { DesiredInstance, ExclusiveInstance } from '../../../plugins/api.ts
 const hashChars = 16;
 
 /** The last hash of each instance of a service, and its input as JSON, which is much cheaper to compute than CBOR. */
-const lastHashes = memoized((_: Service) => new Map<string, { json: string; hash: string }>());
+const lastHashes = memoized<Service, Map<string, { json: string; hash: string }>>(() => new Map());
 
 export function containerHash(
   container: Omit<
