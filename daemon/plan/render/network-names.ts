@@ -7,7 +7,7 @@ import { hasOwnAddress } from '../../../crdt/containers/shared-namespaces.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { DesiredInstance, NameTarget, ServiceRoute } from '../../../plugins/api.ts';
-import { sharesHost } from './render-settings.ts';
+import { isRoutable, sharesHost } from './render-settings.ts';
 
 interface NameIndex {
   /** The services that have each name, by network. */
@@ -76,20 +76,24 @@ function nameTable(
   for (const name of index.hostnames.keys())
     if (!name.includes('.') && !addresses.has(name)) entryOf(visible, name, () => new Set());
   const targetOf = (name: string, all: readonly Service[]): NameTarget => {
-    // A container on internal networks has no route to service addresses.
-    if (client.internal === true) return [];
     const meant = ownNames.has(name) ? all.filter(({ source }) => source === client.source) : all;
-    const isAmbiguous = [...all, ...(index.hostnames.get(name) ?? [])].some(
-      (one) => !meant.includes(one),
+    const onBridge = client.internal === true ? [] : (index.hostnames.get(name) ?? []);
+    const isAmbiguous = [...all, ...onBridge].some((one) => !meant.includes(one));
+    if (meant.length === 0) {
+      const isAnswered = [...all, ...onBridge].some((one) => one.hostname?.toLowerCase() === name);
+      return isAnswered && !name.includes('.') ? { peers: [] } : [];
+    }
+    const isLocal = meant.every((one) => sharesHost(client, one));
+    const isHidden = Object.keys(client.networks ?? {}).some((network) =>
+      isUsedByOthers(name, { network, source: client.source }, index),
     );
-    if (!isAmbiguous && meant.every((one) => sharesHost(client, one))) return [];
-    if (meant.length === 0)
-      return index.hostnames.has(name) && !name.includes('.') ? { peers: [] } : [];
-    if (meant.length === 1 && meant[0]?.id === client.id && isSingle(client)) return 'self';
-    // A service on internal networks has no service address.
-    if (meant.every((one) => sharesHost(client, one) && !addresses.has(one.name)))
+    if (isLocal && !isAmbiguous && !isHidden) return [];
+    if (meant.length === 1 && meant[0]?.id === client.id && isSingle(client) && isRoutable(client))
+      return 'self';
+    // A container on internal networks has neither a service address nor a route to one.
+    if (isLocal && ![client, ...meant].every(isRoutable))
       return { peers: meant.map((one) => one.name) };
-    return meant.flatMap((one) => addresses.get(one.name) ?? []);
+    return isRoutable(client) ? meant.flatMap((one) => addresses.get(one.name) ?? []) : [];
   };
   const named = [...visible].map(([name, all]) => [name, targetOf(name, [...all])] as const);
   const peers = client.internal === true ? [] : [...visible.values()].flatMap((all) => [...all]);
@@ -115,14 +119,22 @@ function isSingle({ follows, count }: Service): boolean {
 /** Lists, by network, the service's aliases that another project on that network uses for a service of its own. */
 function hiddenAliasesOf(
   { networks = {}, source }: Service,
-  { names, projects }: NameIndex,
+  index: NameIndex,
 ): Readonly<Record<string, readonly string[]>> {
   const entries = Object.entries(networks).flatMap(([network, aliases]) => {
-    const others = [...(projects.get(network) ?? [])].filter((project) => project !== source);
     const hidden = aliases.filter((alias) =>
-      others.some((project) => names.get(project)?.has(alias.toLowerCase())),
+      isUsedByOthers(alias.toLowerCase(), { network, source }, index),
     );
     return hidden.length === 0 ? [] : [[network, hidden] as const];
   });
   return Object.fromEntries(entries);
+}
+
+function isUsedByOthers(
+  name: string,
+  { network, source }: { readonly network: string; readonly source: string },
+  { names, projects }: NameIndex,
+): boolean {
+  const others = [...(projects.get(network) ?? [])].filter((project) => project !== source);
+  return others.some((project) => names.get(project)?.has(name));
 }

@@ -148,6 +148,7 @@ function rig(
         of: () => [],
         atCreation: () => Promise.resolve([]),
         learnAddresses: () => undefined,
+        peerAddresses: () => Promise.resolve(new Map()),
       },
     },
     lastEnds: { willEnd: quiet },
