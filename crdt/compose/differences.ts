@@ -5,6 +5,7 @@
 import { isHostAddress } from '../addresses/host-address.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { listed } from '../listed.ts';
+import type { Service } from '../objects.ts';
 import { hasDockerSocket } from './compose-labels.ts';
 import { itemsOf, nodeAt, scalarText, textIn } from './nodes.ts';
 import { projectsDir } from './project-name.ts';
@@ -52,6 +53,7 @@ const rules: readonly Rule[] = [
   portRanges,
   restartsAfterErrors,
   jobsThatRunOnce,
+  startsWithoutWaiting,
   sharedAnonymousVolumes,
 ];
 
@@ -303,8 +305,23 @@ function jobsThatRunOnce({ services }: ConvertedProject): Difference {
     code: 'job-runs-once',
     services: affected.map(({ name }) => name),
     message:
-      'Once a one-time job has finished, `apply` runs it again only if its image or settings have changed.',
+      'Once the process has exited, `apply` and `project start` run it again only if its image or settings have changed.',
     remedy: 'Run it again with `trellis service restart SERVICE`.',
+  };
+}
+
+function startsWithoutWaiting({ services }: ConvertedProject): Difference {
+  const affected = services.filter(({ fields }) => {
+    const { waitFor = {}, restart = 'always', follows, run } = fields as Partial<Service>;
+    const waits = follows !== undefined && !['always', 'on-error'].includes(restart);
+    return Object.values(waitFor).includes('healthy') && !waits && run === undefined;
+  });
+  return {
+    code: 'start-without-waiting',
+    services: affected.map(({ name }) => name),
+    message:
+      'After a move, a failover or `project start`, it does not wait for `service_healthy`, as after a reboot under Docker.',
+    remedy: 'Make the program retry or exit if it cannot connect.',
   };
 }
 

@@ -83,19 +83,25 @@ export class StartOrder {
   }
 
   /**
-   * Whether an instance that could not retry indefinitely must wait for its dependencies to start again under the
-   * current lease. Their containers may still show the result of an earlier run.
+   * Whether an instance that could not retry indefinitely must wait for its direct and indirect dependencies to start
+   * again under the current lease. Their containers may still show the result of an earlier run.
    */
   waitsToResume(instance: DesiredInstance, view: View): boolean {
-    const { whenEnded = '', waitFor = {} } = instance;
+    const { whenEnded = '' } = instance;
     if (whenEnded !== 'never' && errorsMaxOf(whenEnded) === Number.POSITIVE_INFINITY) return false;
-    return view.instances.some((other) => {
-      const condition = Object.hasOwn(waitFor, other.service) ? waitFor[other.service] : undefined;
-      if (condition === undefined || !other.isEnabled || this.hasEnded(other, view)) return false;
-      return (
-        this.#factOf(other.instance)?.state !== 'running' || !this.#hasReached(other, condition)
-      );
-    });
+    const isReady = (other: DesiredInstance, condition: string): boolean =>
+      this.hasEnded(other, view) ||
+      (this.#factOf(other.instance)?.state === 'running' && this.#hasReached(other, condition));
+    const dependents = new Set([instance]);
+    for (const { waitFor = {} } of dependents)
+      for (const [service, condition] of Object.entries(waitFor))
+        for (const other of view.instances.filter(
+          (one) => one.service === service && one.isEnabled,
+        )) {
+          if (!isReady(other, condition)) return true;
+          dependents.add(other);
+        }
+    return false;
   }
 
   #hasReached({ instance, spec }: DesiredInstance, condition: string): boolean {

@@ -316,11 +316,11 @@ describe('exclusive containers', () => {
     /** Returns how long after the server the client reached this point. */
     const lagMs = async (field: 'StartedAt' | 'FinishedAt'): Promise<number> =>
       Date.parse((await inspect('app'))[field]) - Date.parse((await inspect('db'))[field]);
-    const takeOver = async (epoch: number): Promise<void> => {
+    const takeOver = async (epoch: number, all = [client(), server()]): Promise<void> => {
       await acquire(epoch);
       await startNow();
       const isRunning = async (): Promise<boolean> => {
-        await reconcile(client(), server());
+        await reconcile(...all);
         return (await inspect('app')).Running;
       };
       await eventually(isRunning, { withinMs: 20_000, everyMs: 100 });
@@ -334,6 +334,25 @@ describe('exclusive containers', () => {
         await tell(epoch, false);
         await plugin.call.stopAll(lease);
         expect(await lagMs('FinishedAt')).toBeLessThan(0);
+        await whenFact('exited');
+      }
+    });
+
+    test('wait for it through a job that has already run', async () => {
+      const job = db({
+        service: 'job',
+        command: ['true'],
+        whenEnded: 'never',
+        work: 'w',
+        waitFor: { db: 'healthy' },
+      });
+      const all = [client({ waitFor: { job: 'done' } }), job, server()];
+      await reconcile(...all);
+      for (const epoch of [1, 2]) {
+        await takeOver(epoch, all);
+        expect(await lagMs('StartedAt')).toBeGreaterThan(1_000);
+        await tell(epoch, false);
+        await plugin.call.stopAll(lease);
         await whenFact('exited');
       }
     });

@@ -87,12 +87,13 @@ networks: { lone: {}, edge: { name: edge }, closed: { name: closed, internal: tr
 
   test('name jobs, shared aliases, domain names and the anonymous volumes of replicas', async () => {
     const pool = 'networks: { default: { aliases: [pool] } }';
+    const afterMail = 'depends_on: { mail: { condition: service_healthy } }';
     const directory = project('jobs', {
       'compose.yaml': `services:
   migrate: { image: demo/a }
-  seed: { image: demo/a, restart: 'no', volumes: [/seed] }
-  mail: { image: demo/a, hostname: mail, domainname: example.test, ${pool} }
-  web: { image: demo/a, hostname: www, scale: 2, ${pool} }
+  seed: { image: demo/a, restart: 'no', volumes: [/seed], ${afterMail} }
+  mail: { image: demo/a, hostname: mail, domainname: example.test, healthcheck: { test: a }, ${pool} }
+  web: { image: demo/a, hostname: www, scale: 2, ${pool}, ${afterMail} }
   cache:
     image: demo/a
     scale: 2
@@ -105,6 +106,7 @@ networks: { lone: {}, edge: { name: edge }, closed: { name: closed, internal: tr
     ).toMatchObject({
       'job-runs-once': ['migrate', 'seed'],
       'alias-not-balanced': ['mail', 'web'],
+      'start-without-waiting': ['web'],
       'qualified-hostname': ['mail'],
       'anonymous-volume-shared': ['cache'],
     });
