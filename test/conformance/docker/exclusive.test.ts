@@ -361,7 +361,7 @@ describe('exclusive containers', () => {
       await reconcile(client(), server());
       await takeOver(9);
       const isStopped = async (): Promise<boolean> => {
-        await reconcile(client({ isEnabled: false }), server({ isEnabled: false }));
+        await reconcile(server({ isEnabled: false }), client({ isEnabled: false }));
         return gate.processes().length === 0 && (await stateOf()) === 'exited';
       };
       await eventually(isStopped, { withinMs: 20_000, everyMs: 100 });
