@@ -2,7 +2,7 @@
  * Tests exclusive containers with a real engine and a real cgroup freezer. The test plays the guard process, so it can
  * open and close the gate at any point around the plugin's calls.
  */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { DesiredInstance } from '../../../plugins/api.ts';
@@ -284,7 +284,7 @@ describe('exclusive containers', () => {
   });
 
   describe('with a dependency', () => {
-    const slowly = 'trap "sleep 0.5; exit 0" TERM; while :; do sleep 0.05; done';
+    const slowly = 'trap "sleep 0.5; exit 0" TERM; sleep 600 & wait';
     const server = (changes: Partial<InstanceChanges> = {}) =>
       db({
         command: [
@@ -321,7 +321,11 @@ describe('exclusive containers', () => {
       await startNow();
       const isRunning = async (): Promise<boolean> => {
         await reconcile(...all);
-        return (await inspect('app')).Running;
+        // The client starts its first child process once it handles SIGTERM.
+        const commands = gate
+          .processes()
+          .map((pid) => readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
+        return commands.includes('sleep\u0000600\u0000') && (await inspect('app')).Running;
       };
       await eventually(isRunning, { withinMs: 20_000, everyMs: 100 });
     };
