@@ -122,11 +122,10 @@ async function runUnderCompose(runs: readonly Run[]): Promise<void> {
 
 /**
  * Under Docker Compose, a name that both projects of a pair have may reach either. Where the plan has said so, it must
- * reach the project's own service instead, or nothing if the two share no network.
+ * reach the project's own service instead, or nothing if that has the name on none of the client's networks.
  */
 function expectedOf({ project, expected, differences }: Run, pair: readonly Run[]): string[] {
   const named = differences.find(({ code }) => code === 'shared-network-names')?.services ?? [];
-  const networksOf = ({ fields }: ProbeService) => Object.keys(fields['networks'] as object);
   return expected.flatMap((line) => {
     const [, client = '', name = '', port] = /^(\S+) name (\S+):(\d+)=/.exec(line) ?? [];
     const owners = pair.flatMap((run) => run.project.services.filter(has(name)));
@@ -134,10 +133,18 @@ function expectedOf({ project, expected, differences }: Run, pair: readonly Run[
     if (port === '80') return [];
     const [from, to] = [client, name].map((one) => project.services.find(has(one))!);
     const isReached =
-      to!.exitCode === null && networksOf(from!).some((one) => networksOf(to!).includes(one));
+      to!.exitCode === null &&
+      networksWith(client, from!).some((one) => networksWith(name, to!).includes(one));
     const answered = [80, 81].map((one) => `${one}=${project.name}/${to!.name}`);
     return (isReached ? answered : ['81=none']).map((one) => `${client} name ${name}:${one}`);
   });
+}
+
+/** Lists the networks on which a service has this name. An alias belongs to one network. */
+function networksWith(name: string, { fields }: ProbeService): string[] {
+  const all = Object.entries(fields['networks'] as Record<string, { aliases?: string[] }>);
+  const aliased = all.filter(([, { aliases = [] }]) => aliases.includes(name));
+  return (aliased.length > 0 ? aliased : all).map(([network]) => network);
 }
 
 function expectSameReport(report: readonly string[], expected: readonly string[]): void {
