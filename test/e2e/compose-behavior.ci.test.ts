@@ -115,7 +115,15 @@ async function runUnderCompose(runs: readonly Run[]): Promise<void> {
   await untilEach(all, async (run, containers) => {
     const before = run.expected;
     run.expected = await reportOf(containers);
-    expect(run.expected).toEqual(before);
+    // Docker answers at random where both projects offer a name on their shared network.
+    const isSettled = (line: string): boolean => {
+      const name = /^\S+ name (\S+):81=\w+\//.exec(line)?.[1] ?? '';
+      const services = pairOf(run, runs).flatMap(({ project }) =>
+        project.services.filter(has(name)),
+      );
+      return services.filter((one) => networksWith(name, one).includes('shared')).length < 2;
+    };
+    expect(run.expected.filter(isSettled)).toEqual(before.filter(isSettled));
   });
   await host.powerCut();
 }
@@ -156,6 +164,10 @@ function expectSameReport(report: readonly string[], expected: readonly string[]
   if (only.trellis.length + only.compose.length > 0) throw new Error(JSON.stringify(only, null, 1));
 }
 
+function pairOf(run: Run, runs: readonly Run[]): readonly Run[] {
+  return runs.filter(({ project }) => project.probed === run.project.probed);
+}
+
 function has(name: string): (service: ProbeService) => boolean {
   return ({ names }) => names.includes(name);
 }
@@ -173,8 +185,7 @@ async function compare(runs: readonly Run[], what: string): Promise<void> {
   await untilEach({ bed: cluster.bed, runs, what }, async (run, containers) => {
     const report = await reportOf(containers);
     foreign.push(...foreignAnswers(run, report));
-    const pair = runs.filter(({ project }) => project.probed === run.project.probed);
-    expectSameReport(report, expectedOf(run, pair));
+    expectSameReport(report, expectedOf(run, pairOf(run, runs)));
   });
   expect(foreign, what).toEqual([]);
 }
