@@ -34,6 +34,7 @@ import {
   type LeaseSubject,
   type LeaseWorld,
 } from './lease-view.ts';
+import { waitForRollouts } from './open-rollouts.ts';
 import { rescue, rescueOf, rescuePlan, promoteLocalReplica } from './promote-replica.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
@@ -110,6 +111,7 @@ async function switchOver(
     if (target?.id === holder.host)
       return moveAnswer(world, subject, { from, to: from, epoch: holder.epoch, tookMs: 0 });
     assertCanSwitch(world, subject, target);
+    await waitForRollouts(context, subject.services);
     const startedMs = context.clock.monotonicMs();
     const reason = `switched by ${context.caller.session?.operator ?? 'root'}`;
     const what = { kind: 'switch', name, to: target?.id ?? null, reason } as const;

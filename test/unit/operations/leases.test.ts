@@ -285,6 +285,32 @@ describe('lease show', () => {
 });
 
 describe('moving a lease', () => {
+  test('waits for the rollout of its service', async () => {
+    holdDb();
+    const committed = node.committed!;
+    const former = committed.inputs.services.find(({ name }) => name === 'db')!;
+    const setRollout = (more: { isDone?: true }): void => {
+      const change = {
+        service: former.id,
+        number: 1,
+        former: { ...former, image: 'old' },
+        formerImage: null,
+      };
+      node.committed = {
+        ...committed,
+        inputs: { ...committed.inputs, changes: [{ ...change, ...more }] },
+      };
+    };
+    setRollout({});
+    leases.answer = () => ({ isOk: true, epoch: 8, holder: node.host('h2').id });
+    const waiting = Promise.withResolvers<string>();
+    const moved = run('lease/switch', { name: 'db', to: 'h2' }, { onProgress: waiting.resolve });
+    expect(await Promise.race([waiting.promise, moved])).toContain('the rollout of db');
+    expect(leases.commands).toEqual([]);
+    setRollout({ isDone: true });
+    expect(await moved).toMatchObject({ to: 'h2' });
+  });
+
   test("sends the command to the holder's guard, shows progress, and returns the new holder", async () => {
     holdDb();
     const h2 = node.host('h2').id;
