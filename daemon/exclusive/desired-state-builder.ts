@@ -25,6 +25,7 @@ import type { LeaseWorkload } from './workload.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import { envMembers } from './members.ts';
 import { leaseFactsOf } from './reported-leases.ts';
+import type { Reason } from '../../crdt/reason.ts';
 
 export interface DesiredStateBuilderParts {
   readonly member: LocalMember;
@@ -113,9 +114,12 @@ export class DesiredStateBuilder {
     const voters = link.status()?.voters ?? [];
     const reachable = voters.filter(({ isReachable }) => isReachable).map(({ host }) => host);
     const awaited = this.#primaryWait.refusals(outlooks, { ...known, reachable }, now);
+    const unready = this.#unready(outlooks);
+    for (const [lease, text] of [...unheard, ...awaited])
+      unready.set(lease, { code: 'copy', text });
     const input: LeaseDesiredInput = {
       ...known,
-      unready: new Map([...this.#unready(outlooks), ...unheard, ...awaited]),
+      unready,
       storageProblem: (lease) => this.#parts.workload.storageProblem(lease),
       isNearlyReady: (lease, others) => !awaited.has(lease) && known.isNearlyReady(lease, others),
     };
@@ -145,17 +149,17 @@ export class DesiredStateBuilder {
    * Returns the leases that this host should not acquire yet, because their containers cannot start or because a better
    * host gets the first start.
    */
-  #unready(outlooks: readonly LeaseEvaluation[]): ReadonlyMap<LeaseName, string> {
+  #unready(outlooks: readonly LeaseEvaluation[]): Map<LeaseName, Reason> {
     const { member, workload } = this.#parts;
-    const unready = new Map(this.#deferredToOthers(outlooks));
+    const unready = new Map<LeaseName, Reason>();
+    for (const [lease, text] of this.#deferredToOthers(outlooks))
+      unready.set(lease, { code: 'preparing', text });
     for (const { subject, candidates } of outlooks) {
       const isCandidate = candidates.hosts.includes(member.node.self.host);
       const isUsed = subject.services.some(({ isEnabled }) => isEnabled);
       if (!isCandidate || !(isUsed || subject.storage?.driver === 'iscsi')) continue;
-      const why = isUsed
-        ? workload.unpreparedReason(subject.lease)
-        : workload.storageProblem(subject.lease);
-      if (why !== null) unready.set(subject.lease, why);
+      const why = workload.unpreparedReason(subject.lease);
+      if (why !== null && (isUsed || why.code === 'storage')) unready.set(subject.lease, why);
     }
     return unready;
   }

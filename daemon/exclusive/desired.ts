@@ -24,6 +24,7 @@ import { gateOf, leaseSubjects, plannerLeaseOf } from '../plan/leases/leases.ts'
 import type { Holder, LeaseSubject } from '../plan/leases/leases.ts';
 import { replicaLagMsMax } from '../../plugins/storage-api.ts';
 import { addressPort } from '../net/format-address.ts';
+import type { Reason } from '../../crdt/reason.ts';
 
 export interface LeaseDesiredInput extends FilesInput {
   readonly clusterId: ClusterId;
@@ -63,7 +64,7 @@ export interface LeaseDesiredInput extends FilesInput {
   /** The leases whose workload failed to start on this host, with the reason. */
   readonly startFailures: ReadonlyMap<LeaseName, string>;
   /** The leases whose containers could not start immediately, with the reason, such as an image pull or an engine error. */
-  readonly unready: ReadonlyMap<LeaseName, string>;
+  readonly unready: ReadonlyMap<LeaseName, Reason>;
   /** Returns the members that have a copy of a replicated storage, however old. */
   hostsWithCopy?(storage: ObjectId): readonly HostId[];
   /** Returns why the lease's storage is unusable on this host, or null if it is usable. */
@@ -133,6 +134,10 @@ function leaseDesired(outlook: LeaseEvaluation, input: LeaseDesiredInput): Lease
   const { subject, candidates } = outlook;
   const { lease, title, settings } = subject;
   const why = ineligibleReason(outlook, input);
+  const isPreparing =
+    why !== '' &&
+    input.unready.get(lease)?.code === 'preparing' &&
+    ineligibleReason(outlook, { ...input, unready: new Map() }) === '';
   // A host that neither holds the lease nor could acquire it creates no containers for the lease, so it needs no cgroup
   // in which to freeze them.
   const forceable = forceableOf(outlook, input);
@@ -147,6 +152,7 @@ function leaseDesired(outlook: LeaseEvaluation, input: LeaseDesiredInput): Lease
     ...(forceable.length === 0 ? {} : { forceable }),
     mayAcquire: why === '',
     why,
+    ...(isPreparing && { isPreparing }),
     wish: hash32(JSON.stringify(subject.services)).toString(16),
     isFrozen: isFrozenNow(subject, input),
     gate: isInvolved ? gateOf(input.clusterId.slice(0, 8), subject.id, input.self) : null,
@@ -325,7 +331,7 @@ function ineligibleReason(
       subject.lease,
       hosts.filter((host) => host !== self),
     );
-  if (unready !== undefined && !isEnough()) return unready;
+  if (unready !== undefined && !isEnough()) return unready.text;
   if (input.view.hosts.get(self)?.isFrozen === true) return 'this host is frozen';
   return input.failingProbes.length > 0
     ? `health probes are failing on this host: ${input.failingProbes.join(', ')}`

@@ -522,6 +522,11 @@ function keyOf(status: GuardStatus): string {
 
 function abstaining(desired: GuardDesired): GuardDesired {
   const why = 'this host is shutting down';
-  const leases = desired.leases.map((lease) => ({ ...lease, mayAcquire: false, why }));
+  const leases = desired.leases.map((lease) => ({
+    ...lease,
+    mayAcquire: false,
+    isPreparing: false,
+    why,
+  }));
   return { ...desired, leases };
 }

@@ -11,6 +11,7 @@ import type { HeldGate } from './link.ts';
 import type { GuardCommand, GuardNotice } from '../lease/guard-api.ts';
 import { isServiceOrStorageLease, type Epoch, type LeaseName } from '../lease/model.ts';
 import type { Clock, Log } from '../ports.ts';
+import type { Reason } from '../../crdt/reason.ts';
 
 /** The storage operations needed to acquire and give up a lease. The storage plugin implements them. */
 export interface StorageControl {
@@ -60,7 +61,7 @@ export interface LeaseWorkloadOptions {
 /** The timeout for stopping a workload, which covers the longest grace period plus overhead. */
 const stopLimitMs = stopGraceMsMax + 300_000;
 /** How long a host that is about to receive a lease may take to prepare. After that, it reports why it is not ready. */
-const prepareLimitMs = 20_000;
+const prepareLimitMs = 40_000;
 const preparePollMs = 50;
 
 export class LeaseWorkload {
@@ -129,11 +130,12 @@ export class LeaseWorkload {
     this.#control?.setGates(open);
   }
 
-  unpreparedReason(lease: LeaseName): string | null {
+  /** Returns why the workload could not start now. The code is 'preparing' if that only takes time. */
+  unpreparedReason(lease: LeaseName): Reason | null {
     const problem = this.storageProblem(lease);
-    if (problem !== null) return problem;
+    if (problem !== null) return { code: 'storage', text: problem };
     return this.#control === null
-      ? 'the container engine is not connected yet'
+      ? { code: 'engine', text: 'the container engine is not connected yet' }
       : this.#control.unpreparedReason(lease);
   }
 
@@ -285,19 +287,24 @@ export class LeaseWorkload {
   }
 
   async #prepare(name: LeaseName, id: string): Promise<void> {
-    const { clock } = this.#options;
-    const dueMs = clock.monotonicMs() + prepareLimitMs;
     this.#options.requestReconcile();
     // Also check that the local replica is up to date, because the current lease holder stops its workload as soon as
     // this host reports that it is ready.
     const behind = () => this.#storageOf(name)?.behindOf(name) ?? null;
-    const check = (): string | null => this.unpreparedReason(name) ?? behind();
-    let why = check();
+    const why = await this.#untilReady(() => this.unpreparedReason(name)?.text ?? behind());
+    this.#sendCommand({ kind: 'prepared', name, id, isReady: why === '', why });
+  }
+
+  /** Waits until `obstacle` returns null. Returns '' in that case, and the last obstacle if time runs out. */
+  async #untilReady(obstacle: () => string | null): Promise<string> {
+    const { clock } = this.#options;
+    const dueMs = clock.monotonicMs() + prepareLimitMs;
+    let why = obstacle();
     while (why !== null && clock.monotonicMs() < dueMs && !this.#ending.signal.aborted) {
       await new Promise<void>((resolve) => clock.setTimer(preparePollMs, resolve));
-      why = check();
+      why = obstacle();
     }
-    this.#sendCommand({ kind: 'prepared', name, id, isReady: why === null, why: why ?? '' });
+    return why ?? '';
   }
 
   async #stop(name: LeaseName, id: string, to: string): Promise<void> {
@@ -357,6 +364,11 @@ export class LeaseWorkload {
     let why = '';
     try {
       await this.#storageOf(name)?.settle(name, from, this.#ending.signal);
+      // A rollout may have started to recreate the containers since this host reported that it was ready.
+      why = await this.#untilReady(() => {
+        const reason = this.unpreparedReason(name);
+        return reason?.code === 'preparing' ? reason.text : null;
+      });
     } catch (error) {
       why = reasonOf(error);
     }

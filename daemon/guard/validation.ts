@@ -233,6 +233,7 @@ export function withKnownProfiles(desired: unknown, before: GuardDesired | null)
       // This host will not acquire the lease anyway, so the shortest profile is a harmless default.
       profile: previous.get(String(name)) ?? 'fast',
       mayAcquire: false,
+      isPreparing: false,
       why: `the guard process on this host runs an older version that does not support the ${profile} profile: restart the guard`,
     };
   });

@@ -93,6 +93,8 @@ export interface LeaseDesired {
   readonly mayAcquire: boolean;
   /** The reason why this host may not acquire the lease, for display. Empty if it may. */
   readonly why: string;
+  /** Set if the only obstacle is that the containers are still being created. A handover then waits for them. */
+  readonly isPreparing?: boolean;
   /** An optional fingerprint of the workload's configuration. When it changes, a failed workload is retried immediately. */
   readonly wish?: string;
   /** Blocks new acquisitions and handovers of this lease. */

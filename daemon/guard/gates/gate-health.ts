@@ -89,7 +89,7 @@ export class GateHealth {
     if (fault === null) return desired;
     const why = `exclusive workloads cannot be fenced on this host: ${fault}`;
     const leases = desired.leases.map((lease) =>
-      lease.gate === null ? lease : { ...lease, mayAcquire: false, why },
+      lease.gate === null ? lease : { ...lease, mayAcquire: false, isPreparing: false, why },
     );
     return { ...desired, leases };
   }

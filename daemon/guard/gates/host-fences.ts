@@ -81,7 +81,7 @@ export function maskUnavailableFences(
     const fault = faultOf(lease);
     if (fault === null) return lease;
     const why = `fence method ${lease.fence} is unavailable: ${fault}`;
-    return { ...lease, mayAcquire: false, why };
+    return { ...lease, mayAcquire: false, isPreparing: false, why };
   });
   return { ...desired, leases };
 }

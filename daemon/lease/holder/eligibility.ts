@@ -39,15 +39,16 @@ export class Eligibility {
     this.#shared = shared;
   }
 
-  /** Returns the reason why this host may not acquire the lease, or '' if it may. */
-  whyNot(): string {
+  /** Returns the reason why this host may not acquire the lease, or '' if it may: now, or once its containers exist. */
+  whyNot(when: 'now' | 'prepared' = 'now'): string {
     const { desired, gate } = this.#host;
     const shared = this.#shared;
     if (!desired) return 'the lease is not configured on this host';
     if (shared.desired?.isWitness) return 'this host is a witness';
     if (!desired.candidates.includes(shared.self))
       return desired.why || 'this host is no candidate';
-    if (!desired.mayAcquire) return desired.why === '' ? 'this host is not eligible' : desired.why;
+    const isAllowed = desired.mayAcquire || (when === 'prepared' && desired.isPreparing === true);
+    if (!isAllowed) return desired.why === '' ? 'this host is not eligible' : desired.why;
     if (this.isFrozen) return 'frozen';
     if (this.#isUseless(desired)) return 'its daemon is not running';
     if (this.#untilMs > 0) return this.#why;

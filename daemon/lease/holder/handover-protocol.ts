@@ -50,8 +50,8 @@ export interface HandoverHost {
   readonly copies: Pick<CurrentCopies, 'confirm' | 'isStored' | 'written'>;
   /** Returns the other candidate hosts in order of preference. */
   others(): readonly HostId[];
-  /** Returns the reason why this host may not acquire the lease, or '' if it may. */
-  whyNotHere(): string;
+  /** Returns the reason why this host may not acquire the lease once its containers exist, or '' if it may. */
+  whyNotHere(when: 'prepared'): string;
   /** Releases the lease. Called once the workload's processes are gone and the handover or release is ready to complete. */
   released(kind: ReleaseKind, successor: HostId | null, why: string, turn: EventContext): void;
   /** Makes this host try to acquire the lease immediately, because the previous holder has released it to this host. */

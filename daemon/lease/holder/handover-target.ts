@@ -97,7 +97,7 @@ export class HandoverTarget {
       if (taking.step === 'preparing') this.#sendHeartbeat(taking, turn);
       return;
     }
-    const why = this.#host.whyNotHere();
+    const why = this.#host.whyNotHere('prepared');
     if (why !== '' || !this.#host.isDaemonHere) {
       const reason = why === '' ? 'its daemon is not running' : why;
       this.#answer(from, 'abort', message.id, turn, { reason });

@@ -273,8 +273,8 @@ export class Lease
     return this.eligibility.others();
   }
 
-  whyNotHere(): string {
-    return this.eligibility.whyNot();
+  whyNotHere(when?: 'prepared'): string {
+    return this.eligibility.whyNot(when);
   }
 
   newId(): string {

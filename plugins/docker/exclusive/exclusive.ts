@@ -27,6 +27,7 @@ import { type Attempt, Restarts } from './restarts.ts';
 import { cgroupParentOf } from '../containers/spec.ts';
 import { type Tasks, newBatch } from '../containers/tasks.ts';
 import type { StartOrder } from '../containers/start-order.ts';
+import type { Reason } from '../../../crdt/reason.ts';
 
 /** How often to check whether a waiting instance can start, while the containers on this host are changing state. */
 const activePollMs = 300;
@@ -69,7 +70,7 @@ export interface ExclusiveControl {
    */
   askLater(ask: AskLater): void;
   /** Returns what is missing before the lease's containers can start, or null if all are ready. */
-  unpreparedReason(lease: string): string | null;
+  unpreparedReason(lease: string): Reason | null;
   /**
    * Whether all of the lease's containers are ready to start, ignoring those whose creation has been failing for a
    * while. Set `isSharedFault` if no other host can create all of them either, which shortens that wait.

@@ -7,6 +7,7 @@ import type { DesiredInstance, DesiredView } from '../../api.ts';
 import { joinedIds, joinedText, needsOneOf } from '../containers/joined-containers.ts';
 import { label } from '../labels.ts';
 import { bindMismatch } from '../network/published.ts';
+import type { Reason } from '../../../crdt/reason.ts';
 
 /** The last observed state of an instance's container. */
 export interface SeenContainer {
@@ -72,29 +73,38 @@ export function unpreparedReason(
     readonly faultOf: (instance: string) => string | null;
     readonly later: string | undefined;
   },
-): string | null {
+): Reason<'preparing' | 'secrets' | 'create-failed' | 'held-back'> | null {
   const view = parts.view();
   const wanted = view === null ? [] : instancesOf(lease, view);
   // A lease may cover only a storage and have no instances.
   const isKnown = wanted.length > 0 || view?.storage?.some((storage) => storage.lease === lease);
   if (view === null || isKnown !== true)
-    return 'this host has not been assigned as a standby for it';
+    return { code: 'preparing', text: 'this host has not been assigned as a standby for it' };
   for (const instance of wanted) {
     if (!instance.isEnabled) continue;
     const seen = parts.seen(instance.instance);
     const isThere = seen !== null && isUpToDate(instance, seen, view, parts);
     const missing = seen?.isRunning === true ? [] : (parts.missingSecrets?.(instance) ?? []);
     if (missing.length > 0)
-      return `${instance.instance} is waiting for secrets: ${missing.join(', ')}`;
+      return {
+        code: 'secrets',
+        text: `${instance.instance} is waiting for secrets: ${missing.join(', ')}`,
+      };
     const fault = isThere ? null : parts.faultOf(instance.instance);
-    if (fault !== null) return `cannot create ${instance.instance}: ${fault}`;
+    if (fault !== null)
+      return { code: 'create-failed', text: `cannot create ${instance.instance}: ${fault}` };
     const later = isThere ? undefined : parts.later;
-    if (later !== undefined) return later;
-    if (seen === null) return `${instance.containerName} has not been created yet`;
-    if (!isThere) return `${instance.containerName} is being recreated`;
+    if (later !== undefined) return { code: 'preparing', text: later };
+    if (seen === null)
+      return { code: 'preparing', text: `${instance.containerName} has not been created yet` };
+    if (!isThere)
+      return { code: 'preparing', text: `${instance.containerName} is being recreated` };
     const { heldBackBy } = instance.exclusive ?? {};
     if (heldBackBy !== undefined)
-      return `${instance.service} may still be running on ${heldBackBy} with an older configuration that does not use this lease`;
+      return {
+        code: 'held-back',
+        text: `${instance.service} may still be running on ${heldBackBy} with an older configuration that does not use this lease`,
+      };
   }
   return null;
 }

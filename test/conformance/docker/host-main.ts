@@ -167,7 +167,7 @@ const calls: HostCalls = {
   },
   setGates: async (open) => plugin.exclusive.setGates(open),
   startNow: async (lease) => plugin.exclusive.startNow(lease),
-  unprepared: async (lease) => plugin.exclusive.unpreparedReason(lease),
+  unprepared: async (lease) => plugin.exclusive.unpreparedReason(lease)?.text ?? null,
   stopAll: (lease) => plugin.exclusive.stopAll(lease, forever),
   volumes: () => plugin.runtime.volumes(),
   removeVolume: (name) => plugin.runtime.removeVolume(name),

@@ -278,17 +278,19 @@ function unpreparedReason(
   fault: string | null = null,
 ): string | null {
   const options = { bindOf: () => 'b' } as unknown as ConstructorParameters<typeof Exclusive>[0];
-  return new Exclusive(options)
-    .control({
-      view: () => view as DesiredView,
-      seen: (instance) =>
-        instance === db.instance ? { ...container('created'), isRunning: false } : null,
-      missingSecrets: () => [],
-      faultOf: () => fault,
-      failingMs: () => 0,
-      onGates: () => undefined,
-    })
-    .unpreparedReason(of);
+  return (
+    new Exclusive(options)
+      .control({
+        view: () => view as DesiredView,
+        seen: (instance) =>
+          instance === db.instance ? { ...container('created'), isRunning: false } : null,
+        missingSecrets: () => [],
+        faultOf: () => fault,
+        failingMs: () => 0,
+        onGates: () => undefined,
+      })
+      .unpreparedReason(of)?.text ?? null
+  );
 }
 
 test("does not let a stopped service block the lease's other services from being ready", () => {
@@ -331,9 +333,9 @@ test('may postpone creating standby containers, but not those that this host mus
   control.askLater((leases) => new Map([...leases].map((one) => [one, 'h1 starts it'])));
   expect([dueFor('open'), reported]).toEqual([1, []]);
   expect([dueFor('closed'), reported]).toEqual([0, ['db-0: h1 starts it']]);
-  expect(control.unpreparedReason(lease)).toBe('h1 starts it');
+  expect(control.unpreparedReason(lease)?.text).toBe('h1 starts it');
   control.askLater(() => new Map());
-  expect([dueFor('closed'), control.unpreparedReason(lease)]).toEqual([
+  expect([dueFor('closed'), control.unpreparedReason(lease)?.text]).toEqual([
     1,
     `${db.containerName} has not been created yet`,
   ]);

@@ -197,7 +197,11 @@ describe("the guard's desired state", () => {
       'it did not start here: exit code 1',
     ],
     [
-      { unready: new Map([[db, 'trellis-db has not been created yet']]) },
+      {
+        unready: new Map([
+          [db, { code: 'preparing', text: 'trellis-db has not been created yet' }],
+        ]),
+      },
       'trellis-db has not been created yet',
     ],
     [{ failingProbes: ['disk'] }, 'health probes are failing on this host: disk'],
@@ -249,7 +253,9 @@ describe("the guard's desired state", () => {
   });
 
   test('blocks a lease with one uncreatable service only while another host could run all of its services', () => {
-    const unready = new Map([[db, 'cannot create web-0: image web:l is unavailable']]);
+    const unready = new Map([
+      [db, { code: 'create-failed', text: 'cannot create web-0: image web:l is unavailable' }],
+    ]);
     const unfit = fact({ unfit: [{ name: db, why: 'cannot create web-0' }] });
     const of = (other: LeaseFact) => [h2, h3].map((host) => ({ host, fact: other }));
     expect(leaseIn({ unready, leaseFacts: of(unfit) })).toMatchObject({ mayAcquire: false });
@@ -275,8 +281,19 @@ describe("the guard's desired state", () => {
     expect(failsWith(db, null)).toBe(true);
   });
 
+  test('accepts a handover while it creates containers, unless there is another obstacle', () => {
+    const unready = (code: string) => new Map([[db, { code, text: 'no container' }]]);
+    const preparing = { unready: unready('preparing') };
+    expect(leaseIn(preparing)).toMatchObject({ mayAcquire: false, isPreparing: true });
+    expect(leaseIn({ ...preparing, failingProbes: ['uplink'] })).not.toHaveProperty('isPreparing');
+    expect(leaseIn({ unready: unready('create-failed') })).not.toHaveProperty('isPreparing');
+  });
+
   test('keeps a held lease while its container is being recreated', () => {
-    const changes = { ownHeld: new Set([db]), unready: new Map([[db, 'being made']]) };
+    const changes = {
+      ownHeld: new Set([db]),
+      unready: new Map([[db, { code: 'preparing', text: 'being made' }]]),
+    };
     expect(leaseIn(changes)).toMatchObject({ mayAcquire: true });
   });
 

@@ -690,6 +690,26 @@ describe('a handover', () => {
     expect(from!.replies.get(id)).toMatchObject({ isOk: true, holder: to!.self });
   });
 
+  test('waits for a target that is creating its containers, but not for one that cannot', () => {
+    const world = running();
+    const [from, , to] = world.hosts;
+    const move = (more: object): number => {
+      to!.desire({ leases: world.leases.map((one) => ({ ...one, mayAcquire: false, ...more })) });
+      const id = from!.command({ kind: 'switch', name: db, to: to!.self, reason: 'asked' });
+      world.run(10_000);
+      return id;
+    };
+    for (const more of [{}, { isPreparing: true, isFrozen: true }])
+      expect(from!.replies.get(move(more))).toMatchObject({ code: 'HANDOVER_ABORTED' });
+    move({ isPreparing: true });
+    expect(from!.lease().moving?.step).toBe('preparing');
+    to!.desire({ leases: world.leases });
+    answered(world, to!, 'prepare');
+    answered(world, from!, 'stop');
+    answered(world, to!, 'settle');
+    world.runUntil(() => world.holder() === to, 1_000);
+  });
+
   test('waits only briefly for a target whose daemon is down', () => {
     const world = running();
     const [from, , to] = world.hosts;

@@ -106,7 +106,7 @@ test('a lease is not ready while its storage directory is missing, and becomes r
     problemOf: () => problem,
     behindOf: () => null,
   });
-  expect(workload.unpreparedReason(lease)).toBe('path /srv/db is gone');
+  expect(workload.unpreparedReason(lease)?.text).toBe('path /srv/db is gone');
   expect(workload.isNearlyReady(lease, false)).toBe(false);
   problem = null;
   expect(workload.unpreparedReason(lease)).toBeNull();
@@ -143,6 +143,26 @@ describe('a host that is asked to take over a lease', () => {
       why,
     });
   });
+
+  test.each([
+    [3, true],
+    [Infinity, false],
+  ])(
+    'does not take over while a rollout recreates its containers for %s polls',
+    async (polls, isSettled) => {
+      const { workload, told: commands } = rig({});
+      let left = polls;
+      const unpreparedReason = () =>
+        left-- > 0 ? { code: 'preparing', text: 'recreating' } : null;
+      workload.attach(
+        { ...control, unpreparedReason } as never,
+        storageControl(null, { has: () => false } as never),
+      );
+      workload.onNotice({ kind: 'settle', name: 'service/prod/a', id: 'a', from: host });
+      const answer = await eventually(() => commands[0], { withinMs: 5_000 });
+      expect(answer).toMatchObject({ kind: 'settled', isSettled });
+    },
+  );
 
   test('is ready as soon as its replica has caught up', async () => {
     let looks = 0;
