@@ -208,13 +208,13 @@ export class HostReports {
     const dead = new Set(
       this.members().flatMap(({ id, liveness }) => (liveness === 'dead' ? id : [])),
     );
-    // A report from before the daemon's start may also be from before a reboot.
+    // A report from before the daemon's start may also be from before a reboot. A new report can precede the
+    // forwarding rules, which exist once the host is ready.
     const restarted = new Set(
-      this.#options
-        .facts()
-        .flatMap(({ owner, run = 0 }) =>
-          run < (this.#options.factOf?.('host', owner)?.run ?? 0) ? owner : [],
-        ),
+      this.#options.facts().flatMap(({ owner, run = 0 }) => {
+        const host = this.#options.factOf?.('host', owner);
+        return run < (host?.run ?? 0) || fieldsOf(host?.value)['isReady'] === false ? owner : [];
+      }),
     );
     return this.instances().flatMap(({ host, instance, isDead }) => {
       // Containers survive a restart of the container engine, so instances in an unknown state are usable as a last
@@ -227,7 +227,8 @@ export class HostReports {
       const home = planned.get(slotKey(instance.serviceId, instance.slot));
       const isPlanned = home === host.id || (home !== undefined && dead.has(home));
       const { service, slot, address } = instance;
-      const isSuspect = host.liveness === 'suspect' || restarted.has(host.node);
+      const isSuspect =
+        host.liveness === 'suspect' || (host.id !== this.#options.self && restarted.has(host.node));
       return [
         {
           service,
