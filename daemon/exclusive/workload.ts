@@ -364,11 +364,6 @@ export class LeaseWorkload {
     let why = '';
     try {
       await this.#storageOf(name)?.settle(name, from, this.#ending.signal);
-      // A rollout may have started to recreate the containers since this host reported that it was ready.
-      why = await this.#untilReady(() => {
-        const reason = this.unpreparedReason(name);
-        return reason?.code === 'preparing' ? reason.text : null;
-      });
     } catch (error) {
       why = reasonOf(error);
     }

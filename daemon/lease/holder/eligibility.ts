@@ -20,6 +20,7 @@ export interface EligibilityHost {
   readonly desired: LeaseDesired | null;
   readonly isByCommand: boolean;
   readonly gate: Gate;
+  readonly handovers: { readonly target: { readonly isDue: boolean } };
   /** Whether the lease's cgroup is frozen and contains no processes. */
   readonly isGateEmpty: boolean;
   /** Whether the lease's cgroup still contains processes that are no longer allowed to run. */
@@ -47,7 +48,9 @@ export class Eligibility {
     if (shared.desired?.isWitness) return 'this host is a witness';
     if (!desired.candidates.includes(shared.self))
       return desired.why || 'this host is no candidate';
-    const isAllowed = desired.mayAcquire || (when === 'prepared' && desired.isPreparing === true);
+    // A rollout can recreate the containers during a handover. Finishing that is faster than moving back.
+    const mayPrepare = when === 'prepared' || this.#host.handovers.target.isDue;
+    const isAllowed = desired.mayAcquire || (mayPrepare && desired.isPreparing === true);
     if (!isAllowed) return desired.why === '' ? 'this host is not eligible' : desired.why;
     if (this.isFrozen) return 'frozen';
     if (this.#isUseless(desired)) return 'its daemon is not running';

@@ -38,7 +38,7 @@ export interface IncomingHandover {
   readonly from: HostId;
   /** The holder's reason for the handover, or '' if it gave none. */
   readonly why: string;
-  step: 'preparing' | 'ready' | 'settling' | 'settled' | 'going';
+  step: 'preparing' | 'ready' | 'settling' | 'settled' | 'going' | 'done';
   untilMs: number;
 }
 

@@ -22,8 +22,14 @@ export class HandoverTarget {
   /** The host that handed the lease over to this one and its reason, or null if there was no handover. */
   get given(): ReceivedHandover | null {
     const taking = this.#taking;
-    const isGiven = taking?.step === 'going' || taking?.step === 'settled';
+    const isGiven =
+      taking?.step === 'going' || taking?.step === 'done' || taking?.step === 'settled';
     return isGiven ? { from: taking.from, why: taking.why } : null;
+  }
+
+  /** Whether the holder has released the lease to this host, which has yet to acquire it. */
+  get isDue(): boolean {
+    return this.#taking?.step === 'going';
   }
 
   /** Whether the handover is waiting for the daemon to prepare the workload or finish syncing storage. */
@@ -69,7 +75,7 @@ export class HandoverTarget {
   onActive(epoch: Epoch, turn: EventContext): void {
     const taking = this.#taking;
     if (!taking) return;
-    taking.step = 'going';
+    taking.step = 'done';
     this.#answer(taking.from, 'done', taking.id, turn, { epoch });
   }
 

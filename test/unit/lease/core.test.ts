@@ -703,7 +703,7 @@ describe('a handover', () => {
       expect(from!.replies.get(move(more))).toMatchObject({ code: 'HANDOVER_ABORTED' });
     move({ isPreparing: true });
     expect(from!.lease().moving?.step).toBe('preparing');
-    to!.desire({ leases: world.leases });
+    // The target is still preparing when the lease is released, as if a rollout had recreated a container.
     answered(world, to!, 'prepare');
     answered(world, from!, 'stop');
     answered(world, to!, 'settle');

@@ -144,26 +144,6 @@ describe('a host that is asked to take over a lease', () => {
     });
   });
 
-  test.each([
-    [3, true],
-    [Infinity, false],
-  ])(
-    'does not take over while a rollout recreates its containers for %s polls',
-    async (polls, isSettled) => {
-      const { workload, told: commands } = rig({});
-      let left = polls;
-      const unpreparedReason = () =>
-        left-- > 0 ? { code: 'preparing', text: 'recreating' } : null;
-      workload.attach(
-        { ...control, unpreparedReason } as never,
-        storageControl(null, { has: () => false } as never),
-      );
-      workload.onNotice({ kind: 'settle', name: 'service/prod/a', id: 'a', from: host });
-      const answer = await eventually(() => commands[0], { withinMs: 5_000 });
-      expect(answer).toMatchObject({ kind: 'settled', isSettled });
-    },
-  );
-
   test('is ready as soon as its replica has caught up', async () => {
     let looks = 0;
     const answer = await prepared(() => (++looks < 3 ? 'its replica is 11000 ms behind' : null));
