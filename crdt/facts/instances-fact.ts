@@ -196,6 +196,8 @@ export interface InstanceFact {
   readonly reason?: string;
   /** The container engine's original error message, if `reason` is a simplified version of it. */
   readonly engineSaid?: string;
+  /** How far the download of the image is, such as '120 MiB of 800 MiB'. It changes only when the download advances. */
+  readonly progress?: string;
   readonly restarts: number;
   /**
    * Set if the container must be replaced because the service changed. `reason` then explains why that has not happened

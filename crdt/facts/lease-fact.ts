@@ -32,7 +32,12 @@ export interface LeaseFact {
     readonly state: string;
   }[];
   /** Leases that this host would normally be allowed to acquire but currently cannot, each with the reason. */
-  readonly unfit: readonly { readonly name: string; readonly why: string }[];
+  readonly unfit: readonly {
+    readonly name: string;
+    readonly why: string;
+    /** The code of `why`, such as 'preparing' (it only takes time) or 'start-failed'. Omitted by older releases. */
+    readonly code?: string;
+  }[];
   /**
    * If this host votes on leases, the last grant that it made since booting for each service or storage lease: the
    * holder and the epoch (a number that increases with each new holder). Omitted if not reported.

@@ -133,11 +133,9 @@ export function guardDesired(
 function leaseDesired(outlook: LeaseEvaluation, input: LeaseDesiredInput): LeaseDesired {
   const { subject, candidates } = outlook;
   const { lease, title, settings } = subject;
-  const why = ineligibleReason(outlook, input);
+  const { code, text: why = '' } = ineligibleReason(outlook, input) ?? {};
   const isPreparing =
-    why !== '' &&
-    input.unready.get(lease)?.code === 'preparing' &&
-    ineligibleReason(outlook, { ...input, unready: new Map() }) === '';
+    code === 'preparing' && ineligibleReason(outlook, { ...input, unready: new Map() }) === null;
   // A host that neither holds the lease nor could acquire it creates no containers for the lease, so it needs no cgroup
   // in which to freeze them.
   const forceable = forceableOf(outlook, input);
@@ -152,6 +150,7 @@ function leaseDesired(outlook: LeaseEvaluation, input: LeaseDesiredInput): Lease
     ...(forceable.length === 0 ? {} : { forceable }),
     mayAcquire: why === '',
     why,
+    ...(code !== undefined && code !== 'preparing' && { whyCode: code }),
     ...(isPreparing && { isPreparing }),
     wish: hash32(JSON.stringify(subject.services)).toString(16),
     isFrozen: isFrozenNow(subject, input),
@@ -301,28 +300,38 @@ function bareLease(name: LeaseName, title: string): LeaseDesired {
   };
 }
 
-/** Returns the reason why this host will not acquire the lease now, or '' if it will. */
+/** Returns the reason why this host will not acquire the lease now, or null if it will. */
 function ineligibleReason(
   { subject, candidates: { hosts, passedOver, leaving } }: LeaseEvaluation,
   input: LeaseDesiredInput,
-): string {
+): Reason | null {
   const { self, engine, gateFault, startFailures } = input;
-  if (input.isLeaving) return `this host: ${leavingReason}`;
+  if (input.isLeaving) return { code: 'leaving', text: `this host: ${leavingReason}` };
   const passed = [...passedOver, ...(leaving === null ? [] : [leaving])];
   const reason = passed.find(({ host }) => host === self)?.reason;
   // A host with an unusable path is passed over because it reports no data, so name the cause.
-  if (reason !== undefined) return input.storageProblem?.(subject.lease) ?? `this host ${reason}`;
-  if (!hosts.slice(0, leaseLimits.candidatesMax).includes(self)) return 'this host is no candidate';
+  if (reason !== undefined)
+    return {
+      code: 'passed-over',
+      text: input.storageProblem?.(subject.lease) ?? `this host ${reason}`,
+    };
+  if (!hosts.slice(0, leaseLimits.candidatesMax).includes(self))
+    return { code: 'not-candidate', text: 'this host is no candidate' };
   const { services, storage } = subject;
   if (storage === null && services.every(({ isEnabled }) => !isEnabled))
-    return `${services.map(({ name }) => name).join(', ')} is stopped`;
+    return { code: 'stopped', text: `${services.map(({ name }) => name).join(', ')} is stopped` };
   if (input.withheld !== undefined && !input.ownHeld.has(subject.lease))
-    return `this host ${input.withheld}`;
-  if (gateFault !== null) return `exclusive workloads cannot be fenced on this host: ${gateFault}`;
-  if (services.length > 0 && engine !== 'ok') return `the container engine is ${engine}`;
+    return { code: 'withheld', text: `this host ${input.withheld}` };
+  if (gateFault !== null)
+    return {
+      code: 'gate-fault',
+      text: `exclusive workloads cannot be fenced on this host: ${gateFault}`,
+    };
+  if (services.length > 0 && engine !== 'ok')
+    return { code: 'engine', text: `the container engine is ${engine}` };
   const failure = startFailures.get(subject.lease);
   if (failure !== undefined && hasOtherEligibleHost(subject.lease, hosts, input))
-    return `it did not start here: ${failure}`;
+    return { code: 'start-failed', text: `it did not start here: ${failure}` };
   const unready = input.ownHeld.has(subject.lease) ? undefined : input.unready.get(subject.lease);
   // One service whose container cannot be created must not prevent the rest of its project from running anywhere.
   const isEnough = (): boolean =>
@@ -331,11 +340,14 @@ function ineligibleReason(
       subject.lease,
       hosts.filter((host) => host !== self),
     );
-  if (unready !== undefined && !isEnough()) return unready.text;
-  if (input.view.hosts.get(self)?.isFrozen === true) return 'this host is frozen';
-  return input.failingProbes.length > 0
-    ? `health probes are failing on this host: ${input.failingProbes.join(', ')}`
-    : '';
+  if (unready !== undefined && !isEnough()) return unready;
+  if (input.view.hosts.get(self)?.isFrozen === true)
+    return { code: 'frozen', text: 'this host is frozen' };
+  if (input.failingProbes.length === 0) return null;
+  return {
+    code: 'probes',
+    text: `health probes are failing on this host: ${input.failingProbes.join(', ')}`,
+  };
 }
 
 /**

@@ -49,7 +49,11 @@ export function leaseFactOf(
     unfit: leases
       .filter(isUnfit)
       .slice(0, unfitMax)
-      .map(({ name, why }) => ({ name, why: shortened(why) })),
+      .map(({ name, why, whyCode: code }) => ({
+        name,
+        why: shortened(why),
+        ...(code !== undefined && { code }),
+      })),
     ...grantedBy(status, self),
     ...copySetsIn(status, self),
     ...(status?.chosen != null && status.storesCopySets !== true && { hasOldGuard: true }),
@@ -146,8 +150,10 @@ function read(value: object): LeaseFact | null {
     held: listOf(fact.held).flatMap(({ name, epoch, state }) =>
       isName(name) && isCount(epoch) && typeof state === 'string' ? [{ name, epoch, state }] : [],
     ),
-    unfit: listOf(fact.unfit).flatMap(({ name, why }) =>
-      isName(name) && typeof why === 'string' ? [{ name, why }] : [],
+    unfit: listOf(fact.unfit).flatMap(({ name, why, code }) =>
+      isName(name) && typeof why === 'string'
+        ? [{ name, why, ...(typeof code === 'string' && { code }) }]
+        : [],
     ),
     ...(fact.hasOldGuard === true && { hasOldGuard: true }),
     ...(fact.copies !== undefined && { copies: readCopySets(fact.copies) }),

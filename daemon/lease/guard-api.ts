@@ -93,6 +93,8 @@ export interface LeaseDesired {
   readonly mayAcquire: boolean;
   /** The reason why this host may not acquire the lease, for display. Empty if it may. */
   readonly why: string;
+  /** The code of `why`, if it has a specific one. */
+  readonly whyCode?: string;
   /** Set if the only obstacle is that the containers are still being created. A handover then waits for them. */
   readonly isPreparing?: boolean;
   /** An optional fingerprint of the workload's configuration. When it changes, a failed workload is retried immediately. */
@@ -368,6 +370,8 @@ export interface LeaseStatus {
   readonly candidates: readonly HostId[];
   readonly mayAcquire: boolean;
   readonly why: string;
+  /** The code of `why`. Omitted if that is empty, and by older guard processes. */
+  readonly whyCode?: string;
   /** The handover in progress on the holder. Null or omitted if there is none. */
   readonly moving?: LeaseMoving | null;
   /**

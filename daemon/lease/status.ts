@@ -40,6 +40,7 @@ export interface StatusView {
   readonly moving: LeaseMoving | null;
   readonly isAcquiring: boolean;
   readonly whyNotHere: string;
+  readonly whyCode?: string;
   /** This host, with the session in which it last held the lease. */
   readonly owner: Owner;
   readonly epoch: Epoch;
@@ -74,6 +75,7 @@ export function leaseStatus(view: StatusView): LeaseStatus {
     candidates: desired?.candidates ?? [],
     mayAcquire: view.whyNotHere === '',
     why: isOurs ? '' : view.whyNotHere,
+    ...(!isOurs && view.whyNotHere !== '' && { whyCode: view.whyCode }),
     moving: view.moving,
     history: view.history.list(now, view.wallMs),
   };

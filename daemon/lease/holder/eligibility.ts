@@ -34,6 +34,7 @@ export class Eligibility {
   #isTooLong = false;
   #untilMs = 0;
   #why = '';
+  #releasedBy: ReleaseKind | null = null;
 
   constructor(host: EligibilityHost, shared: Shared) {
     this.#host = host;
@@ -59,6 +60,14 @@ export class Eligibility {
       return `the ${desired.profile} profile needs voters that allow a lease duration of ${profiles[desired.profile].exclusionMs} ms`;
     if (gate.state === 'failed') return "the processes in the lease's cgroup could not be killed";
     return '';
+  }
+
+  /** Returns the code of the reason that `whyNot` gives. */
+  whyCode(): string {
+    const { desired } = this.#host;
+    if (desired?.isPreparing === true && this.whyNot('prepared') === '') return 'preparing';
+    if (desired?.mayAcquire === false) return desired.whyCode ?? 'ineligible';
+    return this.#untilMs > 0 && this.#releasedBy === 'start-failed' ? 'start-failed' : 'ineligible';
   }
 
   /**
@@ -110,6 +119,7 @@ export class Eligibility {
 
   /** Starts a backoff after this host gave up the lease, so that it does not reacquire it immediately. */
   onReleased(kind: ReleaseKind, why: string, turn: EventContext): void {
+    this.#releasedBy = kind;
     if (kind === 'handover')
       this.#holdOff(holdOffMs.handover, 'this host recently handed the lease over', turn);
     // A lease that a client requested needs no backoff, because this host never reacquires it automatically.

@@ -294,6 +294,7 @@ export class Lease
       moving: this.handovers.source.moving,
       isAcquiring: this.proposer.purpose === 'acquire',
       whyNotHere: this.whyNotHere(),
+      whyCode: this.eligibility.whyCode(),
       owner: { host: this.#shared.self, session: this.heldBySession },
       epoch: this.epoch,
       untilMs: this.isHolding ? this.proposer.tenure.untilMs : null,

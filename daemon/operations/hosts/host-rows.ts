@@ -420,6 +420,7 @@ function instanceRow(
     restarts: fact.restarts,
     reason: textIn(fact.reason),
     ...(textIn(fact.engineSaid) === null ? {} : { engineSaid: fact.engineSaid }),
+    ...(textIn(fact.progress) === null ? {} : { progress: fact.progress }),
     ageMs: Math.round(seen.ageMs),
     slot: fact.slot,
     containerId: fact.containerId,

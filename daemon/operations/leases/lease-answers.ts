@@ -67,6 +67,8 @@ export interface CandidateReason {
     | 'start-failed'
     | 'unfit';
   readonly text: string;
+  /** Set if the host is only preparing, for example creating its containers, and needs no help. */
+  readonly isPreparing?: true;
 }
 
 export interface LeaseDetails extends Omit<LeaseRow, 'candidates'> {

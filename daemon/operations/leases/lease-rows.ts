@@ -33,6 +33,7 @@ import {
 } from './lease-view.ts';
 import { quorumOf } from '../environments/quorum.ts';
 import { whyNowhere } from '../services/service-slots.ts';
+import { olderUnfitCode } from '../../../crdt/older-reasons.ts';
 
 export function leaseRows(world: LeaseWorld): LeaseRow[] {
   const quorum = quorumOf(world);
@@ -153,11 +154,7 @@ export function candidateRows(world: LeaseWorld, subject: LeaseSubject): Candida
   return [
     ...orderedRows(world, subject),
     ...others.map(({ host, name, reason }): CandidateRow => {
-      // Drop the generic 'is no candidate' reason, so that the row shows the specific reason why the host is
-      // ineligible.
-      const known = reasonsAgainst(world, subject, host).filter(
-        (one) => !/\bis no candidate$/.test(one.text),
-      );
+      const known = reasonsAgainst(world, subject, host);
       const text = `it ${reason}`;
       return {
         host: name,
@@ -201,9 +198,13 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
   const stale = subject.storage === null ? null : replicaProblem(world, subject.storage, host);
   if (stale !== null) add('not-in-sync', stale);
   const own = id === world.node.self.host ? statusOfLease(world, subject.name) : null;
-  const local = own?.mayAcquire === false ? own.why : undefined;
-  const why = fact?.unfit.find((one) => one.name === subject.name)?.why ?? local;
-  if (why !== undefined) addGuardReason(reasons, why);
+  const local = own?.mayAcquire === false ? { why: own.why, code: own.whyCode } : undefined;
+  const unfit = fact?.unfit.find((one) => one.name === subject.name) ?? local;
+  if (unfit === undefined) return reasons;
+  const code = unfit.code ?? olderUnfitCode(unfit.why);
+  // For a host that was passed over, the caller knows a more specific reason.
+  if (code !== 'not-candidate' || candidatesOfLease(world, subject).includes(id))
+    addGuardReason(reasons, code, unfit.why);
   return reasons;
 }
 
@@ -229,10 +230,14 @@ function replicaProblem(world: LeaseWorld, storage: string, host: HostView): str
  * Adds the reason that a host's guard process gave for not acquiring a lease, unless it would only repeat a reason that
  * was already found.
  */
-function addGuardReason(reasons: CandidateReason[], why: string): void {
-  if (/did not start/i.test(why)) reasons.push({ code: 'start-failed', text: why });
+function addGuardReason(reasons: CandidateReason[], code: string, why: string): void {
+  if (code === 'start-failed') reasons.push({ code: 'start-failed', text: why });
   else if (reasons.length === 0)
-    reasons.push({ code: 'unfit', text: why === '' ? 'it is not eligible' : why });
+    reasons.push({
+      code: 'unfit',
+      text: why === '' ? 'it is not eligible' : why,
+      ...(code === 'preparing' && { isPreparing: true }),
+    });
 }
 
 /**

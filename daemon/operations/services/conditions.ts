@@ -6,7 +6,7 @@ import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { logLocation } from '../../health/alerts/log-location.ts';
-import type { InstanceRow, WorkState, AwaitedSecrets } from './service-answers.ts';
+import type { InstanceRow, WorkState, AwaitedSecrets, CauseCode } from './service-answers.ts';
 import { registrySecretNames } from '../../../crdt/containers/registries.ts';
 import { isFine } from './health-classes.ts';
 
@@ -14,6 +14,10 @@ export interface Evaluation {
   readonly state: WorkState;
   /** A sentence that explains the condition, without a final period, or null if there is nothing to explain. */
   readonly cause: string | null;
+  /** The kind of cause, if one is known. */
+  readonly code?: CauseCode;
+  /** The objects that the cause refers to, such as `host`, `image` or `service`. */
+  readonly details?: Readonly<Record<string, string>>;
   /** The recommended next step, or null if no action is needed. */
   readonly todo: string | null;
   /** The host that the condition refers to, or null if there is none. */
@@ -113,7 +117,11 @@ const running: Evaluation = {
 };
 
 export function evaluateInstance(seen: SeenInstance): Evaluation {
-  return { ...evaluate(seen), host: seen.host };
+  const { host, image } = seen;
+  const verdict = evaluate(seen);
+  if (verdict.code === undefined) return { ...verdict, host };
+  const details = { host, ...(verdict.code === 'image' && { image }), ...verdict.details };
+  return { ...verdict, details, host };
 }
 
 type Verdict = Omit<Evaluation, 'host'>;
@@ -122,13 +130,13 @@ function evaluate(seen: SeenInstance): Verdict {
   const name = `${seen.instance} on ${seen.host}`;
   if (seen.isStopped)
     return seen.state === 'running'
-      ? { ...running, state: 'stopping', cause: `${name} is stopping` }
+      ? { ...running, state: 'stopping', code: 'stop', cause: `${name} is stopping` }
       : { ...running, state: 'stopped' };
   if (seen.state === 'done') return { ...running, state: 'done' };
   if (seen.state === 'standby') return { ...running, state: 'standby' };
   if (seen.state === 'unknown') {
     const cause = `the status of ${name} is unknown${seen.reason === null ? '' : `: ${plain(seen.reason)}`}`;
-    return { state: 'unknown', cause, todo: runDoctor(seen), isLasting: 'perhaps' };
+    return { state: 'unknown', code: 'engine', cause, todo: runDoctor(seen), isLasting: 'perhaps' };
   }
   if (seen.awaitedSecrets !== undefined) return evaluateSecrets(seen, name, seen.awaitedSecrets);
   if (seen.state === 'running') return evaluateRunning(seen, name);
@@ -136,10 +144,10 @@ function evaluate(seen: SeenInstance): Verdict {
   if (refusal !== null) {
     const words = refusal.words.replace(`${seen.instance} did not start: `, '');
     const cause = `${name} cannot start: ${words}`;
-    const { isLasting } = refusal;
+    const { code, isLasting } = refusal;
     const todo = refusal.todo(seen);
     const shared = seen.reason?.startsWith('IMAGE_UNAVAILABLE') === true ? { why: words } : {};
-    const failure = { cause, todo, isLasting, isTrying: isTrying(seen), ...shared };
+    const failure = { code, cause, todo, isLasting, isTrying: isTrying(seen), ...shared };
     return { state: 'failing', cannotStart: true, ...failure };
   }
   // Ignore the exit status of a container that is about to be replaced.
@@ -147,8 +155,11 @@ function evaluate(seen: SeenInstance): Verdict {
   // If an exited container has no failure reason, Trellis itself stopped it in order to recreate or move it.
   const hasFailed = seen.state === 'failed' || (seen.state === 'exited' && seen.reason !== null);
   if (seen.lastEnd !== null || hasFailed) return evaluateExited(seen, name);
-  const waits = seen.reason === null ? null : `${name} ${plain(seen.reason)}`;
-  const cause = seen.state === 'pulling' ? `${seen.host} is pulling image ${seen.image}` : waits;
+  if (seen.state === 'pulling') {
+    const cause = `${seen.host} is pulling image ${seen.image}`;
+    return { ...running, state: 'starting', code: 'image', cause };
+  }
+  const cause = seen.reason === null ? null : `${name} ${plain(seen.reason)}`;
   return { state: 'starting', cause, todo: null, isLasting: false };
 }
 
@@ -166,6 +177,8 @@ function evaluateSecrets(
   const still = state === 'running' ? 'running the old version and ' : '';
   return {
     state: 'waiting-secrets',
+    code: 'secret',
+    details: { secrets: names.join(', ') },
     cause: `${name} is ${still}waiting for secrets: ${names.join(', ')}${secretReasons[reason]}`,
     todo,
     isLasting: reason === 'no-value',
@@ -188,18 +201,19 @@ function evaluateRunning(seen: SeenInstance, name: string): Verdict {
   if (seen.health === 'unhealthy')
     return {
       state: 'unhealthy',
+      code: 'health',
       cause: `the health check of ${name} is failing${answer}`,
       todo,
       isLasting: true,
     };
   if (seen.closedPort !== null) {
     const cause = `${name} is running, but ${seen.closedPort}`;
-    return { state: 'outdated', cause, todo: portTodo, isLasting: 'perhaps' };
+    return { state: 'outdated', code: 'port', cause, todo: portTodo, isLasting: 'perhaps' };
   }
   if (seen.health !== 'starting')
     return seen.idlePort === undefined ? running : evaluateIdle(seen, name);
   const cause = `the health check of ${name} has not passed yet${answer}`;
-  return { state: 'starting', cause, todo: null, isLasting: false };
+  return { state: 'starting', code: 'health', cause, todo: null, isLasting: false };
 }
 
 /**
@@ -209,7 +223,7 @@ function evaluateRunning(seen: SeenInstance, name: string): Verdict {
 function evaluateIdle({ idlePort }: SeenInstance, name: string): Verdict {
   const todo =
     'unless it is still starting, correct `ports` in its file, or the port that the application listens on';
-  return { ...running, cause: `${name} is running, but ${idlePort}`, todo };
+  return { ...running, code: 'port', cause: `${name} is running, but ${idlePort}`, todo };
 }
 
 /**
@@ -235,13 +249,14 @@ function evaluateOutdated(seen: SeenInstance, name: string): Verdict {
       ? {
           ...running,
           state: 'outdated',
+          code: 'rollout',
           cause: `${name} is running the old version and waiting for its turn in the rollout`,
         }
-      : { ...running, state: 'starting', cause: `${name} is being recreated` };
+      : { ...running, state: 'starting', code: 'rollout', cause: `${name} is being recreated` };
   const cause = `${name} is still running the old version: ${refusal.words}`;
   const back = `; or roll back with \`trellis service rollback ${seen.service}\``;
   const todo = `${refusal.todo(seen)}${seen.reason?.startsWith('NOT_SERVING') === true ? '' : back}`;
-  return { state: 'outdated', cause, todo, isLasting: refusal.isLasting };
+  return { state: 'outdated', code: refusal.code, cause, todo, isLasting: refusal.isLasting };
 }
 
 function evaluateExited(seen: SeenInstance, name: string): Verdict {
@@ -254,6 +269,7 @@ function evaluateExited(seen: SeenInstance, name: string): Verdict {
     : `${name} exited: ${how}`;
   return {
     state: 'failing',
+    code: 'exit',
     cause,
     todo: afterEnd(seen),
     isLasting: isAgain || seen.isOnce === true,
@@ -297,6 +313,7 @@ function hasRun({ lastEnd, state, reason }: SeenInstance): boolean {
 }
 
 interface StartFailure {
+  readonly code: CauseCode;
   readonly words: string;
   readonly isLasting: boolean | 'perhaps';
   todo(seen: SeenInstance): string;
@@ -365,12 +382,13 @@ function afterFailedPull({ host, image, reason }: SeenInstance): string {
 const portTodo = "free the port, or choose a different one in the service's file";
 
 const startFailures: Readonly<Record<string, Omit<StartFailure, 'words'>>> = {
-  IMAGE_UNAVAILABLE: { isLasting: 'perhaps', todo: afterFailedPull },
+  IMAGE_UNAVAILABLE: { code: 'image', isLasting: 'perhaps', todo: afterFailedPull },
   // Do not treat a port conflict as permanent yet. The host rechecks the port every second, and the operator may have
   // just freed it.
-  PORT_TAKEN: { isLasting: 'perhaps', todo: () => portTodo },
+  PORT_TAKEN: { code: 'port', isLasting: 'perhaps', todo: () => portTodo },
   // Do not treat a missing directory or device as permanent yet, because it may be attached shortly.
   PART_MISSING: {
+    code: 'start',
     isLasting: 'perhaps',
     todo: ({ reason }) =>
       reason?.endsWith(' on a data disk') === true
@@ -378,29 +396,42 @@ const startFailures: Readonly<Record<string, Omit<StartFailure, 'words'>>> = {
         : "provide the missing directory or device on an eligible host, or remove it from the service's file",
   },
   SECRET_UNUSABLE: {
+    code: 'secret',
     isLasting: true,
     todo: () =>
       'set another value with `trellis secret put`, or mount the secret with `secrets` instead',
   },
   CONTAINER_FOREIGN: {
+    code: 'start',
     isLasting: true,
     todo: ({ host }) => `rename or remove that container on ${host}`,
   },
-  PROGRAM_FAULT: { isLasting: true, todo: () => 'correct `command` in its file, or fix the image' },
+  PROGRAM_FAULT: {
+    code: 'start',
+    isLasting: true,
+    todo: () => 'correct `command` in its file, or fix the image',
+  },
   NOT_SERVING: {
+    code: 'rollout',
     isLasting: true,
     todo: ({ service }) =>
       `there is no working version to roll back to; apply one, or retry with \`trellis service restart ${service}\``,
   },
-  UNIT_FAILED: { isLasting: 'perhaps', todo: ({ service }) => `check \`trellis logs ${service}\`` },
+  UNIT_FAILED: {
+    code: 'exit',
+    isLasting: 'perhaps',
+    todo: ({ service }) => `check \`trellis logs ${service}\``,
+  },
   TARGET_MISSING: {
+    code: 'start',
     isLasting: 'perhaps',
     todo: ({ host }) => `make it available on ${host}, or correct \`image\` in the service's file`,
   },
-  START_FAILED: { isLasting: true, todo: afterEnd },
-  ENGINE_REFUSED: { isLasting: 'perhaps', todo: runDoctor },
-  GATE_FAULT: { isLasting: 'perhaps', todo: runDoctor },
+  START_FAILED: { code: 'start', isLasting: true, todo: afterEnd },
+  ENGINE_REFUSED: { code: 'engine', isLasting: 'perhaps', todo: runDoctor },
+  GATE_FAULT: { code: 'lease', isLasting: 'perhaps', todo: runDoctor },
   INTERNAL: {
+    code: 'start',
     isLasting: 'perhaps',
     todo: ({ host }) => `check the daemon log of ${host}: ${logLocation}`,
   },
@@ -468,7 +499,8 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
         : next === null
           ? `${ifNone}start with empty storage: \`${force} HOST --empty\``
           : `give up later writes, and continue from the replica on ${next.host}: \`${force} ${next.host}\``;
-  const down = { state: 'down', host: null, isLasting: 'perhaps' } as const;
+  const details = { host, ...(storage !== null && { storage }) };
+  const down = { state: 'down', code: 'copy', details, host: null, isLasting: 'perhaps' } as const;
   if (files.missingRole !== undefined) {
     const cause = `${instance} cannot start: ${host} has kept the files in ${path}, but does not have the role ${files.missingRole}`;
     const todo = `run \`trellis role add ${files.missingRole} --host ${host}\``;
@@ -509,11 +541,17 @@ export function evaluateSlot(slot: SeenSlot): Evaluation {
             slot.hosts ?? [],
             `add the role to a host: \`trellis role add ${role} --host HOST\``,
           );
-    return { state: 'down', cause, todo, host: null, isLasting: true };
+    return { state: 'down', code: 'placement', cause, todo, host: null, isLasting: true };
   }
   if (slot.host.isGone) {
     const { name: awaits } = slot.host;
-    const gone = { ...running, todo: `bring ${awaits} back online`, awaits };
+    const gone: Evaluation = {
+      ...running,
+      code: 'host',
+      details: { host: awaits },
+      todo: `bring ${awaits} back online`,
+      awaits,
+    };
     const others = 'is unreachable, and no other host has taken over';
     if (slot.isUnheard === true) {
       const cause = `the status of ${slot.instance} is unknown: ${awaits} ${others}`;

@@ -5,6 +5,7 @@
 import type { InstanceExit } from '../../../crdt/facts/instances-fact.ts';
 import type { JobRow } from '../jobs/job-answers.ts';
 import type { ChangeAnswer } from './rollout-answers.ts';
+import type { Reason } from '../../../crdt/reason.ts';
 
 export interface InstanceRow {
   readonly service: string;
@@ -37,6 +38,8 @@ export interface InstanceRow {
   readonly reason: string | null;
   /** The container engine's original error message, if it differs from `reason`. */
   readonly engineSaid?: string;
+  /** How far the download of the image is, such as '120 MiB of 800 MiB'. It changes only when the download advances. */
+  readonly progress?: string;
   /** The age of the host's report, in milliseconds. */
   readonly ageMs: number;
   readonly slot: string;
@@ -89,7 +92,35 @@ export interface ServiceRow {
   /** Why the service is not in its desired state, or null if there is nothing to report. */
   readonly cause: string | null;
   readonly todo: string | null;
+  /** The state that users of the service notice. Older releases omit it. */
+  readonly state?: ServiceState;
+  /** The chain of causes, from the symptom to the root cause. Older releases omit it. */
+  readonly causes?: readonly Reason<CauseCode>[];
 }
+
+export type ServiceState = 'up' | 'updating' | 'degraded' | 'down' | 'stopped';
+
+/** What a service is waiting for, or what has failed. */
+export type CauseCode =
+  | 'dependency'
+  | 'image'
+  | 'secret'
+  | 'lease'
+  | 'copy'
+  | 'port'
+  | 'host'
+  | 'engine'
+  | 'quorum'
+  | 'placement'
+  | 'plan'
+  | 'health'
+  | 'exit'
+  | 'start'
+  | 'rollout'
+  | 'stop'
+  | 'network'
+  | 'site'
+  | 'unknown';
 
 export interface ServiceDetails extends ServiceRow {
   readonly id: string;

@@ -86,6 +86,7 @@ export function notPlanned({ name }: Service, wanted: number): Evaluation {
   const isIdle = wanted === 0;
   return {
     state: isIdle ? 'running' : 'down',
+    ...(!isIdle && { code: 'plan' }),
     cause: isIdle ? null : `${name} has not been planned yet`,
     todo: isIdle ? null : 'run `trellis plan`',
     host: null,
