@@ -5,6 +5,17 @@
 import type { LeaseFact } from '../../crdt/facts/lease-fact.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { GuardCommand, GuardReply, GuardStatus } from '../lease/guard-api.ts';
+import type { LeaseName } from '../lease/model.ts';
+
+export interface YieldTerms {
+  readonly forMs: number;
+  /** The leases that this host is about to give up. */
+  readonly leases: readonly LeaseName[];
+  /** Whether any service manager is shutting the machine down. */
+  readonly isHostStopping: boolean;
+  /** Whether systemd is. A lease's containers are then not restarted if its handover fails. */
+  readonly isShutdown: boolean;
+}
 
 export interface LeaseApi {
   /** Returns the latest cached status of this host's guard, or null if it is not connected. */
@@ -13,11 +24,10 @@ export interface LeaseApi {
   look(signal: AbortSignal): Promise<GuardStatus>;
   /** Sends a command to the guard. Rejects only with GUARD_UNREACHABLE; a refused command resolves with an error reply. */
   command(command: GuardCommand, signal: AbortSignal): Promise<GuardReply>;
-  /**
-   * Stops this host from acquiring leases for the given time because it is about to go down. With `isShutdown`, the
-   * host also does not restart a lease's containers if handing that lease to another host fails.
-   */
-  abstain(forMs: number, isShutdown?: boolean): void;
+  /** Stops this host from acquiring leases because it is about to go down. Null ends that. */
+  abstain(terms: YieldTerms | null): void;
+  /** Returns when this host acquires leases again, or null if it is not abstaining. */
+  yieldsUntilWallMs(): number | null;
   /**
    * Checks that this host can freeze, start and kill a real process in a temporary cgroup, as it must for exclusive
    * services.

@@ -43,7 +43,7 @@ import { LeaseWorkload, type StorageControl } from './workload.ts';
 import { envMembers } from './members.ts';
 import { InviteVoters } from '../trust/invite-uses.ts';
 import { hostNames, withHostNames } from '../host-names.ts';
-import { leaseFactsByOwner, leaseFactsOf } from './reported-leases.ts';
+import { leaseFactsByOwner, leaseFactsOf, onlineLeaseFacts } from './reported-leases.ts';
 import { rootVolumeFile } from '../paths.ts';
 
 /** How this daemon's guard process is run. */
@@ -119,6 +119,7 @@ export class Leases implements PlanningLeases {
       clock,
       log,
       facts: () => leaseFactsByOwner(node),
+      onlineFacts: () => onlineLeaseFacts(node),
       onNotice: (notice) => this.#onNotice(notice),
     });
     const { link } = this;

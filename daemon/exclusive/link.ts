@@ -11,7 +11,9 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { ClusterError } from '../errors.ts';
 import { stopGraceMsMax } from '../../crdt/durations.ts';
-import type { LeaseApi } from './api.ts';
+import { Abstention } from './abstention.ts';
+import type { LeaseApi, YieldTerms } from './api.ts';
+import type { HostLeaseFact } from './facts.ts';
 import { hasGuardProgram, isGuardOfServiceManager, startGuard } from './guard-process.ts';
 import {
   guardApiVersion,
@@ -41,6 +43,8 @@ export interface LeaseLinkOptions {
   readonly clock: Clock;
   readonly log: Log;
   facts(): ReturnType<LeaseApi['facts']>;
+  /** Returns the lease status of the hosts that are online. */
+  onlineFacts(): readonly HostLeaseFact[];
   onNotice(notice: GuardNotice): void;
 }
 
@@ -88,9 +92,8 @@ export class LeaseLink implements LeaseApi {
    * processes to run.
    */
   #parked: readonly LeaseStatus[] = [];
-  #isShutdown = false;
   #latestDesired: GuardDesired | null = null;
-  #abstainUntilMs = Number.NEGATIVE_INFINITY;
+  #abstention: Abstention | null = null;
   /** The desired state in serialized form, ready to send. */
   #desired = '';
   #sent = '';
@@ -221,18 +224,27 @@ export class LeaseLink implements LeaseApi {
   /** Sends the desired state if it has changed. Several changes in one event loop tick are sent together. */
   push(desired: GuardDesired): void {
     this.#latestDesired = desired;
-    const isAbstaining = this.#options.clock.monotonicMs() < this.#abstainUntilMs;
-    this.#desired = JSON.stringify(isAbstaining ? abstaining(desired) : desired);
+    const restricted = this.#activeAbstention()?.restrict(desired, this.#options.onlineFacts());
+    this.#desired = JSON.stringify(restricted ?? desired);
     this.#pushTimer ??= this.#options.clock.setTimer(0, () => {
       this.#pushTimer = null;
       this.#flush();
     });
   }
 
-  abstain(forMs: number, isShutdown = false): void {
-    this.#isShutdown = isShutdown;
-    this.#abstainUntilMs = this.#options.clock.monotonicMs() + forMs;
+  abstain(terms: YieldTerms | null): void {
+    this.#abstention =
+      terms && new Abstention(terms, this.#options.clock, this.#activeAbstention());
     if (this.#latestDesired !== null) this.push(this.#latestDesired);
+    this.#changed();
+  }
+
+  yieldsUntilWallMs(): number | null {
+    return this.#activeAbstention()?.untilWallMs ?? null;
+  }
+
+  #activeAbstention(): Abstention | null {
+    return this.#abstention?.isOver === false ? this.#abstention : null;
   }
 
   // ---- Connection -------------------------------------------------------------------------------------------------
@@ -370,7 +382,7 @@ export class LeaseLink implements LeaseApi {
    * once, because the matching status update comes later.
    */
   #takeNotice(notice: GuardNotice): void {
-    if (notice.kind === 'resume' && this.#isShutdown) return;
+    if (notice.kind === 'resume' && this.#abstention?.terms.isShutdown === true) return;
     if (notice.kind === 'open') this.#setGate(notice.name, { epoch: notice.epoch, mayStart: true });
     else if (notice.kind === 'closed') this.#setGate(notice.name, null);
     this.#options.onNotice(notice);
@@ -518,15 +530,4 @@ function keyOf(status: GuardStatus): string {
       ],
     ),
   ]);
-}
-
-function abstaining(desired: GuardDesired): GuardDesired {
-  const why = 'this host is shutting down';
-  const leases = desired.leases.map((lease) => ({
-    ...lease,
-    mayAcquire: false,
-    isPreparing: false,
-    why,
-  }));
-  return { ...desired, leases };
 }

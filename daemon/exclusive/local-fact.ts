@@ -14,7 +14,7 @@ const graceMs = 5_000;
 
 interface LocalLeaseFactParts {
   readonly member: LocalMember;
-  readonly link: Pick<LeaseLink, 'status' | 'leasePort' | 'unguarded'>;
+  readonly link: Pick<LeaseLink, 'status' | 'leasePort' | 'unguarded' | 'yieldsUntilWallMs'>;
   readonly clock: Clock;
 }
 
@@ -22,6 +22,7 @@ export class LocalLeaseFact {
   readonly #parts: LocalLeaseFactParts;
   readonly #startedMs: number;
   #isPublished = false;
+  #isYielding = false;
   #status: GuardStatus | null = null;
   #port = 0;
   #lostAtMs: number | null = null;
@@ -36,7 +37,7 @@ export class LocalLeaseFact {
    * process is unreachable and its last report will expire.
    */
   get isWaiting(): boolean {
-    return this.#lostAtMs !== null || !this.#isPublished;
+    return this.#lostAtMs !== null || !this.#isPublished || this.#isYielding;
   }
 
   /** Records a new status from the guard, or that the guard has become unreachable. */
@@ -63,6 +64,12 @@ export class LocalLeaseFact {
     const port = status === null ? 0 : this.#port;
     const fact = leaseFactOf(status, port, node.self.host, leaseFactsOf(node));
     const parked = link.unguarded().map(({ name, epoch, state }) => ({ name, epoch, state }));
-    node.publishFact(leaseTopic, isLost ? { ...fact, held: parked } : fact);
+    const yieldsUntilWallMs = link.yieldsUntilWallMs();
+    this.#isYielding = yieldsUntilWallMs !== null;
+    node.publishFact(leaseTopic, {
+      ...fact,
+      ...(isLost && { held: parked }),
+      ...(yieldsUntilWallMs !== null && { yieldsUntilWallMs }),
+    });
   }
 }

@@ -38,6 +38,13 @@ export function leaseFactsByOwner(node: NodeApi): ReturnType<LeaseApi['facts']> 
   });
 }
 
+export function onlineLeaseFacts(node: NodeApi): readonly HostLeaseFact[] {
+  const online = new Set(
+    node.hosts().flatMap(({ id, liveness }) => (liveness === 'alive' ? id : [])),
+  );
+  return leaseFactsOf(node).filter(({ host }) => online.has(host));
+}
+
 export function reportedVoters(node: NodeApi): readonly HostId[] {
   const reported = node
     .facts(leaseTopic)

@@ -79,7 +79,6 @@ it('a handover that is requested while the daemon starts is graceful', async () 
 it('a host that leaves while no other may take over replicates its last writes first', async () => {
   await expectCleanMove(1, 0, async () => {
     await cluster.json(1, ['leave', '--yes']);
-    // The first host has yielded, which a restart ends.
-    await restartDaemon(0);
+    // The first host has yielded, so it takes over only now, as the last resort.
   });
 }, 180_000);

@@ -40,7 +40,11 @@ export const serviceCommands: Group = {
   'service stop': { weight: 1, args: ofDatabase },
   'lease switch': { weight: 1, args: ofProject },
   'lease release': { weight: 2, args: ofProject },
-  'lease yield': { weight: 2, isLocal: true, args: ({ pick }) => pick('', '--keep-parked') },
+  'lease yield': {
+    weight: 2,
+    isLocal: true,
+    args: ({ pick, host }) => pick('', '', '--keep-parked', `--undo --host ${host}`),
+  },
   'lease park': { weight: 4, args: ofProject },
   'lease freeze': { weight: 1, args: ofProject },
 };
@@ -100,7 +104,8 @@ const opposites: readonly (readonly [RegExp, string])[] = [
   [/^down (\S+)/, 'apply -f /root/$1/compose.yaml --no-push'],
 ];
 
-export function undoOf({ line }: CommandStep): readonly string[] {
+export function undoOf({ host, line }: CommandStep): readonly string[] {
+  if (/^lease yield(?! --undo)/.test(line)) return [`lease yield --undo --host ${host} --yes`];
   return opposites.flatMap(([pattern, opposite]) => {
     const found = pattern.exec(line)?.[0];
     return found === undefined ? [] : [`${found.replace(pattern, opposite)} --yes`];

@@ -123,6 +123,7 @@ export class PageHost implements DaemonComponents {
       look: async () => shared.guards.status(host.host),
       command: (command) => shared.guards.command(host.host, command),
       abstain: () => undefined,
+      yieldsUntilWallMs: () => null,
       testGate: async () => ({ isOk: true }),
       facts: () => leaseFactsByOwner(this.node),
       onChange: (handle) => {

@@ -176,7 +176,7 @@ export const leaseCommands = section('leases', {
   'lease unpark': command({
     summary: 'Re-enable failover for leases that `trellis lease park` pinned to a host',
     about:
-      'The holder keeps the leases and renews them as usual, so another host can take over again if the holder fails.',
+      'The holder keeps the leases and renews them as usual, so another host can take over again if the holder fails. The command fails if no lease was parked.',
     ...mutation('local'),
     positionals: [{ ...leaseArg, isOptional: true }],
     flags: parkFlags,
@@ -187,7 +187,7 @@ export const leaseCommands = section('leases', {
   'lease yield': command({
     summary: "Hand over this host's exclusive services before shutting it down",
     about:
-      'If no other host is ready for a lease, its workload is stopped gracefully and the lease is released. The command fails if no standby of a replicated storage can receive the last writes. This host then acquires no leases for ten minutes. When systemd or ' +
+      'If no other host is ready for a lease, its workload is stopped gracefully and the lease is released. The command fails if no standby of a replicated storage can receive the last writes. For ten minutes, or until `--undo`, this host then takes over only services that fail elsewhere and that no other host can run. When systemd or ' +
       'OpenRC shuts the host down, this happens automatically for all leases that are not parked.',
     ...mutation('local'),
     timeLimitMs: moveTimeLimitMs,
@@ -197,8 +197,14 @@ export const leaseCommands = section('leases', {
         kind: 'boolean',
         summary: 'Keep the leases that `trellis lease park` pinned to this host',
       },
+      {
+        name: 'undo',
+        kind: 'boolean',
+        summary: 'Let a host that has yielded take over services again',
+      },
+      leaseHostFlag('With --undo, the host that has yielded (default: this host)'),
     ],
-    examples: ['trellis lease yield'],
+    examples: ['trellis lease yield', 'trellis lease yield --undo --host h2'],
     answer: typed<YieldAnswer>(),
     view: yieldSummary,
   }),

@@ -14,13 +14,22 @@ import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
 import { count } from '../../../crdt/listed.ts';
 
-export const leaseTable = listView<LeaseRow>('no leases', (row, style) => ({
+export function leaseTable(rows: readonly LeaseRow[], context: ViewContext): string {
+  const notes = rows
+    .flatMap(({ ineligible = [] }) => ineligible)
+    .flatMap(({ host, reasons }) => reasons.map(({ text }) => `${host} cannot take over: ${text}`));
+  return [leaseList(rows, context).trimEnd(), ...new Set(notes)].join('\n');
+}
+
+const leaseList = listView<LeaseRow>('no leases', (row, style) => ({
   LEASE: row.title,
   HOLDER: row.holder ?? style.bad('none'),
   EPOCH: row.epoch === 0 ? '' : String(row.epoch),
   STATE: state(row.state, style),
   'TIME LEFT': formatTimeLeft(row.expiresInMs),
-  CANDIDATES: row.candidates.join(','),
+  CANDIDATES: row.candidates
+    .filter((name) => row.ineligible?.some(({ host }) => host === name) !== true)
+    .join(','),
   '': [...row.trouble, ...(row.frozen ? ['frozen by an operator'] : [])].join('; '),
 }));
 
@@ -51,10 +60,12 @@ export function parkSummary(data: ParkAnswer): string {
     : `unparked ${what}`;
 }
 
-export function yieldSummary(data: YieldAnswer): string {
-  return data.leases.length === 0
-    ? `${data.host} released no leases`
-    : `${data.host} released ${data.leases.join(', ')}`;
+export function yieldSummary({ host, leases, until, undone }: YieldAnswer): string {
+  if (undone !== undefined)
+    return undone ? `${host} can take over services again` : `no changes: ${host} has not yielded`;
+  const released = `${host} released ${leases.join(', ') || 'no leases'}`;
+  if (until === undefined) return released;
+  return `${released}\nthe yield lasts until ${when(until)}; end it with \`trellis lease yield --undo --host ${host}\``;
 }
 
 export const envTable = listView<EnvRow>('', (row, style) => ({

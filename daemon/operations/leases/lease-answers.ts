@@ -31,6 +31,8 @@ export interface LeaseRow {
   readonly expiresInMs: number | null;
   /** The hosts that may hold the lease, in order of preference. */
   readonly candidates: readonly string[];
+  /** Set by `lease ls`: the hosts with the required role that could not take over now. Omitted if there are none. */
+  readonly ineligible?: readonly Pick<CandidateRow, 'host' | 'reasons'>[];
   readonly profile: string | null;
   readonly onLoss: string | null;
   /** Whether automatic failover is disabled, either for this lease or for the whole environment. */
@@ -65,6 +67,7 @@ export interface CandidateReason {
     | 'gate-fault'
     | 'not-in-sync'
     | 'start-failed'
+    | 'yielded'
     | 'unfit';
   readonly text: string;
   /** Set if the host is only preparing, for example creating its containers, and needs no help. */
@@ -201,6 +204,10 @@ export interface YieldAnswer {
   readonly host: string;
   /** The display names of the leases that the host gave up. */
   readonly leases: readonly string[];
+  /** When the yield ends, in ISO 8601. Omitted during a shutdown. */
+  readonly until?: string;
+  /** With `undo`, whether a yield was in effect. */
+  readonly undone?: boolean;
 }
 
 /** What `trellis lock` needs in order to request its lease directly from the guard process. */

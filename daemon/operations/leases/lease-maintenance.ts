@@ -8,10 +8,11 @@ import { ClusterError } from '../../errors.ts';
 import type { GuardReply } from '../../lease/guard-api.ts';
 import { votersOf } from '../environments/quorum.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
+import { isoOf } from '../format-time.ts';
 import { storageOfLease } from '../services/host-bound-services.ts';
 import type { MoveAnswer, ParkAnswer, YieldAnswer } from './lease-answers.ts';
 import { isParkedByOperator, yieldWork } from '../../exclusive/leave.ts';
-import { isSystemdStopping } from '../../guard/host-stopping.ts';
+import { isHostStopping, isSystemdStopping } from '../../guard/host-stopping.ts';
 import { isHeld } from '../../plan/leases/holders.ts';
 import {
   argumentOf,
@@ -35,6 +36,7 @@ import {
   type LeaseSubject,
   type LeaseWorld,
 } from './lease-view.ts';
+import { yieldNote } from './yielded-hosts.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { replicasOf, newer, type HostReplica } from '../data/storage-copies.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';
@@ -43,6 +45,7 @@ import { handle, type ParamsOf } from '../handle.ts';
 const parkParams = { name: leaseParams.name.optional() };
 
 type ParkParams = ParamsOf<(typeof commands)['lease park'], typeof parkParams>;
+type YieldParams = ParamsOf<(typeof commands)['lease yield']>;
 
 export const maintenanceOperations: readonly Operation[] = [
   handle(commands['lease park'], {
@@ -53,7 +56,9 @@ export const maintenanceOperations: readonly Operation[] = [
     params: parkParams,
     run: (context, given) => setParked(context, given, 'unpark'),
   }),
-  handle(commands['lease yield'], yieldAll),
+  handle(commands['lease yield'], (context, given) =>
+    given.undo ? undoYield(context, given) : yieldAll(context, given),
+  ),
   handle(commands['lease force-active'], { params: leaseParams, run: forceActive }),
 ];
 
@@ -65,8 +70,13 @@ const abstainMs = 600_000;
 
 async function yieldAll(
   context: OperationContext,
-  { keepParked: keepsParked }: { keepParked: boolean },
+  { keepParked: keepsParked, host }: YieldParams,
 ): Promise<YieldAnswer> {
+  if (host !== undefined)
+    throw new ClusterError('INVALID', {
+      reason: `--host requires --undo; to hand over the services of ${host}, run \`trellis lease yield\` on that host`,
+    });
+  const { name: ownName } = selfHost(leaseWorld(context, {}).node);
   const { signal } = context;
   await waitForGuard(context);
   const link = leasesOf(context);
@@ -80,8 +90,10 @@ async function yieldAll(
     return objects.length > 0 && holderOf(world, name)?.host === self.host && !isKept;
   });
   const isShutdown = await isSystemdStopping();
-  link.abstain(abstainMs, isShutdown);
-  const reason = 'its host is shutting down';
+  const isStopping = isShutdown || (await isHostStopping());
+  const leases = work.map(({ name }) => name);
+  link.abstain({ forMs: abstainMs, leases, isShutdown, isHostStopping: isStopping });
+  const reason = isStopping ? 'its host is shutting down' : 'its host has yielded its leases';
   const left = await yieldWork({
     link,
     clock: context.clock,
@@ -94,12 +106,35 @@ async function yieldAll(
   });
   if (left.length > 0) {
     // The host still runs services, so it must be able to acquire their leases again.
-    if (!isShutdown) link.abstain(0);
+    if (!isShutdown) link.abstain(null);
     throw new ClusterError('HANDOVER_ABORTED', { name: 'on this host', reason: left.join('; ') });
   }
   const kept = isShutdown ? (await link.look(signal)).leases.filter(isHeld) : [];
   const yielded = work.filter(({ name }) => !kept.some((lease) => lease.name === name));
-  return { host: selfHost(world.node).name, leases: yielded.map(({ title }) => title) };
+  const untilMs = isStopping ? null : link.yieldsUntilWallMs();
+  return {
+    host: ownName,
+    leases: yielded.map(({ title }) => title),
+    ...(untilMs !== null && { until: isoOf(untilMs) }),
+  };
+}
+
+async function undoYield(context: OperationContext, given: YieldParams): Promise<YieldAnswer> {
+  const { node } = leaseWorld(context, given);
+  const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
+  if (host.id !== node.self.host) {
+    const call = { group: 'lease', command: 'yield', params: { undo: true } };
+    return (await runOn(context, host, call)) as YieldAnswer;
+  }
+  const link = leasesOf(context);
+  if (link.yieldsUntilWallMs() === null) return { host: host.name, leases: [], undone: false };
+  if (await isHostStopping())
+    throw new ClusterError('CONFLICT', {
+      reason: `${host.name} is shutting down`,
+      todo: 'wait until it has booted again, which ends the yield',
+    });
+  link.abstain(null);
+  return { host: host.name, leases: [], undone: true };
 }
 
 async function setParked(
@@ -117,9 +152,26 @@ async function setParked(
     return (await runOn(context, host, call)) as ParkAnswer;
   }
   const title = subject?.title ?? 'everything';
+  await waitForGuard(context);
+  const { leases: before } = await leasesOf(context).look(context.signal);
   await command(context, { kind, name: subject?.name ?? null }, { name: title });
+  const named = before.filter(({ name }) => subject === null || name === subject.name);
+  // A guard that has just started lists no leases, although some may be parked.
+  if (kind === 'unpark' && named.length > 0 && named.every(({ state }) => state !== 'parked'))
+    throw notParkedError(world, subject);
   const leases = subject === null ? [] : [subject.title];
   return { host: selfHost(world.node).name, leases, parked: kind === 'park' };
+}
+
+/** Explains that `lease unpark` changed nothing, and names the command that the operator may have meant. */
+function notParkedError(world: LeaseWorld, subject: LeaseSubject | null): ClusterError {
+  const self = selfHost(world.node);
+  const reason = `${subject === null ? 'no lease is' : `${subject.title} is not`} parked on ${self.name}`;
+  const [note] = [self, ...world.hosts.values()].flatMap((one) => yieldNote(world.node, one) ?? []);
+  return new ClusterError('CONFLICT', {
+    reason: note === undefined ? reason : `${reason}, but ${note.text}`,
+    todo: note?.todo ?? 'run `trellis lease ls` to see which leases are parked',
+  });
 }
 
 /**

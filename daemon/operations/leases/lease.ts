@@ -15,7 +15,7 @@ import { replicasOf } from '../data/storage-copies.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { storageOfLease, replicationAdvice } from '../services/host-bound-services.ts';
 import { findHost, runOn } from '../find-host.ts';
-import type { CandidateRow, LeaseDetails, MoveAnswer } from './lease-answers.ts';
+import type { CandidateRow, LeaseDetails, LeaseRow, MoveAnswer } from './lease-answers.ts';
 import {
   command,
   leaseWorld,
@@ -42,7 +42,7 @@ import { leaseCommands as commands } from '../../cli/commands/leases.ts';
 import { handle } from '../handle.ts';
 
 export const leaseOperations: readonly Operation[] = [
-  handle(commands['lease ls'], (context, given) => leaseRows(leaseWorld(context, given))),
+  handle(commands['lease ls'], (context, given) => list(leaseWorld(context, given))),
   handle(commands['lease show'], { params: leaseParams, run: show }),
   handle(commands['lease switch'], { params: leaseParams, run: switchOver }),
   handle(commands['lease release'], { params: leaseParams, run: release }),
@@ -56,6 +56,19 @@ export const leaseOperations: readonly Operation[] = [
   }),
   ...maintenanceOperations,
 ];
+
+function list(world: LeaseWorld): readonly LeaseRow[] {
+  const subjects = new Map(world.subjects.map((subject) => [subject.name, subject]));
+  return leaseRows(world).map((row) => {
+    const subject = subjects.get(row.name);
+    // A frozen lease excludes every host, which its row already says.
+    if (subject === undefined || row.frozen) return row;
+    const ineligible = candidateRows(world, subject)
+      .filter(({ isHolder, mayTake }) => !isHolder && !mayTake)
+      .map(({ host, reasons }) => ({ host, reasons }));
+    return ineligible.length === 0 ? row : { ...row, ineligible };
+  });
+}
 
 /**
  * Returns a lease's details. Asks the host that holds it if possible, because only that host knows the remaining time,
@@ -181,14 +194,14 @@ function mayBeOutdated({ place, reasons }: CandidateRow): boolean {
 }
 
 function switchPlan(world: LeaseWorld, subject: LeaseSubject, to: string | undefined): MoveAnswer {
-  const target = to === undefined ? null : findHost(world.node, to).name;
+  const target = to === undefined ? null : findHost(world.node, to);
   const rows = candidateRows(world, subject);
   const where =
-    target ?? rows.find((row) => row.mayTake)?.host ?? 'the best candidate that is ready';
+    target?.name ?? rows.find((row) => row.mayTake)?.host ?? 'the best candidate that is ready';
   return planned(world, subject, (from) => {
     // The lease is already on the requested host, so nothing would stop and there is nothing to confirm.
-    if (from === target) return [];
-    if (target !== null) requireCandidate(rows, subject, target);
+    if (from === target?.name) return [];
+    assertCanSwitch(world, subject, target);
     return [`gracefully stop ${formatWorkload(subject)} on ${from} and start it on ${where}`];
   });
 }

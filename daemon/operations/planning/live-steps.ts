@@ -7,11 +7,19 @@ import type { EnvView } from '../../../crdt/model.ts';
 import type { Placement, PlanInputs, PlanStep, Plan } from '../../../crdt/plan.ts';
 import { pinOf } from '../../plan/explain/lease-warnings.ts';
 import { isImmediateDrain } from '../../plan/moves/deferred-moves.ts';
-import { servicesNeedingWindow, freezeOf, type Move } from '../../plan/moves/move-blockers.ts';
+import {
+  servicesNeedingWindow,
+  freezeOf,
+  subjectOf,
+  type Move,
+} from '../../plan/moves/move-blockers.ts';
 import { reservedBy, usableMemory } from '../../plan/placement/capacity.ts';
 import { isInstanceReady, liveInstances, type LiveInstance } from '../hosts/live-instances.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import { leaseSubjects, type LeaseSubject } from '../../plan/leases/leases.ts';
+import { emptyDynamics } from '../../plan/leases/candidate-dynamics.ts';
+import { candidatesFor } from '../../plan/leases/candidates.ts';
+import type { HostId } from '../../../crdt/ids.ts';
 import type { NodeApi } from '../../node-api.ts';
 
 interface DelayContext {
@@ -20,6 +28,8 @@ interface DelayContext {
   readonly view: EnvView;
   /** Returns the live instances. Called only if the plan has a move that is subject to a maintenance window. */
   readonly instances: () => readonly LiveInstance[];
+  /** Describes a host's `lease yield`, or returns null if none is in effect. */
+  readonly yieldOf: (host: HostId) => string | null;
 }
 
 interface Held {
@@ -39,7 +49,7 @@ export function withDelays(steps: readonly PlanStep[], around: DelayContext): He
   const services = new Map(inputs.services.map((service) => [service.name, service]));
   const hosts = new Map(inputs.hosts.map((host) => [host.name, host]));
   const words = new Map<PlanStep, string>();
-  const [frozen, careful]: [PlanStep[], PlanStep[]] = [[], []];
+  const [frozen, careful, yielded]: [PlanStep[], PlanStep[], PlanStep[]] = [[], [], []];
   let seen: ReadonlyMap<string, readonly LiveInstance[]> | null = null;
   // An instance does not wait for a maintenance window if it is down or has already started on its new host.
   const isKept = (step: PlanStep): boolean => {
@@ -56,9 +66,13 @@ export function withDelays(steps: readonly PlanStep[], around: DelayContext): He
     const move = { service, from, inputs, view };
     const freeze = freezeOf(move);
     const window = formatWindowNote(move, from.isDrained);
+    const blocker = blockingYield(move, around);
     if (freeze !== null) {
       words.set(step, `blocked while ${freeze.why} (\`${freeze.command}\`)`);
       frozen.push(step);
+    } else if (blocker !== null) {
+      words.set(step, `blocked because ${blocker}`);
+      yielded.push(step);
     } else if (window !== null && isKept(step)) {
       words.set(step, window);
       careful.push(step);
@@ -72,8 +86,21 @@ export function withDelays(steps: readonly PlanStep[], around: DelayContext): He
     steps: steps.map((step) =>
       words.has(step) ? { ...step, reason: `${step.reason}; ${words.get(step)}` } : step,
     ),
-    summary: `${formatDelayed(frozen, 'only after the freeze is lifted')}${formatDelayed(careful, 'only in a maintenance window')}`,
+    summary:
+      formatDelayed(frozen, 'only after the freeze is lifted') +
+      formatDelayed(yielded, "only after another host's yield has ended") +
+      formatDelayed(careful, 'only in a maintenance window'),
   };
+}
+
+/** Describes the yield of the best target if all hosts to which an exclusive service could move have yielded. */
+function blockingYield(move: Move, { inputs, yieldOf }: DelayContext): string | null {
+  const subject = subjectOf(move);
+  if (subject === null) return null;
+  const yields = candidatesFor(subject, inputs, emptyDynamics)
+    .hosts.filter((host) => host !== move.from.id)
+    .map(yieldOf);
+  return yields.includes(null) ? null : (yields[0] ?? null);
 }
 
 function formatRunNote(isNow: boolean): string {

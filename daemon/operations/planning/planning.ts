@@ -37,6 +37,7 @@ import {
   runningRevisions,
   withFirstStarts,
 } from '../hosts/live-instances.ts';
+import { formatYield } from '../leases/yielded-hosts.ts';
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
 import { waitForSpread } from '../until.ts';
 import { withDelays, adjustStepsForLeases, leftUnserved } from './live-steps.ts';
@@ -101,6 +102,11 @@ export function propose(
     placements: plan.placements,
     view,
     instances: () => liveInstances(node),
+    yieldOf: (id) =>
+      formatYield(
+        node,
+        node.hosts().find((host) => host.id === id),
+      ),
   });
   const { steps } = held;
   const unserved = leftUnserved(node, steps, plan);

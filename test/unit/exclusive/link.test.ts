@@ -91,6 +91,7 @@ describe("the daemon's connection to its guard", () => {
     hostName: () => 'h1',
     clock: systemClock,
     log: silent,
+    onlineFacts: () => [],
     facts: () => facts,
     onNotice: (notice) => notices.push(notice),
   });
@@ -149,9 +150,9 @@ describe("the daemon's connection to its guard", () => {
         line.kind === 'desired' ? (line.desired.leases[0]?.mayAcquire ?? []) : [],
       );
     await eventually(() => wishes().length === 1, { withinMs: 5_000 });
-    link.abstain(60_000);
+    link.abstain({ forMs: 60_000, leases: [db], isHostStopping: false, isShutdown: false });
     await eventually(() => wishes().length === 2, { withinMs: 5_000 });
-    link.abstain(0);
+    link.abstain(null);
     await eventually(() => wishes().length === 3, { withinMs: 5_000 });
     expect(wishes()).toEqual([true, false, true]);
   });

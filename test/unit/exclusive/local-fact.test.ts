@@ -3,7 +3,7 @@ import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import { LocalLeaseFact } from '../../../daemon/exclusive/local-fact.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 
-function withoutGuard(parked: readonly object[]) {
+function withoutGuard(parked: readonly object[], yieldsUntilWallMs = (): number | null => null) {
   const clock = new ManualClock();
   const published: LeaseFact[] = [];
   const node = {
@@ -14,7 +14,7 @@ function withoutGuard(parked: readonly object[]) {
     leaseInputs: () => null,
     publishFact: (_topic: string, fact: LeaseFact) => published.push(fact),
   };
-  const link = { status: () => null, leasePort: 0, unguarded: () => parked };
+  const link = { status: () => null, leasePort: 0, unguarded: () => parked, yieldsUntilWallMs };
   const parts = { member: { node }, link, clock };
   const fact = new LocalLeaseFact(
     parts as unknown as ConstructorParameters<typeof LocalLeaseFact>[0],
@@ -38,4 +38,16 @@ test('a daemon keeps reporting the leases that its stopped guard has parked', as
   await clock.advance(60_000);
   fact.publish();
   expect(published).toMatchObject([{ held: [lease] }]);
+});
+
+test('a yield is published, and keeps an idle host refreshing until it has ended', async () => {
+  let untilMs: number | null = 600_000;
+  const { clock, published, fact } = withoutGuard([], () => untilMs);
+  await clock.advance(5_000);
+  fact.publish();
+  untilMs = null;
+  expect(fact.isWaiting).toBe(true);
+  fact.publish();
+  expect(published.map((one) => one.yieldsUntilWallMs)).toEqual([600_000, undefined]);
+  expect(fact.isWaiting).toBe(false);
 });

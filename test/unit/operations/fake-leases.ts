@@ -5,7 +5,7 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import type { LeaseApi } from '../../../daemon/exclusive/api.ts';
+import type { LeaseApi, YieldTerms } from '../../../daemon/exclusive/api.ts';
 import type {
   GuardCommand,
   GuardReply,
@@ -22,7 +22,7 @@ export class FakeLeases implements LeaseApi {
   readonly leases: Mutable<LeaseStatus>[] = [];
   readonly factList = new Map<string, Mutable<LeaseFact>>();
   isConnected = true;
-  abstainsForMs = 0;
+  yieldTerms: YieldTerms | null = null;
   gateFault: string | null = null;
   hasForgotten = false;
   version = '0.1.0';
@@ -42,8 +42,12 @@ export class FakeLeases implements LeaseApi {
     for (const { name } of node.hostList) this.setFact(name, {});
   }
 
-  abstain(forMs: number): void {
-    this.abstainsForMs = forMs;
+  abstain(terms: YieldTerms | null): void {
+    this.yieldTerms = terms;
+  }
+
+  yieldsUntilWallMs(): number | null {
+    return this.yieldTerms?.forMs ?? null;
   }
 
   setFact(host: string, changes: Partial<LeaseFact>): void {
