@@ -157,7 +157,7 @@ const storageCommands = section('leases', {
     summary: 'Change how a storage is replicated',
     about:
       'Copies the files while the services run, then stops the services for a last pass and a checksum verification. The ' +
-      'previous files are kept until you discard them. Snapshots require feature level 7, and btrfs on all hosts of the role.',
+      'command ends when the services are ready again. The previous files are kept until you discard them. Snapshots require feature level 7, and btrfs on all hosts of the role.',
     ...changesData,
     // All data is copied and then read again for verification.
     timeLimitMs: 24 * 3_600_000,

@@ -434,6 +434,8 @@ export class ManagedStorage {
       if (method !== methods.current.method) {
         await methods.follow(method, () => this.#setAside('converted'));
         this.#mayHaveConverted = true;
+        // The primary refused the previous method. That error must not last for the whole initial copy.
+        status.fault = null;
       }
       await methods.current.pull(active, kind, stop.signal);
       status.receivedAtMs = Math.round(context.clock.wallMs());

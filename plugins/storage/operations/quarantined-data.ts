@@ -4,7 +4,7 @@
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
-import { firstOf } from '../../../crdt/listed.ts';
+import { firstOf, listed } from '../../../crdt/listed.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
 import { inspectAdvice, isDifferingReplica } from '../quarantine/text.ts';
@@ -50,8 +50,30 @@ export function quarantineProblems(node: NodeApi): readonly Symptom[] {
       (['set-aside', 'converted', 'moved'] as const)
         .map((code) => found.filter((one) => codeOf(one.aside.name) === code))
         .filter(({ length }) => length > 0)
-        .map((some) => describeQuarantined(name, some, view.storage.has(name))),
+        .map((some) => describeQuarantined(node, name, some)),
     );
+}
+
+/**
+ * Says where else a quarantined snapshot is. Snapshots are replicated, and each host quarantines its own when it stops
+ * using them. Returns null for other data, and if no other online host can have the snapshot.
+ */
+export function otherCopies(node: NodeApi, { host, aside }: Found): string | null {
+  if (!/^aside-(snapshot|before-rollback)-/.test(aside.name)) return null;
+  const others = node
+    .hosts()
+    .filter(({ name, liveness }) => name !== host && liveness === 'alive')
+    .map((one) => ({ name: one.name, fact: storageFactOf(node, one) }));
+  const same = others.filter(({ fact }) =>
+    fact?.asides?.some(({ storage, name }) => storage === aside.storage && name === aside.name),
+  );
+  if (same.length > 0)
+    return `a snapshot of the same name is on ${listed(same.map(({ name }) => name))}`;
+  const row = others
+    .flatMap(({ fact }) => fact?.storage ?? [])
+    .find(({ id, method }) => id === aside.storage && method === 'snapshots');
+  if (row === undefined) return null;
+  return `other hosts have it too if \`trellis storage snapshots ${row.name}\` lists it`;
 }
 
 export function isBeforeConvert(aside: string): boolean {
@@ -69,7 +91,8 @@ function isOfPreviousStorage(name: string): boolean {
 }
 
 /** `name` is the storage's name, or its path if the storage was removed. */
-function describeQuarantined(name: string, all: readonly Found[], isWanted: boolean): Symptom {
+function describeQuarantined(node: NodeApi, name: string, all: readonly Found[]): Symptom {
+  const isWanted = node.envView().storage.has(name);
   const found = all.toSorted(
     (a, b) =>
       (b.aside.bytes ?? 0) - (a.aside.bytes ?? 0) ||
@@ -97,9 +120,19 @@ function describeQuarantined(name: string, all: readonly Found[], isWanted: bool
       text: `the files from before the ${code === 'moved' ? 'move' : 'conversion'} are still kept: ${firstOf(named, namedMax)}`,
       todo: `once its services work as expected, free the space with \`trellis storage discard ${which}\``,
     };
+  const copies = found.map((one) => otherCopies(node, one));
+  const sole = named.filter((_, index) => copies[index] === null);
+  const shared = named.flatMap((one, index) =>
+    copies[index] === null ? [] : `${one}: ${copies[index]}`,
+  );
+  const texts = [
+    sole.length > 0 &&
+      `quarantined data that may exist nowhere else is using disk space: ${firstOf(sole, namedMax)}`,
+    shared.length > 0 && `quarantined snapshots are using disk space, such as ${shared[0]}`,
+  ];
   return {
     ...common,
-    text: `quarantined data that may exist nowhere else is using disk space: ${firstOf(named, namedMax)}`,
+    text: texts.filter(Boolean).join('; '),
     todo: `${inspectAdvice(name, first?.aside.name ?? '', first?.host ?? '')}; then ${restore}delete it permanently with \`trellis storage discard ${which}\``,
   };
 }

@@ -18,7 +18,7 @@ export function snapshotSpaceProblems(node: NodeApi): readonly Symptom[] {
     return {
       subject: name,
       objects: objectRefs('storage', [name]),
-      text: `the disk of ${name} on ${hosts} is nearly full, and has manual or before-rollback snapshots, which may contain data that exists nowhere else: ${firstOf(ids, namedMax)}`,
+      text: `the disk of ${name} on ${hosts} is nearly full, and has manual or before-rollback snapshots, which are never deleted automatically: ${firstOf(ids, namedMax)}`,
       todo: `free other disk space, or review the snapshots with \`trellis storage snapshots ${name}\` and permanently delete the oldest with \`trellis storage snapshot ${name} --rm ${ids[0]}\``,
     };
   });

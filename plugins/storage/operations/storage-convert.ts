@@ -20,6 +20,8 @@ import {
   snapshotProblems,
 } from '../../../daemon/operations/data/replicas.ts';
 import { isBeforeConvert } from './quarantined-data.ts';
+import { withRestart } from './restarts.ts';
+import { until } from '../../../daemon/operations/until.ts';
 import type { ConvertAnswer } from './storage-answers.ts';
 import { withPluginError } from './storage-plugin.ts';
 import { storageKey } from '../host/running-storage.ts';
@@ -27,6 +29,7 @@ import { handle } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
 
 const progressIntervalMs = 500;
+const standbysMsMax = 15_000;
 
 export function convertOperation(tools: HostTools): Operation {
   return handle(commands['storage convert'], async (context, given) => {
@@ -40,11 +43,38 @@ export function convertOperation(tools: HostTools): Operation {
     if (methodIn(reportsOn(node, storage)) === to) return answer;
     if (to === 'snapshots') assertSupported(node, storage, primary);
     if (given.dryRun) return { ...answer, plan: planOf(node, storage, primary, to) };
-    if (primary.id === node.self.host)
-      return { ...answer, isChanged: true, ...(await convert(context, tools, storage, to)) };
     const call = { group: 'storage', command: 'convert', params: { name, to, here: true } };
-    return (await runOn(context, primary, call)) as ConvertAnswer;
+    const work = async (): Promise<ConvertAnswer> =>
+      primary.id === node.self.host
+        ? { ...answer, isChanged: true, ...(await convert(context, tools, storage, to)) }
+        : ((await runOn(context, primary, call)) as ConvertAnswer);
+    if (given.here) return await work();
+    const converted = await withRestart(context, { storage, host: primary }, work);
+    await waitForStandbys(context, node, storage, to);
+    return converted;
   });
+}
+
+/** Waits until the online hosts have switched, because their transfers fail until then. Warns about those that do not. */
+async function waitForStandbys(
+  context: OperationContext,
+  node: NodeApi,
+  storage: Storage,
+  to: ReplicationMethod,
+): Promise<void> {
+  const dueMs = context.clock.monotonicMs() + standbysMsMax;
+  const behind = (): readonly string[] =>
+    reportsOn(node, storage).flatMap(({ host, row }) => {
+      if (host.liveness !== 'alive' || row === undefined) return [];
+      if (row.reason !== null) return `${host.name}: ${row.reason}`;
+      return (row.method ?? 'rsync') === to ? [] : `${host.name} has not switched to ${to} yet`;
+    });
+  await until(context, {
+    timeoutMs: undefined,
+    check: () => behind().length === 0 || context.clock.monotonicMs() >= dueMs || null,
+    timedOut: () => ({ what: 'waiting for the standbys', todo: 'check `trellis storage ls`' }),
+  });
+  for (const problem of behind()) context.progress(`warning: ${problem}`);
 }
 
 function assertSupported(node: NodeApi, storage: Storage, primary: HostView): void {

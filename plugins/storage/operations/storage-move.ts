@@ -12,6 +12,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import { stopStartCommands, usersOf } from '../service.ts';
+import { withRestart } from './restarts.ts';
 import type { StorageMoveAnswer } from './storage-answers.ts';
 import { withPluginError } from './storage-plugin.ts';
 
@@ -28,8 +29,10 @@ export function moveOperation(tools: HostTools): Operation {
     }
     const onStep = (text: string): void => context.progress(text);
     const options = { dryRun, signal: context.signal, onStep };
-    const work = tools.plugin(storageKey).move(storage.id, to, options);
-    const moved = { name, host: host.name, ...(await withPluginError(`move ${name}`, work)) };
+    const work = () =>
+      withPluginError(`move ${name}`, tools.plugin(storageKey).move(storage.id, to, options));
+    const paths = await (dryRun ? work() : withRestart(context, { storage, host }, work));
+    const moved = { name, host: host.name, ...paths };
     const plan = [
       `copy ${moved.from} on ${host.name} to ${moved.to}, and keep the previous files`,
       ...(storage.isExclusive ? ['stop its services for the final copy and its verification'] : []),

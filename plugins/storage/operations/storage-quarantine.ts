@@ -10,6 +10,7 @@ import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts'
 import { hostName, holderOfStorage } from '../../../daemon/operations/leases/lease-view.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { findQuarantined, type QuarantinedData } from './find-quarantined.ts';
+import { otherCopies } from './quarantined-data.ts';
 import type { DiscardAnswer } from './storage-answers.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
@@ -59,9 +60,10 @@ async function runAction(
   const isRestore = command === 'restore';
   if (isRestore) assertMayRestore(context, given, node, host);
   if (given.dryRun) {
+    const copies = otherCopies(node, { host: host.name, aside: quarantined });
     const line = isRestore
       ? `restore ${formatQuarantined(quarantined)} on ${host.name}, and quarantine the current contents of ${quarantined.path}`
-      : `permanently delete ${formatQuarantined(quarantined)} from ${host.name}; this data may exist nowhere else`;
+      : `permanently delete ${formatQuarantined(quarantined)} from ${host.name}; ${copies ?? 'this data may exist nowhere else'}`;
     return { ...answer, plan: [line] };
   }
   if (host.id !== node.self.host) {

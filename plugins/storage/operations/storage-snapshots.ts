@@ -21,6 +21,7 @@ import {
 import { findSnapshot, listSnapshots, snapshotRow } from './snapshot-list.ts';
 import type { RollbackAnswer, SnapshotAnswer, SnapshotRow } from './storage-answers.ts';
 import { withPluginError, type StorageParams } from './storage-plugin.ts';
+import { withRestart } from './restarts.ts';
 import { storageKey } from '../host/running-storage.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
@@ -180,8 +181,12 @@ async function rollBack(
   }
   context.progress(`stopping the services of ${name} and rolling back`);
   const target = localSnapshot(tools, storage, snapshot.id);
-  const rolling = tools.plugin(storageKey).rollBack(storage.id, target.name);
-  const before = await withPluginError(`roll back ${name}`, rolling);
+  const before = await withRestart(context, { storage, host: primary }, () =>
+    withPluginError(
+      `roll back ${name}`,
+      tools.plugin(storageKey).rollBack(storage.id, target.name),
+    ),
+  );
   return {
     ...answer,
     undo: snapshotRow({ ...before, reason: 'before-rollback' }, primary.name).id,

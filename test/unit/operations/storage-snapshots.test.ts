@@ -26,7 +26,9 @@ import type { KeepReason } from '../../../plugins/storage/host/btrfs/snapshots.t
 import type { RunningStorage } from '../../../plugins/storage/host/running-storage.ts';
 import { assertDescribed } from '../api/openapi-assertions.ts';
 import { FakeLeases } from './fake-leases.ts';
-import { FakeNode, runOperation, session } from './fake-node.ts';
+import { FakeNode, runOperation, session, type RunOptions } from './fake-node.ts';
+import { ManualClock } from '../reconcile/manual-clock.ts';
+import { quarantineProblems } from '../../../plugins/storage/operations/quarantined-data.ts';
 import type { View } from '../../../daemon/cli/view.ts';
 import { snapshotsCheck } from '../../../daemon/health/doctor/doctor-host.ts';
 
@@ -86,7 +88,12 @@ function pluginOn(host: string): Partial<RunningStorage> {
 }
 
 /** Runs an operation on `host`. Only h1, where the operator is logged in, can forward calls to other hosts. */
-async function runAs(host: string, name: string, given: unknown): Promise<unknown> {
+async function runAs(
+  host: string,
+  name: string,
+  given: unknown,
+  options: RunOptions = {},
+): Promise<unknown> {
   const self = { node: node.host(host).node, host: node.host(host).id };
   const tools = { plugin: () => pluginOn(host) } as unknown as HostTools;
   const answer = await runOperation(
@@ -95,6 +102,7 @@ async function runAs(host: string, name: string, given: unknown): Promise<unknow
     given,
     {
       node: new Proxy(node, { get: (_, key) => (key === 'self' ? self : bound(key)) }),
+      ...options,
       leases,
       onProgress: (line) => progress.push(line),
       remote: (target, { group, command, params }) => {
@@ -234,6 +242,7 @@ describe('storage convert', () => {
       await expect.poll(() => progress).toEqual(['verifying the copied files']);
       const quarantined = { storage: id, path: '/srv/shop', atMs: 1, bytes: 1 };
       reportStorage('h2', {}, { asides: [{ ...quarantined, name: 'aside-before-convert' }] });
+      for (const host of ['h1', 'h3']) reportStorage(host, {});
     };
     expect(shown(convertSummary, await run('convert', { dryRun: true }))).toContain('stop pg');
     expect(shown(convertSummary, await run('convert'))).toContain(
@@ -241,6 +250,30 @@ describe('storage convert', () => {
     );
     expect(shown(convertSummary, await run('convert'))).toContain('already');
     expect(calls).toEqual(['h2 convert snapshots']);
+  });
+
+  test('ends only when the services are ready again and the standbys have switched', async () => {
+    node.setInstances('h2', [{ instance: 'pg-0' }]);
+    convert = async () => reportStorage('h2', {});
+    const steps = [
+      () => node.setInstances('h2', [{ instance: 'pg-0', sinceMs: 2_000, health: 'starting' }]),
+      () => node.setInstances('h2', [{ instance: 'pg-0', sinceMs: 2_000, health: 'healthy' }]),
+      () => ['h1', 'h3'].forEach((host) => reportStorage(host, { reason: 'refused' })),
+      () => ['h1', 'h3'].forEach((host) => reportStorage(host, {})),
+    ];
+    const clock = new ManualClock();
+    let isDone = false;
+    const done = runAs('h1', 'storage/convert', { name: 'shop' }, { clock }).then(
+      () => (isDone = true),
+    );
+    for (const step of steps) {
+      await clock.advance(1_000);
+      expect(isDone).toBe(false);
+      step();
+    }
+    await clock.advance(1_000);
+    await done;
+    expect(progress).toEqual(['waiting for pg to start again']);
   });
 
   test('fails if a host cannot use snapshots, or the feature level is too low', async () => {
@@ -321,4 +354,25 @@ test('leave reports where the files of a primary remain', () => {
   expect(mountNotes(node, node.host('h2')).join()).toMatch(
     /in \/srv\/shop, which \/etc\/fstab mounts/,
   );
+});
+
+test('a quarantined snapshot is called the possibly last copy only if no other host can have it', async () => {
+  const aside = 'aside-snapshot-monday';
+  const asides = [{ storage: id, path: '/srv/shop', name: aside, atMs: 1, bytes: 1 }];
+  const expectBoth = async (words: string): Promise<void> => {
+    expect(quarantineProblems(node)[0]?.text).toContain(words);
+    const preview = await runAs('h1', 'storage/discard', {
+      name: 'shop',
+      aside,
+      host: 'h1',
+      dryRun: true,
+    });
+    expect(JSON.stringify(preview)).toContain(words);
+  };
+  reportStorage('h1', {}, { asides });
+  await expectBoth('`trellis storage snapshots shop` lists');
+  for (const host of hosts) reportStorage(host, { method: 'rsync' }, { asides });
+  await expectBoth('of the same name is on h2 and h3');
+  for (const host of ['h2', 'h3']) reportStorage(host, { method: 'rsync' });
+  await expectBoth('may exist nowhere else');
 });
