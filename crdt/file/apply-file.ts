@@ -86,9 +86,8 @@ export function applyEdits(inputs: ApplyInputs): ApplyResult {
   }
   const { puts, summary, stale } = work;
   const { source, was } = inputs;
-  const isOfFile = was === undefined && source !== commandSource;
   const edit = {
-    message: editMessage(summary, isOfFile ? source : null),
+    message: editMessage(summary, was === undefined ? source : undefined),
     ...(was === undefined ? { source } : {}),
     puts: stale.length > 0 ? [] : [...puts, ...numberPuts(inputs, summary), ...addressPuts(inputs)],
   };

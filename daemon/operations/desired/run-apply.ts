@@ -2,6 +2,7 @@
  * Implements `apply` and `plan -f`. An apply changes the desired state, creates a plan and commits it. Every check that
  * can reject the file runs before the first write.
  */
+import { editMessage } from '../../../crdt/file/edit-message.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -148,7 +149,13 @@ export async function applyParsed(
   const puts = [...withInitialHosts(node, fresh.edit.puts, first), ...carried];
   if (!given.noPlan) reportWarnings(context, filterPlan(proposal.answer));
   const next = given.noPlan ? null : proposal.inputs;
-  const edit = (await beforeWrite?.({ ...fresh.edit, puts })) ?? { ...fresh.edit, puts };
+  const message = historyMessage(node, fresh, {
+    ...report,
+    set: given.set,
+    images: brought.images,
+  });
+  const written = { ...fresh.edit, message, puts };
+  const edit = (await beforeWrite?.(written)) ?? written;
   await write();
   const { hash, changed } = await editAndRemoveImages(context, edit, next);
   const done: ApplyAnswer = {
@@ -172,6 +179,25 @@ export async function applyParsed(
   if (!isWaiting) return planned;
   context.progress(hash !== null || final.isNews ? changeIsMade : nothingIsChanged, plan.services);
   return await waitUntilRunning(context, given, file, planned);
+}
+
+/** Summarizes an apply, including the existing secrets, values and images that it replaces. */
+function historyMessage(
+  node: NodeApi,
+  { summary, edit }: ReturnType<typeof compare>['result'],
+  contents: Pick<ApplyAnswer, 'secrets'> &
+    Pick<FileParams, 'set'> & { readonly images: readonly string[] },
+): string {
+  const { secrets = [], set = {}, images } = contents;
+  const view = node.envView();
+  const values = Object.keys(set).filter(
+    (name) => view.values.has(name) && view.values.get(name)?.own !== set[name],
+  );
+  return editMessage(summary, edit.source, [
+    ...secrets.filter((name) => view.secrets.has(name)).map((name) => `secret ${name}`),
+    ...values.map((name) => `value ${name}`),
+    ...images.map((name) => `image ${name}`),
+  ]);
 }
 
 /** Adds the fields that plugins write with a file to the parameters. `write` stores the data that they refer to. */

@@ -300,3 +300,14 @@ test.each([
     isLasting: true,
   });
 });
+
+test('the history names a secret or value that an apply replaced', async () => {
+  const text = `secrets: { token: {} }\nvalues: { color: {} }\n${app('secrets: [token]')}`;
+  const messageAfter = async (token: string, color: string): Promise<string | undefined> => {
+    await cluster.apply(text, { source: 'shop', secrets: { token: btoa(token) }, set: { color } });
+    return cluster.node.historyList.find(({ message }) => message.startsWith('apply'))?.message;
+  };
+  expect(await messageAfter('first', 'red')).toBe('apply shop: 3 created, 0 changed, 0 removed');
+  expect(await messageAfter('second', 'red')).toBe('apply shop: update secret token');
+  expect(await messageAfter('second', 'blue')).toBe('apply shop: update value color');
+});
