@@ -5,6 +5,7 @@
  */
 import { chmod, copyFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import { knownLevel } from '../crdt/levels.ts';
 import { contentHash } from './archive.ts';
 
 export interface BundleManifest {
@@ -15,6 +16,8 @@ export interface BundleManifest {
    */
   readonly arch: string;
   readonly node: string;
+  /** The highest feature level that the release supports. Omitted by 0.1.0 and 0.2.0. */
+  readonly level?: number;
   /** The hash of all other files in the bundle. */
   readonly content: string;
 }
@@ -33,6 +36,7 @@ export async function addRuntime(dir: string, version: string): Promise<BundleMa
     version,
     arch: process.arch,
     node: process.versions.node,
+    level: knownLevel,
     content: await contentHash(dir),
   };
   await writeFile(path.join(dir, 'bundle.json'), `${JSON.stringify(about)}\n`);

@@ -9,6 +9,8 @@ export interface BuildId {
   readonly version: string;
   /** The hash in the bundle's `bundle.json`. */
   readonly content: string;
+  /** The highest feature level that the build supports, if its `bundle.json` says so. */
+  readonly level?: number;
 }
 
 const stepStates = ['preparing', 'waiting', 'switching', 'observing', 'done', 'failed'] as const;
@@ -46,7 +48,23 @@ export function parseBuildId(value: unknown): BuildId | null {
   const fields = fieldsOf(value);
   const [version, content] = [textOr(fields['version']), textOr(fields['content'])];
   const isValid = /^[A-Za-z0-9][A-Za-z0-9.+-]{0,63}$/.test(version) && hashPattern.test(content);
-  return isValid ? { version, content } : null;
+  const level = numberOr(fields['level']);
+  return isValid ? { version, content, ...(level > 0 && { level }) } : null;
+}
+
+/** The feature levels of the releases whose bundles do not state one. */
+const earlyLevels: ReadonlyMap<string, number> = new Map([
+  ['0.1.0', 6],
+  ['0.2.0', 7],
+]);
+
+/** Returns a version without its prerelease and build suffixes. */
+export function releaseOf(version: string): string {
+  return version.replace(/[-+].*/, '');
+}
+
+export function supportedLevel({ version, level }: BuildId): number | undefined {
+  return level ?? earlyLevels.get(releaseOf(version));
 }
 
 export function formatBuild({

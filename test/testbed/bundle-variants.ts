@@ -1,5 +1,6 @@
 /** Makes bundles of several versions from one build of the working tree. Each takes about a second. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { knownLevel } from '../../crdt/levels.ts';
 import { contentHash } from '../../bootstrap/archive.ts';
 import { layOut } from '../../bootstrap/build.ts';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
@@ -41,7 +42,10 @@ export class BundleVariants {
       writeFileSync(`${top}/${name}`, patches[name]?.(text) ?? text);
     }
     const content = await contentHash(top, ['bundle.json']);
-    writeFileSync(`${top}/bundle.json`, JSON.stringify({ version, arch: process.arch, content }));
+    writeFileSync(
+      `${top}/bundle.json`,
+      JSON.stringify({ version, arch: process.arch, level: knownLevel, content }),
+    );
     // Without its end marker, the archive continues in the gzip member that holds the runtime.
     const programs = 'tar -cb 1 --exclude trellis/lib/node trellis | head -c -1024 | gzip -1';
     await this.#shell(`{ ${programs}; cat node.tar.gz; } >${version}.tar.gz`);

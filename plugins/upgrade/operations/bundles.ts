@@ -5,6 +5,7 @@ import { isAbsolute, join } from 'node:path';
 import { archiveAt } from '../../../bootstrap/archive.ts';
 import { BundleSource } from '../../../bootstrap/bundle-source.ts';
 import { fieldsOf, textOr } from '../../../crdt/facts/fact-fields.ts';
+import { knownLevel } from '../../../crdt/levels.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
@@ -32,7 +33,7 @@ export async function bundlesByArch(files: readonly string[]): Promise<Map<strin
 
 function ownBundle(): Bundle {
   const own = runningBuild();
-  const build = parseBuildId(own);
+  const build = parseBuildId({ ...own, level: knownLevel });
   if (build !== null && own.installedBy === 'bundle') return { build, arch: own.arch, file: null };
   throw new ClusterError('CONFLICT', {
     reason: 'this host was not installed from a bundle, so it has none to give to other hosts',

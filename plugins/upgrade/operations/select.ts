@@ -1,5 +1,5 @@
 /** Decides which of the selected hosts get which build, and explains why the others are skipped. */
-import { formatBuild, isSwitching, type BuildId } from '../builds.ts';
+import { formatBuild, isSwitching, releaseOf, type BuildId } from '../builds.ts';
 import type { Upgrade } from '../request.ts';
 import type { Member } from '../status.ts';
 
@@ -74,6 +74,5 @@ export function describeSwitch({ host, fact }: Member, build: BuildId): string {
 }
 
 function isDowngrade(from: Pick<BuildId, 'version'>, to: BuildId): boolean {
-  const release = (version: string): string => version.replace(/[-+].*/, '');
-  return release(to.version).localeCompare(release(from.version), 'en', { numeric: true }) < 0;
+  return releaseOf(to.version).localeCompare(releaseOf(from.version), 'en', { numeric: true }) < 0;
 }

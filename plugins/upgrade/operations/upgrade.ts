@@ -1,5 +1,6 @@
 /** Implements the `upgrade` commands. They only write the request; each host's agent does the work. */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { firstLevel } from '../../../crdt/levels.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
@@ -10,7 +11,7 @@ import { memberOf, sessionOf } from '../../../daemon/operations/member-access.ts
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { isOpen, type UpgradeAnswer } from '../answers.ts';
-import { isSwitching, type BuildId } from '../builds.ts';
+import { formatBuild, isSwitching, supportedLevel, type BuildId } from '../builds.ts';
 import commands from '../commands.ts';
 import { editPrefix, formatRequest, latestUpgrade, requestId, type Target } from '../request.ts';
 import { approvedPointer, canceledPointer, requestPointer } from '../schema.ts';
@@ -133,6 +134,8 @@ async function request(
   const plan = [...chosen].map(([member, build]) => describeSwitch(member, build));
   const [first] = chosen.keys();
   if (first === undefined) return { id: null, plan, warnings };
+  for (const [{ fact }, build] of chosen)
+    if (fact?.content !== build.content) refuseLowerLevel(node, build);
   refuseOtherBuild(node, [...chosen.values()]);
   if (observeMs > 0)
     plan.push(`observe ${first.host.name} for ${observeMs / 1_000} s after its switch`);
@@ -164,6 +167,17 @@ function inTurnOrder(context: OperationContext, members: readonly Member[]): rea
     return voters.includes(host.id) ? 2 : 1;
   };
   return members.toSorted((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** Such a build would fail its health check, but only after it has replaced a host's daemon. */
+function refuseLowerLevel(node: NodeApi, build: BuildId): void {
+  const { needs = firstLevel } = node.envView();
+  const level = supportedLevel(build);
+  if (level === undefined || level >= needs) return;
+  throw new ClusterError('CONFLICT', {
+    reason: `${formatBuild(build)} supports only feature level ${level}, but environment ${node.env} is at level ${needs}`,
+    todo: `choose a release that supports level ${needs}`,
+  });
 }
 
 function refuseOtherBuild(node: NodeApi, builds: readonly BuildId[]): void {

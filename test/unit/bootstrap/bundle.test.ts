@@ -16,6 +16,7 @@ import {
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { knownLevel } from '../../../crdt/levels.ts';
 import { contentHash, writeArchive } from '../../../bootstrap/archive.ts';
 import { BundleSource } from '../../../bootstrap/bundle-source.ts';
 import { sharedLibraries } from '../../../bootstrap/runtime.ts';
@@ -136,6 +137,7 @@ test('bundles an npm installation with the Node runtime that it runs on', async 
     version: '1.2.3',
     arch: process.arch,
     node: process.versions.node,
+    level: knownLevel,
     content: await contentHash(unpacked, ['bundle.json']),
   });
   const printed = execFileSync(path.join(unpacked, 'lib/node'), ['--version'], {

@@ -92,6 +92,20 @@ describe('the plan of an upgrade', () => {
     expect(plan).toEqual(all.map(() => expect.stringContaining('a downgrade')));
   });
 
+  test.each([{ level: 7 }, { version: '0.2.0+abc' }])(
+    'refuses a build with %o, which is below the feature level, in the dry run',
+    async (fields) => {
+      const old = { ...previous, ...fields };
+      for (const index of all) publishBuild(world, index, { previous: old });
+      spread();
+      const refusal = 'supports only feature level 7';
+      await expect(preview({ to: [writeBundle(dir, 'low', old)] })).rejects.toThrow(refusal);
+      await expect(world.call('upgrade/rollback', { hosts: ['h2'], dryRun: true })).rejects.toThrow(
+        refusal,
+      );
+    },
+  );
+
   test('accepts checksum files from Linux, BSD and Windows', async () => {
     const file = writeBundle(dir, 'summed', next);
     const sum = hash('sha256', readFileSync(file));
