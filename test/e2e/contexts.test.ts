@@ -180,6 +180,8 @@ describe('a context', slow, () => {
       expect(await shell(`trellis role create by-${name} --context ${name}`)).toMatch(
         /cannot use \S+10.44.0.2.*using \S+10.44.0.1/s,
       );
+    for (const name of ['ssh', 'https'])
+      expect(await shell(`trellis role ls --context ${name}`)).not.toContain('cannot use');
   });
 
   test('keeps its tokens private, and ends them at logout', async () => {

@@ -12,6 +12,13 @@ import type { Terminal } from '../terminal.ts';
 import { type Connection, connectTo, identify } from './connection.ts';
 import { type Context, type ContextHost, updateContexts } from './saved.ts';
 
+/** How long a host that could not be used is tried only as a last resort. */
+const avoidMs = 600_000;
+
+function isAvoided({ failedAtMs }: ContextHost): boolean {
+  return failedAtMs !== undefined && Math.abs(Date.now() - failedAtMs) < avoidMs;
+}
+
 export class ContextClient implements Client {
   #context: Context;
   readonly #terminal: Terminal;
@@ -52,7 +59,11 @@ export class ContextClient implements Client {
   /** Prefers a host on which the login is still valid. A restart of a daemon ends its tokens. */
   async #choose(): Promise<Connection> {
     let chosen: Connection | undefined;
-    for (const host of this.#context.hosts) {
+    const hosts = this.#context.hosts.toSorted(
+      (a, b) => Number(isAvoided(a)) - Number(isAvoided(b)),
+    );
+    for (const host of hosts) {
+      if (chosen?.info && isAvoided(host)) break;
       const one = await this.#connect(host);
       if (one === null) continue;
       const isLoggedIn = Boolean(one.info?.operator);
@@ -60,9 +71,28 @@ export class ContextClient implements Client {
       if (isLoggedIn || (one.info && this.#context.operator === undefined)) break;
     }
     this.#reportFailures(chosen !== undefined);
+    this.#rememberFailures();
     if (chosen!.url !== this.#context.hosts[0]!.url)
       this.#terminal.note(`note: using ${chosen!.url}`);
     return chosen!;
+  }
+
+  /** Saves which hosts have failed or recovered, so that the next commands do not wait for the same host. */
+  #rememberFailures(): void {
+    const marked = (host: ContextHost): ContextHost => {
+      const tried = this.#tried.get(host.url);
+      if (tried === undefined) return host;
+      return { ...host, failedAtMs: typeof tried === 'string' ? Date.now() : undefined };
+    };
+    const { name, hosts } = this.#context;
+    if (hosts.every((host) => marked(host).failedAtMs === host.failedAtMs)) return;
+    try {
+      updateContexts(this.#terminal.env, (all) =>
+        all.map((one) => (one.name === name ? { ...one, hosts: one.hosts.map(marked) } : one)),
+      );
+    } catch (error) {
+      this.#terminal.note(`note: ${plainText(reasonOf(error))}`);
+    }
   }
 
   /** Connects to one host after another, because ssh may prompt. */

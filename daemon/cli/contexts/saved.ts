@@ -9,6 +9,8 @@ export interface ContextHost {
   readonly url: string;
   /** A token is valid only on the host that issued it. Over SSH there is none. */
   readonly token?: string | undefined;
+  /** When the last attempt to connect failed, by the wall clock. Omitted if it succeeded. */
+  readonly failedAtMs?: number | undefined;
 }
 
 export interface Context {
