@@ -44,6 +44,7 @@ import { isApprovalOn, reportBypass } from '../planning/approval.ts';
 /** Maximum number of instances whose output is followed at once. */
 const followedMax = 256;
 const outputBytesMax = 64 << 10;
+const lineFeed = 0x0a;
 
 const times = { before: timeParam.optional(), after: timeParam.optional() };
 /** `after` can have one time per 'HOST/INSTANCE', since each instance's last line has a different time. */
@@ -331,7 +332,17 @@ async function localLogs(
       signal: context.signal,
       ...from,
     });
-    for await (const chunk of output) await sendChunk(io, { host, instance: fact.instance }, chunk);
+    const source = { host, instance: fact.instance };
+    const unfinished = new Set<OutputChunk['stream']>();
+    for await (const chunk of output) {
+      if (chunk.bytes.at(-1) === lineFeed) unfinished.delete(chunk.stream);
+      else if (chunk.bytes.length > 0) unfinished.add(chunk.stream);
+      await sendChunk(io, source, chunk);
+    }
+    // End the run's last line, or the next run's first line would continue it.
+    if (follow && !context.signal.aborted)
+      for (const stream of unfinished)
+        await sendChunk(io, source, { stream, bytes: Uint8Array.of(lineFeed) });
   };
   const asked = {
     ...(tail === undefined ? {} : { tail }),

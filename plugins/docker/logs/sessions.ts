@@ -5,6 +5,7 @@ import type { ContainerRuntime, ExecSession } from '../../container-runtime.ts';
 import { type Engine, pause } from '../engine/engine.ts';
 import { isMissing, unlessMissing } from '../engine/errors.ts';
 import type { LogPiece } from './output-lines.ts';
+import { separateRuns } from './run-ends.ts';
 import { readFileSync } from 'node:fs';
 import { unlessGone } from '../exclusive/gate-processes.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -47,6 +48,10 @@ export async function* logs(
     ...(options.sinceMs === undefined ? {} : { since: options.sinceMs / 1000 }),
     ...(options.since === undefined ? {} : { since: secondsOf(options.since) as never }),
   };
+  // Timestamps already tell runs apart, and Podman also splits short lines into several entries.
+  const separates = !query.timestamps && engine.product?.name === 'Engine';
+  const piecesOf = (source: AsyncIterable<Uint8Array>): AsyncGenerator<LogPiece> =>
+    separates ? separateRuns(demux(source, isTty)) : demux(source, isTty);
   if (!options.follow) {
     // Reading the whole log is safe, because every Trellis container has a log size limit.
     const whole = await engine.call(
@@ -54,7 +59,7 @@ export async function* logs(
       (signal) => container.logs({ ...query, follow: false, abortSignal: signal }),
       { signal: options.signal },
     );
-    yield* demux(oneChunk(whole), isTty);
+    yield* piecesOf(oneChunk(whole));
     return;
   }
   const stream = await engine.call(
@@ -62,7 +67,7 @@ export async function* logs(
     () => container.logs({ ...query, follow: true, abortSignal: options.signal }),
     { signal: options.signal },
   );
-  yield* demux(untilAborted(stream as Duplex, options.signal), isTty);
+  yield* piecesOf(untilAborted(stream as Duplex, options.signal));
 }
 
 /**

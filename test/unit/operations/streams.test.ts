@@ -279,7 +279,7 @@ test('follows the output of a process that starts and exits between two polls, l
   let looks = 0;
   const runtime: RunOptions['runtime'] = {
     startedAt: () => Promise.resolve((looks++, started)),
-    logs: (id) => output(started === null ? '' : `${id} ${started}\n`),
+    logs: (id) => output(started === null ? '' : `${id} ${started}`),
   };
   const remote: NonNullable<RunOptions['remote']> = async (_, __, remoteIo) => {
     await remoteIo?.send({ instance: 'talk-0', bytes: Buffer.from('h2\n').toString('base64') });
@@ -291,7 +291,8 @@ test('follows the output of a process that starts and exits between two polls, l
     { service: 'talk', follow: true },
     { node, runtime, remote, io },
   );
-  const reported = () => io.sent.slice(1).map(text).filter(Boolean);
+  // The process prints no line feed, so the end of each run must end its line.
+  const reported = () => io.sent.slice(1).map(text).join('').match(/.*\n/g) ?? [];
   const hears = (count: number) =>
     eventually(() => reported().length === count, { withinMs: 5_000 });
   // The start time becomes known only after the output was read, because it is not reported for a gated container.
