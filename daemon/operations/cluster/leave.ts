@@ -1,14 +1,16 @@
 /** `trellis leave`: previews and ends this host's membership. */
+import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
+import { envMembers } from '../../exclusive/members.ts';
 import { ownSoleCopies, refuseToLeave } from '../../member/leave-check.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { reportedInstances } from '../../plan/reported.ts';
 import { lossAuditEntries, lossWarnings } from '../data/sole-copies.ts';
 import { handle } from '../handle.ts';
 import { assertVoteCanMove, blockedVoteWarnings } from '../hosts/parked-leases.ts';
-import { worldOf } from '../leases/lease-view.ts';
+import { worldOf, type LeaseWorld } from '../leases/lease-view.ts';
 import type { Operation } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';
@@ -27,7 +29,8 @@ export function leaveOperation(lifecycle: Lifecycle, tools: HostTools | undefine
     }
     const host = self ?? { name: 'this host' };
     const notes = self === undefined ? [] : leaveNotes(node, self);
-    const votes = self === undefined ? [] : blockedVoteWarnings(world, self);
+    const votes =
+      self === undefined ? [] : [...blockedVoteWarnings(world, self), ...twoHostWarnings(world)];
     if (dryRun) {
       const plan = [
         `leave cluster ${node.clusterName}`,
@@ -44,6 +47,15 @@ export function leaveOperation(lifecycle: Lifecycle, tools: HostTools | undefine
     const files = soleCopies.length === 0 ? [] : [...lossWarnings(host, soleCopies), ...notes];
     return files.length === 0 ? outcome : { ...outcome, files };
   });
+}
+
+function twoHostWarnings({ node, subjects }: LeaseWorld): readonly string[] {
+  const others = envMembers(node).filter(({ id }) => id !== node.self.host);
+  if (others.length !== 2 || subjects.every(({ services }) => services.length === 0)) return [];
+  const names = listed(others.map(({ name }) => name).toSorted());
+  return [
+    `only ${names} remain, and automatic failover needs three hosts: one host failure can then stop exclusive services and Compose projects`,
+  ];
 }
 
 function stoppedInstances(node: NodeApi): readonly string[] {

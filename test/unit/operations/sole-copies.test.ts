@@ -484,3 +484,8 @@ test('a host that has not checked its path yet does not count as having no files
   await down();
   expect(await soleCopiesOn('h1')).toEqual(['the files kept in /srv/shop']);
 });
+
+test('the dry run of leave says that the two remaining hosts cannot fail over', async () => {
+  const { plan } = await run<{ plan: string[] }>('cluster/leave', { dryRun: true });
+  expect(plan.join()).toContain('only h1 and h2 remain, and automatic failover needs three hosts');
+});
