@@ -16,6 +16,7 @@ import {
 const hostTones: Readonly<Record<HostState, MapTone>> = {
   ready: 'ok',
   joining: 'busy',
+  starting: 'busy',
   draining: 'busy',
   drained: 'off',
   suspect: 'warn',
@@ -88,6 +89,7 @@ const hostStates: readonly HostState[] = [
   'dead',
   'suspect',
   'joining',
+  'starting',
   'draining',
   'drained',
   'left',

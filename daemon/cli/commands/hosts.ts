@@ -307,7 +307,7 @@ export const hostCommands = section('hosts', {
         value: 'STATE',
         param: 'state',
         summary: 'State to wait for (default: ready)',
-        choices: ['joining', 'ready', 'suspect', 'dead', 'draining', 'drained', 'left'],
+        choices: ['joining', 'starting', 'ready', 'suspect', 'dead', 'draining', 'drained', 'left'],
         default: 'ready',
       },
       {

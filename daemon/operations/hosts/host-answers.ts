@@ -8,7 +8,15 @@ import type { InstanceRow } from '../services/service-answers.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 
 /** The state of a host as shown to users. It combines failure detection with the host's own status. */
-export type HostState = 'joining' | 'ready' | 'suspect' | 'dead' | 'draining' | 'drained' | 'left';
+export type HostState =
+  | 'joining'
+  | 'starting'
+  | 'ready'
+  | 'suspect'
+  | 'dead'
+  | 'draining'
+  | 'drained'
+  | 'left';
 
 export interface HostRow {
   readonly id: string;

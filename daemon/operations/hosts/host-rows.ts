@@ -41,10 +41,16 @@ export function instancesOf(
 export function hostState(node: NodeApi, host: HostView): HostState {
   if (host.liveness !== 'alive') return host.liveness;
   const fact = hostFactOf(node, host);
-  if (fact === null) return 'joining';
+  if (fact === null) return unreadyState(node, host);
   if (fact.isLeaving) return 'draining';
   if (host.isDrained || fact.isDraining) return isDrainDone(node, host) ? 'drained' : 'draining';
-  return fact.isReady ? 'ready' : 'joining';
+  return fact.isReady ? 'ready' : unreadyState(node, host);
+}
+
+/** A host that is in the plan, or has reported its containers, has joined already, so its daemon was only restarted. */
+function unreadyState(node: NodeApi, host: HostView): HostState {
+  const isPlanned = node.committedPlan()?.inputs.hosts.some(({ id }) => id === host.id) === true;
+  return isPlanned || node.fact('docker', host.node) !== null ? 'starting' : 'joining';
 }
 
 /**

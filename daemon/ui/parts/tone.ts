@@ -31,6 +31,7 @@ const work: Readonly<Record<WorkState, Tone>> = {
 const hosts: Readonly<Record<HostState, Tone>> = {
   ready: 'ok',
   joining: 'busy',
+  starting: 'busy',
   draining: 'busy',
   drained: 'idle',
   suspect: 'warn',

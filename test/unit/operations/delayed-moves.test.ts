@@ -259,3 +259,9 @@ test('the dry run of a drain explains what happens to a running job', async () =
   expect(await reported(false)).toContain('a run in progress is allowed to finish');
   expect(await reported(true)).toContain('a run in progress is stopped');
 });
+
+test('a member whose daemon has restarted is starting, not joining', async () => {
+  await applyExclusive();
+  node.setHostFact('h2', { isReady: false });
+  expect(await run('host/show', { host: 'h2' })).toMatchObject({ state: 'starting' });
+});
