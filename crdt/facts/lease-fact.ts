@@ -58,4 +58,6 @@ export interface LeaseFact {
   }[];
   /** Set while the guard process still runs a release that cannot store those sets. */
   readonly hasOldGuard?: true;
+  /** When this host's `lease yield` ends, by its wall clock. Omitted if none is in effect, and during a real shutdown. */
+  readonly yieldsUntilWallMs?: number;
 }

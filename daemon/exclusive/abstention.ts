@@ -36,12 +36,14 @@ export class Abstention {
   /** Returns the desired state without the permission to acquire leases. `online` has the reports of the online hosts. */
   restrict(desired: GuardDesired, online: readonly HostLeaseFact[]): GuardDesired {
     const { isHostStopping } = this.terms;
-    const why = isHostStopping ? 'this host is shutting down' : 'this host has yielded its leases';
+    const reason = isHostStopping
+      ? { why: 'this host is shutting down', whyCode: 'shutting-down' }
+      : { why: 'this host has yielded its leases', whyCode: 'yielded' };
     const others = online.filter(({ host }) => host !== desired.self);
     const leases = desired.leases.map((lease) =>
       !isHostStopping && this.#isLastResort(lease, others)
         ? lease
-        : { ...lease, mayAcquire: false, isPreparing: false, why },
+        : { ...lease, mayAcquire: false, isPreparing: false, ...reason },
     );
     return { ...desired, leases };
   }

@@ -26,7 +26,7 @@ export interface LeaseApi {
   command(command: GuardCommand, signal: AbortSignal): Promise<GuardReply>;
   /** Stops this host from acquiring leases because it is about to go down. Null ends that. */
   abstain(terms: YieldTerms | null): void;
-  /** Returns when this host acquires leases again, or null if it is not abstaining. */
+  /** Returns when this host acquires leases again, or null if it is not abstaining or is really shutting down. */
   yieldsUntilWallMs(): number | null;
   /**
    * Checks that this host can freeze, start and kill a real process in a temporary cgroup, as it must for exclusive

@@ -156,6 +156,7 @@ function read(value: object): LeaseFact | null {
         : [],
     ),
     ...(fact.hasOldGuard === true && { hasOldGuard: true }),
+    ...(isTime(fact.yieldsUntilWallMs) && { yieldsUntilWallMs: fact.yieldsUntilWallMs }),
     ...(fact.copies !== undefined && { copies: readCopySets(fact.copies) }),
     ...(fact.granted !== undefined && {
       granted: listOf(fact.granted).flatMap(({ name, epoch, host }) =>
@@ -249,6 +250,10 @@ function listOf(value: unknown): Record<string, unknown>[] {
 
 function isName(value: unknown): value is LeaseName {
   return typeof value === 'string' && value.length <= leaseLimits.nameCharsMax;
+}
+
+function isTime(value: unknown): value is number {
+  return isCount(value) && !Number.isNaN(new Date(value).getTime());
 }
 
 function isCount(value: unknown): value is Epoch {

@@ -240,7 +240,8 @@ export class LeaseLink implements LeaseApi {
   }
 
   yieldsUntilWallMs(): number | null {
-    return this.#activeAbstention()?.untilWallMs ?? null;
+    const active = this.#activeAbstention();
+    return active === null || active.terms.isHostStopping ? null : active.untilWallMs;
   }
 
   #activeAbstention(): Abstention | null {

@@ -17,7 +17,11 @@ import { count } from '../../../crdt/listed.ts';
 export function leaseTable(rows: readonly LeaseRow[], context: ViewContext): string {
   const notes = rows
     .flatMap(({ ineligible = [] }) => ineligible)
-    .flatMap(({ host, reasons }) => reasons.map(({ text }) => `${host} cannot take over: ${text}`));
+    .flatMap(({ host, reasons }) =>
+      reasons.map(({ code, text }) =>
+        code === 'yielded' ? text : `${host} cannot take over: ${text}`,
+      ),
+    );
   return [leaseList(rows, context).trimEnd(), ...new Set(notes)].join('\n');
 }
 

@@ -7,9 +7,10 @@ import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withoutSecret } from '../audit/audited-params.ts';
 import type { EditAnswer } from '../edit-answers.ts';
-import type { HostDetails, RescanAnswer } from './host-answers.ts';
+import type { HostDetails, HostRow, RescanAnswer } from './host-answers.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
+import { yieldNote } from '../leases/yielded-hosts.ts';
 import { memberOf, nodeOf } from '../member-access.ts';
 import { hostFactOf, hostRow, hostRows, instanceRows } from './host-rows.ts';
 import { drainOperations } from './drain.ts';
@@ -36,7 +37,7 @@ export function hostOperations(tools: HostTools): readonly Operation[] {
     handle(hostCommands['host ls'], (context, given) => {
       const node = memberOf(context, given);
       const nowMs = context.clock.wallMs();
-      return hostRows(node).map((row) => ({ ...row, ...hostNotes(node, row.id, nowMs) }));
+      return hostRows(node).map((row) => ({ ...row, ...notesOf(node, row.id, nowMs) }));
     }),
     handle(hostCommands['host show'], (context, given) => {
       const node = nodeOf(context, given);
@@ -47,7 +48,7 @@ export function hostOperations(tools: HostTools): readonly Operation[] {
       );
       return {
         ...details(node, host),
-        ...hostNotes(node, host.id, nowMs),
+        ...notesOf(node, host.id, nowMs),
         ...(more.length > 0 && { details: Object.fromEntries(more) }),
       };
     }),
@@ -183,4 +184,10 @@ function metaPut(host: HostView, pair: string): LeafPut {
   // To remove a key, store an empty string and not null, so that it overrides any value that the host supplied when it
   // joined.
   return { object: 'settings', pointer, value };
+}
+
+function notesOf(node: NodeApi, id: string, nowMs: number): Pick<HostRow, 'notes'> {
+  const others = hostNotes(node, id, nowMs);
+  const yielded = yieldNote(node, findHost(node, id));
+  return yielded === null ? others : { notes: [...(others.notes ?? []), yielded] };
 }

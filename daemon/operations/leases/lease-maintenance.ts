@@ -36,6 +36,7 @@ import {
   type LeaseSubject,
   type LeaseWorld,
 } from './lease-view.ts';
+import { until } from '../until.ts';
 import { yieldNote } from './yielded-hosts.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { replicasOf, newer, type HostReplica } from '../data/storage-copies.ts';
@@ -111,7 +112,7 @@ async function yieldAll(
   }
   const kept = isShutdown ? (await link.look(signal)).leases.filter(isHeld) : [];
   const yielded = work.filter(({ name }) => !kept.some((lease) => lease.name === name));
-  const untilMs = isStopping ? null : link.yieldsUntilWallMs();
+  const untilMs = link.yieldsUntilWallMs();
   return {
     host: ownName,
     leases: yielded.map(({ title }) => title),
@@ -122,17 +123,31 @@ async function yieldAll(
 async function undoYield(context: OperationContext, given: YieldParams): Promise<YieldAnswer> {
   const { node } = leaseWorld(context, given);
   const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
-  if (host.id !== node.self.host) {
-    const call = { group: 'lease', command: 'yield', params: { undo: true } };
-    return (await runOn(context, host, call)) as YieldAnswer;
-  }
+  const call = { group: 'lease', command: 'yield', params: { undo: true } };
+  const answer =
+    host.id === node.self.host
+      ? await endOwnYield(context, host)
+      : ((await runOn(context, host, call)) as YieldAnswer);
+  // A handover to the host is refused until its next report has arrived.
+  await until(context, {
+    timeoutMs: undefined,
+    check: () => yieldNote(node, host) === null || null,
+    timedOut: () => ({
+      what: `waiting for the status of ${host.name}`,
+      todo: 'check `trellis lease ls`',
+    }),
+  });
+  return answer;
+}
+
+async function endOwnYield(context: OperationContext, host: HostView): Promise<YieldAnswer> {
   const link = leasesOf(context);
-  if (link.yieldsUntilWallMs() === null) return { host: host.name, leases: [], undone: false };
   if (await isHostStopping())
     throw new ClusterError('CONFLICT', {
       reason: `${host.name} is shutting down`,
       todo: 'wait until it has booted again, which ends the yield',
     });
+  if (link.yieldsUntilWallMs() === null) return { host: host.name, leases: [], undone: false };
   link.abstain(null);
   return { host: host.name, leases: [], undone: true };
 }

@@ -31,6 +31,7 @@ import {
   type LeaseSubject,
   type LeaseWorld,
 } from './lease-view.ts';
+import { formatYield } from './yielded-hosts.ts';
 import { quorumOf } from '../environments/quorum.ts';
 import { whyNowhere } from '../services/service-slots.ts';
 import { olderUnfitCode } from '../../../crdt/older-reasons.ts';
@@ -57,7 +58,9 @@ function leaseRow(
     voters: quorum.voters.map(({ host }) => host),
     expiresInMs:
       holder === null || holder.remainMs === null ? null : Math.max(0, Math.round(holder.remainMs)),
-    candidates: candidatesOfLease(world, subject).map((id) => hostName(world, id)),
+    candidates: candidatesOfLease(world, subject)
+      .filter((id) => id === holder?.host || formatYield(world.node, world.hosts.get(id)) === null)
+      .map((id) => hostName(world, id)),
     profile: own?.profile ?? subject.settings?.profile ?? null,
     onLoss: own?.onLoss ?? subject.settings?.onLoss ?? null,
     frozen: isFrozen(world, subject),
@@ -200,6 +203,9 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
   const own = id === world.node.self.host ? statusOfLease(world, subject.name) : null;
   const local = own?.mayAcquire === false ? { why: own.why, code: own.whyCode } : undefined;
   const unfit = fact?.unfit.find((one) => one.name === subject.name) ?? local;
+  // A host that is trying to take over as the last resort reports what else keeps it from doing so.
+  const yielded = (unfit?.code ?? 'yielded') === 'yielded' ? formatYield(world.node, host) : null;
+  if (yielded !== null) add('yielded', yielded);
   if (unfit === undefined) return reasons;
   const code = unfit.code ?? olderUnfitCode(unfit.why);
   // For a host that was passed over, the caller knows a more specific reason.

@@ -265,3 +265,22 @@ test('a member whose daemon has restarted is starting, not joining', async () =>
   node.setHostFact('h2', { isReady: false });
   expect(await run('host/show', { host: 'h2' })).toMatchObject({ state: 'starting' });
 });
+
+test('the dry run of a drain says that the move is blocked if all targets have yielded', async () => {
+  const host = await applyExclusive();
+  for (const other of names.filter((name) => name !== host)) {
+    expect(JSON.stringify(await run('host/drain', { host, dryRun: true }))).not.toContain('yield');
+    node.setFact('lease', other, {
+      v: 1,
+      leasePort: 7441,
+      gateFault: null,
+      yieldsUntilWallMs: mondayMs,
+    });
+    expect(await run('host/show', { host: other })).toMatchObject({
+      notes: [{ label: 'yielded' }],
+    });
+  }
+  const { planned } = await run<DrainAnswer>('host/drain', { host, dryRun: true });
+  expect(planned?.summary).toContain("ex-0 moves only after another host's yield has ended");
+  expect(planned?.steps[0]?.reason).toContain('`trellis lease yield --undo --host h');
+});

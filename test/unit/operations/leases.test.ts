@@ -579,10 +579,50 @@ describe('moving a lease', () => {
   });
 });
 
+describe('a host that has yielded', () => {
+  const advice =
+    'h2 has yielded until 00:10:00 UTC; end that with `trellis lease yield --undo --host h2`';
+  beforeEach(() => {
+    holdDb();
+    node.setFact('lease', 'h2', { v: 1, leasePort: 7441, yieldsUntilWallMs: 600_000 });
+  });
+
+  test('is no candidate in `lease ls` or in the dry run of a switch', async () => {
+    expect((await run<LeaseRow[]>('lease/ls')).find(({ name }) => name === db)).toMatchObject({
+      candidates: ['h1', 'h3'],
+      ineligible: [{ host: 'h2', reasons: [{ code: 'yielded', text: advice }] }],
+    });
+    await expect(run('lease/switch', { name: 'db', to: 'h2', dryRun: true })).rejects.toThrow(
+      advice,
+    );
+  });
+
+  test('is named by `lease unpark`, which fails because nothing is parked', async () => {
+    for (const given of [{}, { name: 'db' }])
+      await expect(run('lease/unpark', given)).rejects.toThrow(advice);
+  });
+
+  test('ends its yield with --undo, locally or from another host', async () => {
+    await expect(run('lease/yield', { host: 'h2' })).rejects.toThrow('requires --undo');
+    expect(await run('lease/yield')).toMatchObject({ until: '1970-01-01T00:10:00.000Z' });
+    expect(await run('lease/yield', { undo: true })).toMatchObject({ undone: true });
+    expect(await run('lease/yield', { undo: true })).toMatchObject({ undone: false });
+    const remote: RunOptions['remote'] = (host, { params }) => {
+      node.setFact('lease', 'h2', { v: 1, leasePort: 7441 });
+      return Promise.resolve([host, params]);
+    };
+    expect(await run('lease/yield', { undo: true, host: 'h2' }, { remote })).toEqual([
+      node.host('h2').id,
+      { undo: true },
+    ]);
+  });
+});
+
 describe('parking and forcing leases', () => {
   test('park applies to all local leases, one lease on its holder, or all leases of another host', async () => {
-    holdDb();
+    const lease = holdDb();
     expect(await run('lease/park')).toEqual({ host: 'h1', leases: [], parked: true });
+    lease.state = 'parked';
     expect(await run('lease/unpark', { name: 'db' })).toEqual({
       host: 'h1',
       leases: ['service db'],

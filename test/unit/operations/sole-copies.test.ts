@@ -300,7 +300,12 @@ test('leave refuses for a sole copy unless it is forced or the host is the last 
   const named = {
     plan: ['leave cluster shop', expect.stringContaining('the files kept in /srv/old')],
   };
-  expect(await run('cluster/leave', { dryRun: true, force: true })).toMatchObject(named);
+  expect(await run('cluster/leave', { dryRun: true, force: true })).toMatchObject({
+    plan: [
+      ...named.plan,
+      expect.stringContaining('only h1 and h2 remain, and automatic failover needs three hosts'),
+    ],
+  });
   node.hostList.splice(1);
   expect(await run('cluster/leave', { dryRun: true })).toMatchObject(named);
 });
@@ -483,9 +488,4 @@ test('a host that has not checked its path yet does not count as having no files
   report('h1', unchecked);
   await down();
   expect(await soleCopiesOn('h1')).toEqual(['the files kept in /srv/shop']);
-});
-
-test('the dry run of leave says that the two remaining hosts cannot fail over', async () => {
-  const { plan } = await run<{ plan: string[] }>('cluster/leave', { dryRun: true });
-  expect(plan.join()).toContain('only h1 and h2 remain, and automatic failover needs three hosts');
 });

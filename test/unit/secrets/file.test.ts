@@ -302,7 +302,7 @@ test.each([
 });
 
 test('the history names a secret or value that an apply replaced', async () => {
-  const text = `secrets: { token: {} }\nvalues: { color: {} }\n${app('secrets: [token]')}`;
+  const text = `secrets: { token: {} }\nconfig: { color: {} }\n${app('secrets: [token]')}`;
   const messageAfter = async (token: string, color: string): Promise<string | undefined> => {
     await cluster.apply(text, { source: 'shop', secrets: { token: btoa(token) }, set: { color } });
     return cluster.node.historyList.find(({ message }) => message.startsWith('apply'))?.message;
