@@ -4,3 +4,24 @@ export interface Reason<Code extends string = string> {
   readonly text: string;
   readonly details?: Readonly<Record<string, string>>;
 }
+
+/** The values of `details.problem`, which narrows down the error code of an instance that cannot start. */
+export type StartProblem =
+  | 'disk-full'
+  | 'awaits-secret'
+  | 'bad-secret'
+  | 'needs-login'
+  | 'private-or-missing'
+  | 'unreachable'
+  | 'not-pulled'
+  | 'port-taken'
+  | 'exited'
+  | 'refused'
+  | 'missing-resource'
+  | 'missing-disk'
+  | 'unusable-secret';
+
+/** Whether a problem means that the image's registry requires credentials that this host cannot give. */
+export function isLoginProblem(problem: unknown): boolean {
+  return problem === 'needs-login' || problem === 'bad-secret' || problem === 'awaits-secret';
+}

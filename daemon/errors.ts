@@ -5,6 +5,7 @@
  * with {placeholders} filled in from `details`. Codes are never reused, so a retired code stays listed in
  * `retiredCodes`. A test compares the error reference in the manual with this table.
  */
+import { isLoginProblem } from '../crdt/reason.ts';
 export interface ErrorKind {
   readonly exit: 1 | 2 | 3 | 4 | 5;
   readonly http: number;
@@ -485,8 +486,8 @@ function messageTemplate(code: ErrorCode, details: ErrorDetails): string {
     return '{file} was not applied because a port is already in use: {reason}; nothing was changed';
   if (code === 'DISK_FULL' && details['isApplied'] === true)
     return 'cannot write to {dir}; the change is in effect, but is lost if this host restarts before it has reached another host: free up disk space';
-  const { image, reason } = details;
-  if (code === 'IMAGE_UNAVAILABLE' && String(reason).includes(' requires authentication'))
+  const { image, problem } = details;
+  if (code === 'IMAGE_UNAVAILABLE' && isLoginProblem(problem))
     return 'cannot pull image {image}: {reason}';
   // Do not suggest building an image that is pinned by digest, because a local build would have a different digest.
   if (code === 'IMAGE_UNAVAILABLE' && typeof image === 'string' && image.includes('@'))

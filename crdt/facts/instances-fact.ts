@@ -6,6 +6,7 @@ import { fieldsOf, isAddress, numberOr, textOr, enumOr } from './fact-fields.ts'
 import type { ObjectId } from '../ids.ts';
 import type { Slot } from '../plan.ts';
 import { secretNameError } from '../files/secrets.ts';
+import type { ReasonFields } from './instance-reason.ts';
 
 /** The maximum number of instances read per host, which is more than a host can run. */
 const instancesMax = 4_096;
@@ -45,7 +46,8 @@ function readInstance(value: unknown): readonly InstanceFact[] {
   const names = [service, serviceId, slot, instance, state, health];
   if (!names.every((name) => typeof name === 'string')) return [];
   const { lease: _lease, reason: _reason, healthAnswer: _answer, lastEnd, ...others } = reported;
-  const { revision, isLeaving, refused, run, missingSecrets, ...rest } = others;
+  const { revision, isLeaving, refused, run, missingSecrets, reasonCode, reasonDetails, ...rest } =
+    others;
   const secrets = readSecretNames(missingSecrets);
   const refusal = readFailedRevision(refused);
   const end = readExit(lastEnd);
@@ -68,6 +70,8 @@ function readInstance(value: unknown): readonly InstanceFact[] {
       ...(lease === null || typeof lease === 'string' ? { lease } : {}),
       sinceMs: numberOr(reported['sinceMs']),
       ...(typeof reason === 'string' ? { reason } : {}),
+      ...(typeof reasonCode === 'string' ? { reasonCode } : {}),
+      ...(reasonDetails === undefined ? {} : { reasonDetails: readDetails(reasonDetails) }),
       restarts: numberOr(reported['restarts']),
       ...(end === null ? {} : { lastEnd: end }),
       ...(typeof healthAnswer === 'string' ? { healthAnswer } : {}),
@@ -78,6 +82,12 @@ function readInstance(value: unknown): readonly InstanceFact[] {
       ...(secrets.length === 0 ? {} : { missingSecrets: secrets }),
     },
   ];
+}
+
+function readDetails(value: unknown): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    Object.entries(fieldsOf(value)).map(([key, one]) => [key, textOr(one)]),
+  );
 }
 
 function readSecretNames(value: unknown): readonly string[] {
@@ -163,7 +173,7 @@ export interface InstancesFact {
 }
 
 /** A container on a host, as reported by the container engine. */
-export interface InstanceFact {
+export interface InstanceFact extends ReasonFields {
   readonly service: string;
   readonly serviceId: ObjectId;
   readonly slot: Slot;

@@ -1,6 +1,7 @@
 /** Derives the outcome of a job run from the container state that the engine reports. */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { RunRecord } from './runs.ts';
+import { instanceReason } from '../../crdt/facts/instance-reason.ts';
 
 /** The time allowed for pulling the image and creating the container. */
 const startMsMax = 15 * 60_000;
@@ -39,14 +40,14 @@ export function outcomeOf(
     if (!isEnabled) return failed('an operator stopped it', { state: 'stopped' });
     if (endedBy !== undefined) return failed(`Trellis stopped the run: ${endedBy}`);
   }
-  const reason = instance?.reason?.replace(/^[A-Z][A-Z_]+: /, '');
+  const reason = instance === null ? null : instanceReason(instance);
   if (!isCreated || instance.state !== 'exited') {
     if (isCreated && instance.state === 'running') return null;
-    const isRefused = isCreated && instance.reason?.startsWith('START_FAILED') === true;
+    const isRefused = isCreated && reason?.code === 'START_FAILED';
     const isLate = wallMs - run.startedMs > startMsMax;
     if (isRefused || isLate)
       return failed(
-        reason ?? (isHeld ? 'its container could not be created' : 'its host lost the lease'),
+        reason?.text || (isHeld ? 'its container could not be created' : 'its host lost the lease'),
       );
     return null;
   }

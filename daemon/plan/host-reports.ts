@@ -20,6 +20,7 @@ import { hostPaths } from './host-paths.ts';
 import { hostServiceOf } from '../../crdt/containers/host-services.ts';
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import { memoized } from '../../crdt/memoized.ts';
+import { instanceReason } from '../../crdt/facts/instance-reason.ts';
 
 export interface ReportedInstance {
   readonly host: HostView;
@@ -138,7 +139,7 @@ export class HostReports {
     const out = new Map<string, SeenInstance[]>();
     for (const { host, instance, isDead } of this.instances()) {
       // A crash-looping instance is in the failed state only between attempts; its host will restart it.
-      const isLooping = instance.reason?.startsWith('CRASH_LOOP') === true;
+      const isLooping = instanceReason(instance)?.code === 'CRASH_LOOP';
       if (isDead || (goneStates.has(instance.state) && !isLooping)) continue;
       const key = slotKey(instance.serviceId, instance.slot);
       const isHealthy = isHealthyInstance(instance);

@@ -20,6 +20,7 @@ import type { RowCache } from '../row-cache.ts';
 import { evaluateInstance, evaluateWaiting, type AwaitedFiles } from '../services/conditions.ts';
 import { awaitedSecrets } from '../services/awaited-secrets.ts';
 import { reportedServices } from '../services/reported-services.ts';
+import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
 
 export function hostFactOf(node: NodeApi, host: HostView): HostFact | null {
   return (node.fact('host', host.node)?.value as HostFact | undefined) ?? null;
@@ -325,7 +326,13 @@ function rowWithCondition(fact: InstanceFact, host: HostView, seen: InstanceCont
     ...(seen.secrets === null ? {} : { awaitedSecrets: seen.secrets }),
     ...(seen.deadEnd === null
       ? {}
-      : { reason: `NOT_SERVING: the new version did not become ready (${seen.deadEnd})` }),
+      : {
+          ...reasonFields({
+            code: 'NOT_SERVING',
+            text: `the new version did not become ready (${seen.deadEnd})`,
+          }),
+          reasonDetails: {},
+        }),
   };
   const leased =
     guard !== null
@@ -425,6 +432,8 @@ function instanceRow(
     since: fact.sinceMs > 0 ? isoOf(fact.sinceMs) : null,
     restarts: fact.restarts,
     reason: textIn(fact.reason),
+    ...(fact.reasonCode !== undefined && { reasonCode: fact.reasonCode }),
+    ...(fact.reasonDetails !== undefined && { reasonDetails: fact.reasonDetails }),
     ...(textIn(fact.engineSaid) === null ? {} : { engineSaid: fact.engineSaid }),
     ...(textIn(fact.progress) === null ? {} : { progress: fact.progress }),
     ageMs: Math.round(seen.ageMs),

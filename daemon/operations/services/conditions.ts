@@ -5,10 +5,19 @@
 import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { logLocation } from '../../health/alerts/log-location.ts';
 import type { InstanceRow, WorkState, AwaitedSecrets, CauseCode } from './service-answers.ts';
-import { registrySecretNames } from '../../../crdt/containers/registries.ts';
 import { isFine } from './health-classes.ts';
+import { instanceReason } from '../../../crdt/facts/instance-reason.ts';
+import { withoutStartPrefix } from '../../../crdt/older-reasons.ts';
+import {
+  afterEnd,
+  fieldNamesFor,
+  portTodo,
+  runDoctor,
+  startFailureOf,
+  type Reported,
+  type SeenInstance,
+} from './start-failures.ts';
 
 export interface Evaluation {
   readonly state: WorkState;
@@ -41,54 +50,6 @@ export interface Evaluation {
   readonly awaits?: string;
   /** The ID of an alert that already reports the cause, so that the service needs no alert of its own. */
   readonly reportedBy?: string;
-}
-
-/** An instance as reported by its host, with the service settings needed to evaluate it. */
-export interface SeenInstance extends Pick<
-  InstanceRow,
-  | 'service'
-  | 'instance'
-  | 'host'
-  | 'state'
-  | 'health'
-  | 'reason'
-  | 'restarts'
-  | 'steadyMs'
-  | 'lastEnd'
-  | 'healthAnswer'
-  | 'isDue'
-  | 'closedPort'
-  | 'idlePort'
-  | 'awaitedSecrets'
-> {
-  /** The desired image, which may differ from the one that is running. */
-  readonly image: string;
-  /** Whether an operator stopped the service. */
-  readonly isStopped: boolean;
-  /** Whether the process is never restarted after it exits. */
-  readonly isOnce?: boolean;
-  /** Whether the service is a job, for which a successful exit is the expected result. */
-  readonly isJob?: boolean;
-  /** Whether the instance runs the old version while a rollout replaces other instances first. */
-  readonly isWaiting?: boolean;
-  /** Whether the service comes from a Compose file, so that messages use Compose field names. */
-  readonly isOfCompose?: boolean;
-}
-
-/** Field names to use in messages, for Trellis files and for Compose files. */
-const trellisFieldNames = {
-  health: 'health',
-  memory: 'resources.memory',
-  mayEnd: 'restart: on-error',
-};
-const composeFieldNames = {
-  health: 'healthcheck',
-  memory: 'mem_limit',
-  mayEnd: 'restart: on-failure',
-};
-
-function fieldNamesFor({ isOfCompose }: SeenInstance): typeof trellisFieldNames {
-  return isOfCompose === true ? composeFieldNames : trellisFieldNames;
 }
 
 /** The minimum uptime before a process that has exited counts as stable again. */
@@ -135,18 +96,18 @@ function evaluate(seen: SeenInstance): Verdict {
   if (seen.state === 'done') return { ...running, state: 'done' };
   if (seen.state === 'standby') return { ...running, state: 'standby' };
   if (seen.state === 'unknown') {
-    const cause = `the status of ${name} is unknown${seen.reason === null ? '' : `: ${plain(seen.reason)}`}`;
+    const cause = `the status of ${name} is unknown${seen.reason === null ? '' : `: ${plain(seen)}`}`;
     return { state: 'unknown', code: 'engine', cause, todo: runDoctor(seen), isLasting: 'perhaps' };
   }
   if (seen.awaitedSecrets !== undefined) return evaluateSecrets(seen, name, seen.awaitedSecrets);
   if (seen.state === 'running') return evaluateRunning(seen, name);
-  const refusal = startFailureOf(seen.reason);
+  const refusal = startFailureOf(seen);
   if (refusal !== null) {
-    const words = refusal.words.replace(`${seen.instance} did not start: `, '');
+    const words = withoutStartPrefix(refusal.words);
     const cause = `${name} cannot start: ${words}`;
     const { code, isLasting } = refusal;
     const todo = refusal.todo(seen);
-    const shared = seen.reason?.startsWith('IMAGE_UNAVAILABLE') === true ? { why: words } : {};
+    const shared = code === 'image' ? { why: words } : {};
     const failure = { code, cause, todo, isLasting, isTrying: isTrying(seen), ...shared };
     return { state: 'failing', cannotStart: true, ...failure };
   }
@@ -159,8 +120,25 @@ function evaluate(seen: SeenInstance): Verdict {
     const cause = `${seen.host} is pulling image ${seen.image}`;
     return { ...running, state: 'starting', code: 'image', cause };
   }
-  const cause = seen.reason === null ? null : `${name} ${plain(seen.reason)}`;
-  return { state: 'starting', cause, todo: null, isLasting: false };
+  const awaited = awaitedBy(seen);
+  const service = awaited.details?.['service'];
+  const text = plain(seen) || (service === undefined ? '' : `is waiting for ${service}`);
+  return {
+    ...running,
+    state: 'starting',
+    ...awaited,
+    cause: text === '' ? null : `${name} ${text}`,
+  };
+}
+
+const waitCodes: readonly CauseCode[] = ['dependency', 'secret', 'rollout', 'lease', 'host'];
+
+/** Returns what the instance is waiting for, if its host reports that. */
+function awaitedBy(seen: SeenInstance): Pick<Verdict, 'code' | 'details'> {
+  if (seen.progress !== undefined) return { code: 'image' };
+  const reason = instanceReason(seen);
+  const code = waitCodes.find((one) => one === reason?.code);
+  return code === undefined ? {} : { code, details: reason?.details ?? {} };
 }
 
 const secretReasons: Readonly<Record<AwaitedSecrets['reason'], string>> = {
@@ -243,7 +221,7 @@ function stableAfterMs({ lastEnd, restarts }: SeenInstance): number {
 }
 
 function evaluateOutdated(seen: SeenInstance, name: string): Verdict {
-  const refusal = startFailureOf(seen.reason);
+  const refusal = startFailureOf(seen);
   if (refusal === null)
     return seen.isWaiting === true
       ? {
@@ -252,17 +230,23 @@ function evaluateOutdated(seen: SeenInstance, name: string): Verdict {
           code: 'rollout',
           cause: `${name} is running the old version and waiting for its turn in the rollout`,
         }
-      : { ...running, state: 'starting', code: 'rollout', cause: `${name} is being recreated` };
+      : {
+          ...running,
+          state: 'starting',
+          code: 'rollout',
+          ...awaitedBy(seen),
+          cause: `${name} is being recreated`,
+        };
   const cause = `${name} is still running the old version: ${refusal.words}`;
   const back = `; or roll back with \`trellis service rollback ${seen.service}\``;
-  const todo = `${refusal.todo(seen)}${seen.reason?.startsWith('NOT_SERVING') === true ? '' : back}`;
+  const todo = `${refusal.todo(seen)}${refusal.code === 'rollout' ? '' : back}`;
   return { state: 'outdated', code: refusal.code, cause, todo, isLasting: refusal.isLasting };
 }
 
 function evaluateExited(seen: SeenInstance, name: string): Verdict {
   const { lastEnd } = seen;
   const ends = Math.max(seen.restarts, 1);
-  const how = lastEnd?.text ?? plain(seen.reason ?? 'the process stopped');
+  const how = lastEnd?.text ?? (plain(seen) || 'the process stopped');
   const isAgain = ends >= endsOnceMore;
   const cause = isAgain
     ? `${name} has exited ${ends} times, most recently ${afterRun(lastEnd?.runsMs)}with ${how}`
@@ -291,155 +275,15 @@ function isTrying({ lastEnd, isOnce }: SeenInstance): boolean {
   return lastEnd !== null && !neverRan.includes(lastEnd.why ?? '') && isOnce !== true;
 }
 
-function afterEnd(seen: SeenInstance): string {
-  const { lastEnd, service, isJob } = seen;
-  const { memory, mayEnd } = fieldNamesFor(seen);
-  if (lastEnd?.why === 'memory') return `increase \`${memory}\``;
-  if (lastEnd?.why === 'no-program' || lastEnd?.why === 'not-executable')
-    return 'correct `command` in its file, or fix the image';
-  if (lastEnd?.why === 'other-processor')
-    return 'build the image for the CPU architecture of its hosts';
-  if (lastEnd?.exitCode === 0 && isJob !== true)
-    return `if it is meant to exit, set \`${mayEnd}\` in its file`;
-  return hasRun(seen)
-    ? `check \`trellis logs ${service}\``
-    : `check \`trellis service show ${service}\``;
+/** Returns the host directory or device that an instance lacks, or null if that is not why it cannot start. */
+export function missingHostResource(seen: Reported | string | null): string | null {
+  const reported = typeof seen === 'string' || seen === null ? { reason: seen } : seen;
+  return instanceReason(reported)?.details?.['resource'] ?? null;
 }
 
-/** Whether the process ever started. If not, it has no logs, and the engine's error explains the failure. */
-function hasRun({ lastEnd, state, reason }: SeenInstance): boolean {
-  if (lastEnd !== null) return lastEnd.exitCode !== null;
-  return state === 'exited' || / it ended /.test(reason ?? '');
-}
-
-interface StartFailure {
-  readonly code: CauseCode;
-  readonly words: string;
-  readonly isLasting: boolean | 'perhaps';
-  todo(seen: SeenInstance): string;
-}
-
-const unusableSecret =
-  /^CONFLICT: (secret \S+ is not text|a template cannot be rendered with the values of )/;
-
-/** Classifies a start failure by the error code at the beginning of the reason. Returns null for other reasons. */
-function startFailureOf(reason: string | null): StartFailure | null {
-  const [, code = ''] = /^([A-Z][A-Z_]+): /.exec(reason ?? '') ?? [];
-  // Treat a port conflict separately from other start failures, because it may be temporary: the port may be free on
-  // the next host.
-  const isPort = code === 'START_FAILED' && /: port \S+ is in use by /.test(reason ?? '');
-  const isPart = missingHostResource(reason) !== null;
-  const other = unusableSecret.test(reason ?? '') ? 'SECRET_UNUSABLE' : code;
-  const known = startFailures[isPort ? 'PORT_TAKEN' : isPart ? 'PART_MISSING' : other];
-  return known === undefined ? null : { words: plain(reason ?? ''), ...known };
-}
-
-/** Extracts the missing host directory or device from a start failure, or returns null if that is not the cause. */
-export function missingHostResource(reason: string | null): string | null {
-  const [, path, graphics] =
-    /^CONFLICT: \S+ (?:has no (\/.*)|offers no (graphics processor) to containers)$/.exec(
-      reason ?? '',
-    ) ?? [];
-  return path ?? graphics ?? null;
-}
-
-/** Whether the host reported a known reason why the container could not start. */
-export function isRefused({ reason }: Pick<SeenInstance, 'reason'>): boolean {
-  return startFailureOf(reason) !== null;
-}
-
-function runDoctor({ host }: SeenInstance): string {
-  return `run \`trellis doctor --host ${host}\``;
-}
-
-function afterFailedPull({ host, image, reason }: SeenInstance): string {
-  const text = reason ?? '';
-  if (text.endsWith(' no space is left for it'))
-    return `free up space in the image directory of the container engine on ${host}; the pull is retried automatically`;
-  if (text.includes(' is waiting for secret '))
-    return 'run `trellis secret vault`; the pull is retried when the secret arrives';
-  const put = `store USER:PASSWORD with \`trellis secret put ${registrySecretNames(image)[0]}\``;
-  // A registry's secret takes precedence over `docker login`.
-  const login = text.includes(' secret registry.')
-    ? put
-    : `${put}, or run \`sudo docker login\` on the service's hosts`;
-  if (text.includes(' requires authentication'))
-    return `${login}; the pull is retried automatically`;
-  // Do not suggest a local build for a pinned digest, because the result cannot match it.
-  const isPinned = image.includes('@sha256:');
-  const repair = text.endsWith(' cannot be reached')
-    ? 'check the network connection to the registry'
-    : `correct the image name or ${isPinned ? 'digest' : 'tag'}`;
-  const todo = isPinned
-    ? repair
-    : `${repair}, or build it on one host and run \`trellis image push ${image}\` there`;
-  // Some registries give the same response for a private image and a missing one.
-  return text.endsWith(' requires `docker login`')
-    ? `if the image is private, ${login}; otherwise ${todo}`
-    : todo;
-}
-
-const portTodo = "free the port, or choose a different one in the service's file";
-
-const startFailures: Readonly<Record<string, Omit<StartFailure, 'words'>>> = {
-  IMAGE_UNAVAILABLE: { code: 'image', isLasting: 'perhaps', todo: afterFailedPull },
-  // Do not treat a port conflict as permanent yet. The host rechecks the port every second, and the operator may have
-  // just freed it.
-  PORT_TAKEN: { code: 'port', isLasting: 'perhaps', todo: () => portTodo },
-  // Do not treat a missing directory or device as permanent yet, because it may be attached shortly.
-  PART_MISSING: {
-    code: 'start',
-    isLasting: 'perhaps',
-    todo: ({ reason }) =>
-      reason?.endsWith(' on a data disk') === true
-        ? 'mount a data disk there, or remove `dataDisk: required` from the storage'
-        : "provide the missing directory or device on an eligible host, or remove it from the service's file",
-  },
-  SECRET_UNUSABLE: {
-    code: 'secret',
-    isLasting: true,
-    todo: () =>
-      'set another value with `trellis secret put`, or mount the secret with `secrets` instead',
-  },
-  CONTAINER_FOREIGN: {
-    code: 'start',
-    isLasting: true,
-    todo: ({ host }) => `rename or remove that container on ${host}`,
-  },
-  PROGRAM_FAULT: {
-    code: 'start',
-    isLasting: true,
-    todo: () => 'correct `command` in its file, or fix the image',
-  },
-  NOT_SERVING: {
-    code: 'rollout',
-    isLasting: true,
-    todo: ({ service }) =>
-      `there is no working version to roll back to; apply one, or retry with \`trellis service restart ${service}\``,
-  },
-  UNIT_FAILED: {
-    code: 'exit',
-    isLasting: 'perhaps',
-    todo: ({ service }) => `check \`trellis logs ${service}\``,
-  },
-  TARGET_MISSING: {
-    code: 'start',
-    isLasting: 'perhaps',
-    todo: ({ host }) => `make it available on ${host}, or correct \`image\` in the service's file`,
-  },
-  START_FAILED: { code: 'start', isLasting: true, todo: afterEnd },
-  ENGINE_REFUSED: { code: 'engine', isLasting: 'perhaps', todo: runDoctor },
-  GATE_FAULT: { code: 'lease', isLasting: 'perhaps', todo: runDoctor },
-  INTERNAL: {
-    code: 'start',
-    isLasting: 'perhaps',
-    todo: ({ host }) => `check the daemon log of ${host}: ${logLocation}`,
-  },
-};
-
-/** Removes the leading error code from a reason. */
-function plain(reason: string): string {
-  return reason.replace(/^[A-Z][A-Z_]+: /, '');
+/** Returns the reported reason without its error code, or '' if there is none. */
+function plain(seen: Reported): string {
+  return instanceReason(seen)?.text ?? '';
 }
 
 /** Data that a service needs in order to start, and that is on an unreachable host. */
@@ -471,6 +315,8 @@ export interface SeenSlot {
   readonly isUnheard?: true;
   /** Why no host is eligible, if the slot could not be placed. */
   readonly whyNowhere: string | null;
+  /** The service's role, if no host has it. */
+  readonly missingRole?: string;
   /** The hosts that were considered, if the slot could not be placed. */
   readonly hosts?: readonly HostView[];
   /** The instances on live hosts. For an exclusive service, only the one on the lease holder. */
@@ -533,7 +379,7 @@ export function evaluateSlot(slot: SeenSlot): Evaluation {
   if (best !== undefined) return best;
   if (slot.host === null) {
     const cause = `${slot.instance} cannot be placed on any host${slot.whyNowhere === null ? '' : `: ${slot.whyNowhere}`}`;
-    const [, role] = /^no host has the role (\S+)$/.exec(slot.whyNowhere ?? '') ?? [];
+    const role = slot.missingRole;
     const todo =
       role === undefined
         ? 'run `trellis plan` to see why'

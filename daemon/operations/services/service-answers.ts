@@ -6,8 +6,9 @@ import type { InstanceExit } from '../../../crdt/facts/instances-fact.ts';
 import type { JobRow } from '../jobs/job-answers.ts';
 import type { ChangeAnswer } from './rollout-answers.ts';
 import type { Reason } from '../../../crdt/reason.ts';
+import type { ReasonFields } from '../../../crdt/facts/instance-reason.ts';
 
-export interface InstanceRow {
+export interface InstanceRow extends ReasonFields {
   readonly service: string;
   readonly host: string;
   readonly instance: string;

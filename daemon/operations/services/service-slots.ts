@@ -9,8 +9,9 @@ import type { Placement, Unplaceable } from '../../../crdt/plan.ts';
 import { missingRoleReason } from '../../plan/placement/eligibility.ts';
 import { isJob } from '../../plan/render/render-settings.ts';
 import type { InstanceRow } from './service-answers.ts';
-import { isRefused, type Evaluation, type SeenSlot, type AwaitedFiles } from './conditions.ts';
+import { type Evaluation, type SeenSlot, type AwaitedFiles } from './conditions.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
+import { isRefused } from './start-failures.ts';
 
 export function slotsOf(
   service: Service,
@@ -72,14 +73,25 @@ export function tried(rows: readonly InstanceRow[]): readonly InstanceRow[] {
 
 function placeless(service: Service, unplaceable: Unplaceable): SeenSlot {
   const instance = `${service.name}-${unplaceable.slot}`;
-  return { instance, host: null, whyNowhere: whyNowhere(service, unplaceable), instances: [] };
+  return {
+    instance,
+    host: null,
+    whyNowhere: whyNowhere(service, unplaceable),
+    instances: [],
+    ...(isRoleless(service, unplaceable) && { missingRole: service.role }),
+  };
 }
 
-export function whyNowhere({ role }: Pick<Service, 'role'>, { perHost }: Unplaceable): string {
-  const isRoleless = perHost.every(({ reason }) => reason === missingRoleReason(role));
-  return isRoleless
-    ? `no host has the role ${role}`
-    : perHost.map(({ host, reason }) => `${host}: ${formatPlacementReason(reason)}`).join('; ');
+function isRoleless({ role }: Pick<Service, 'role'>, { perHost }: Unplaceable): boolean {
+  return perHost.every(({ reason }) => reason === missingRoleReason(role));
+}
+
+export function whyNowhere(service: Pick<Service, 'role'>, unplaceable: Unplaceable): string {
+  return isRoleless(service, unplaceable)
+    ? `no host has the role ${service.role}`
+    : unplaceable.perHost
+        .map(({ host, reason }) => `${host}: ${formatPlacementReason(reason)}`)
+        .join('; ');
 }
 
 export function notPlanned({ name }: Service, wanted: number): Evaluation {

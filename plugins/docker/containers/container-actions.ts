@@ -12,11 +12,11 @@ import { joinedIds, listedId } from './joined-containers.ts';
 import { terminateProcesses } from './orphaned-processes.ts';
 import { listContainers, nameOf } from '../engine/list-containers.ts';
 import { namesOwner } from '../network/instance-hosts.ts';
-import { isDiskFull } from '../images/pull-errors.ts';
 import type { Replacement } from '../rollout/replacement.ts';
 import { cgroupParentOf, createOptions } from './spec.ts';
 import type { ReconcilerParts } from './reconciler-parts.ts';
 import { assertSecretValues } from './secret-values.ts';
+import { problemOf } from '../../../crdt/facts/instance-reason.ts';
 
 interface Parts extends ReconcilerParts {
   readonly replacement: Replacement;
@@ -125,16 +125,24 @@ export class ContainerActions {
     const { old, place = places.of(name) } = target;
     // During a retry, keep reporting the previous failure until the retry makes progress. Otherwise the instance would
     // briefly appear to be fine on every attempt.
-    const fault = situations.faultOf(name);
+    const problem = problemOf(situations.of(name)?.reason);
     const isRetry = situations.isTriedAgain(instance);
     if (!isRetry) situations.settle(name, { state: 'pulling' });
     // Fetch the files and the image first, so that the old container keeps running until its replacement can be
     // created.
     assertSecretValues(instance, this.#parts.context.secrets);
     await this.#parts.surroundings.given.fetch(instance);
-    const imageId = await this.#parts.images.pulls.resolve(instance, () => {
-      if (isRetry && !isDiskFull(fault)) situations.settle(name, { state: 'pulling' });
-    });
+    const imageId = await this.#parts.images.pulls.resolve(
+      instance,
+      () => {
+        // On a full disk, the retry downloads everything again and fails the same way.
+        if (isRetry && problem !== 'disk-full') situations.settle(name, { state: 'pulling' });
+      },
+      (progress) => {
+        if (situations.of(name)?.state === 'pulling')
+          situations.settle(name, { state: 'pulling', progress });
+      },
+    );
     if (situations.faultOf(name) === null) situations.settle(name, { state: 'waiting' });
     const isBeside = place !== places.of(name);
     await this.#parts.before.run(instance, old !== null || isBeside, async () => {
@@ -156,7 +164,7 @@ export class ContainerActions {
     if (old === null ? inPlace.isStarting(name) : instance.replacement !== undefined)
       exclusive.scheduleRecheck();
     if (waits === null) situations.settle(name, null);
-    else situations.wait(name, `is waiting for ${waits}`);
+    else situations.wait(name, waits);
   }
 
   /**

@@ -1,7 +1,7 @@
 /** Reports container problems as instance failures, in the log, and in the instance's status. */
 import { PluginError, type ItemFailure, type DesiredInstance } from '../../api.ts';
 import type { Foreign, Stray, Observed, Wanted } from './diff.ts';
-import { permanentCodes, reasonOf, conflict } from '../engine/errors.ts';
+import { permanentCodes, reasonOf, conflict, failureReason } from '../engine/errors.ts';
 import { label } from '../labels.ts';
 import { unmanagedContainerError } from './lifecycle.ts';
 import { nameOf } from '../engine/list-containers.ts';
@@ -66,7 +66,7 @@ export class ContainerFailures {
     if (item !== 'engine')
       this.#parts.situations.settle(item, {
         state: 'failed',
-        reason: `${coded.code}: ${coded.message}`,
+        reason: failureReason(coded),
         ...said,
       });
     return {

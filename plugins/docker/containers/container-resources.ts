@@ -6,7 +6,7 @@ import type { DesiredInstance, DesiredMount, DesiredView, PluginContext } from '
 import { DeployedFiles } from '../volumes/deployed-files.ts';
 import type { Engine } from '../engine/engine.ts';
 import { MountedFiles } from '../volumes/mounted-files.ts';
-import { findUnsafeLink, hostMounts, missingResourceError } from './host-resources.ts';
+import { findUnsafeLink, hostMounts, missingResourceError, provideTodo } from './host-resources.ts';
 import type { HostsFiles } from '../network/hosts-files.ts';
 import type { Images } from '../images/images.ts';
 import { NetworkVolumes } from '../volumes/network-volumes.ts';
@@ -15,6 +15,7 @@ import { SharedNetworks } from '../network/shared-networks.ts';
 import { StorageParts } from '../volumes/storage-parts.ts';
 import type { Volumes } from '../volumes/volumes.ts';
 import type { MountSource } from '../volumes/mount-source.ts';
+import { conflict } from '../engine/errors.ts';
 
 export class ContainerResources {
   readonly networks: SharedNetworks;
@@ -65,7 +66,9 @@ export class ContainerResources {
   async complete(instance: DesiredInstance, imageId: string): Promise<DesiredInstance> {
     const { awaitedDisk } = instance;
     if (awaitedDisk !== undefined)
-      throw missingResourceError(`${this.networks.hostName} has no ${awaitedDisk} on a data disk`);
+      throw missingResourceError(this.networks.hostName, `${awaitedDisk} on a data disk`, {
+        problem: 'missing-disk',
+      });
     if (!this.#hasManagedMounts(instance)) return instance;
     const mounts = [...(instance.mounts ?? [])];
     for (const source of this.#sources) mounts.push(...(await source.provide(instance, imageId)));
@@ -84,7 +87,7 @@ export class ContainerResources {
       ...(instance.mounts ?? []),
       ...hostMounts(instance.settings),
     ]);
-    if (detour !== null) throw missingResourceError(`${this.networks.hostName} ${detour}`);
+    if (detour !== null) throw conflict(`${this.networks.hostName} ${detour}`, provideTodo);
     const { exclusive } = instance;
     await this.#labels.keep([
       this.#hostsDir,

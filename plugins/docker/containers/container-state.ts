@@ -4,6 +4,7 @@ import type { InstanceExit, InstanceFact } from '../../../crdt/facts/instances-f
 import { parseTimestamp } from '../../shared/timestamps.ts';
 import { describeExit } from '../status/exit-reasons.ts';
 import { withoutMountOptions } from '../engine/errors.ts';
+import type { Reason } from '../../../crdt/reason.ts';
 
 export interface FoundRun {
   /** The run's start and exit times, as exact timestamps. */
@@ -25,7 +26,7 @@ export interface ContainerState {
   readonly state: InstanceFact['state'];
   readonly isRunning: boolean;
   /** Why the container is not running, for causes other than its process exiting. */
-  readonly reason: string | undefined;
+  readonly reason: Reason | undefined;
   /** How the container's process exited, while it is not running. */
   readonly ended: InstanceExit | null;
   /** The container's last start and exit according to Docker. Null if the container never ran or has not been inspected. */
@@ -149,16 +150,17 @@ type Situation = Pick<ContainerState, 'state' | 'reason' | 'ended' | 'isLooping'
  * The reason shown for a container in Docker's 'dead' state. Docker also reports that state while it is removing a
  * container.
  */
-export const deadReason = 'DEAD: the engine could not remove it';
+const deadReason: Reason = { code: 'DEAD', text: 'the engine could not remove it' };
+const pausedReason: Reason = { code: 'paused', text: 'PAUSED' };
 
-function without(state: ContainerState['state'], reason?: string): Situation {
+function without(state: ContainerState['state'], reason?: Reason): Situation {
   return { state, reason, ended: null, isLooping: false };
 }
 
 function stateListed(word: string, status: string, atMs: number): Situation {
   if (word === 'running') return without('running');
   if (word === 'created') return without('created');
-  if (word === 'paused') return without('exited', 'PAUSED');
+  if (word === 'paused') return without('exited', pausedReason);
   if (word === 'dead') return without('failed', deadReason);
   const code = /\((\d+)\)/.exec(status)?.[1];
   const exitCode = code === undefined ? null : Number(code);
@@ -168,7 +170,7 @@ function stateListed(word: string, status: string, atMs: number): Situation {
 
 function stateOf({ State: state, HostConfig, Created }: ContainerInspectInfo): Situation {
   if (state.Running && !state.Restarting)
-    return state.Paused ? without('exited', 'PAUSED') : without('running');
+    return state.Paused ? without('exited', pausedReason) : without('running');
   if (state.Status === 'created' && state.Error === '') return without('created');
   if (state.Dead) return without('failed', deadReason);
   const isStarted = state.Status !== 'created';
@@ -183,7 +185,10 @@ function stateOf({ State: state, HostConfig, Created }: ContainerInspectInfo): S
   const word = isStarted && !isLooping ? 'exited' : 'failed';
   // The engine could not start the container, for a reason outside the container.
   if (state.Error !== '' && ended.why === undefined)
-    return { ...without(word, `ENGINE_REFUSED: ${withoutMountOptions(state.Error)}`), isLooping };
+    return {
+      ...without(word, { code: 'ENGINE_REFUSED', text: withoutMountOptions(state.Error) }),
+      isLooping,
+    };
   return { ...without(word), ended, isLooping };
 }
 

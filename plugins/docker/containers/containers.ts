@@ -17,7 +17,7 @@ import { Departures } from '../rollout/departures.ts';
 import { Drains } from '../rollout/drains.ts';
 import { Drift } from './drift.ts';
 import { orAbort, pause } from '../engine/engine.ts';
-import { unreachable } from '../engine/errors.ts';
+import { unreachable, failureReason } from '../engine/errors.ts';
 import { Exclusive } from '../exclusive/exclusive.ts';
 import { InPlaceReplacement } from '../rollout/in-place.ts';
 import { claimsOf, isOurs, label } from '../labels.ts';
@@ -36,6 +36,8 @@ import { Limiter } from '../queues.ts';
 import { queryContainers } from '../engine/calls.ts';
 import type { BaseParts } from '../parts.ts';
 import type { ReconcilerParts } from './reconciler-parts.ts';
+import { dependencyWait } from './start-order.ts';
+import type { Reason } from '../../../crdt/reason.ts';
 
 const hostsWritesMax = 8;
 /** How long a host that is leaving the cluster waits for aborted work to finish. */
@@ -304,7 +306,7 @@ export class Containers {
     const due = this.exclusive.dueNow(
       actions.filter((one) => !this.#mustWaitForSecrets(one)),
       ({ instance, containerName }, reason) => {
-        this.situations.wait(instance, reason);
+        this.situations.wait(instance, { code: 'lease', text: reason });
         this.#postponed = [...this.#postponed, containerName];
       },
     );
@@ -315,8 +317,8 @@ export class Containers {
       ...strays.flatMap(({ inPlaceOf }) => inPlaceOf ?? []),
     ].map(({ instance }) => instance.instance);
     this.situations.keepOnly(new Set([...concerned, ...givenUp.map(({ item }) => item)]));
-    for (const { item, code, message } of givenUp)
-      this.situations.settle(item, { state: 'failed', reason: `${code}: ${message}` });
+    for (const failure of givenUp)
+      this.situations.settle(failure.item, { state: 'failed', reason: failureReason(failure) });
     for (const { instance } of waiting) this.#reportWaiting(instance);
     for (const obstacle of foreign) this.#faults.reportForeign(obstacle, batch);
     this.#faults.reportStrays(strays, batch);
@@ -397,7 +399,7 @@ export class Containers {
       refusal === null
         ? 'is waiting for its rollout step'
         : `the new container did not become ready: ${refusal.reason}`;
-    this.situations.wait(instance.instance, reason);
+    this.situations.wait(instance.instance, { code: 'rollout', text: reason });
   }
 
   #wanted(pass: Pass): Wanted[] {
@@ -448,7 +450,7 @@ export class Containers {
     if (action.kind !== 'create' && action.kind !== 'recreate') return false;
     const { joined, awaits, instance } = action.wanted;
     if (joined !== null) return false;
-    this.#waitFor(instance, `${awaits}`);
+    this.#waitFor(instance, dependencyWait(`${awaits}`));
     return true;
   }
 
@@ -459,13 +461,16 @@ export class Containers {
     const { instance } = action.wanted;
     const missing = this.#parts.surroundings.given.missingSecrets(instance);
     if (missing.length > 0)
-      this.situations.wait(instance.instance, `is waiting for secrets: ${missing.join(', ')}`);
+      this.situations.wait(instance.instance, {
+        code: 'secret',
+        text: `is waiting for secrets: ${missing.join(', ')}`,
+      });
     return missing.length > 0;
   }
 
-  #waitFor({ instance }: DesiredInstance, what: string): void {
+  #waitFor({ instance }: DesiredInstance, reason: Reason<'dependency'>): void {
     this.exclusive.scheduleRecheck();
-    this.situations.wait(instance, `is waiting for ${what}`);
+    this.situations.wait(instance, reason);
   }
 
   /**

@@ -10,7 +10,8 @@ import { resolveLinks } from '../../shared/resolve-links.ts';
 import { escapesThroughLink, isSystemPath } from '../../../crdt/privileges/host-paths.ts';
 import { PluginError, type DesiredMount } from '../../api.ts';
 import { isInContainer } from '../../shared/container.ts';
-import { reasonOf, conflict } from '../engine/errors.ts';
+import { reasonOf } from '../engine/errors.ts';
+import type { StartProblem } from '../../../crdt/reason.ts';
 
 export interface HostMount extends DesiredMount {
   /** The Docker mount propagation mode, such as 'rslave'. If omitted, the engine's default applies. */
@@ -64,6 +65,8 @@ function parseGpuRequest(text: string): DeviceRequest {
   return { Count: text === 'all' ? -1 : Number(text), Capabilities };
 }
 
+const gpu = 'graphics processor';
+
 function isPath(device: string): boolean {
   return device.startsWith('/');
 }
@@ -81,8 +84,7 @@ function deviceOf(text: string): Record<string, string> {
 
 /**
  * Returns which requested device this host is missing, or null if none appears to be. A daemon in a container cannot
- * see the host's devices, so it leaves the check to the engine. Other hosts parse the returned text, so it must not
- * change.
+ * see the host's devices, so it leaves the check to the engine.
  */
 export function missingDevice(
   { devices = [], gpus }: ContainerSettings = {},
@@ -92,9 +94,9 @@ export function missingDevice(
   if (isInContainer(isThere)) return null;
   const paths = devices.filter(isPath).map((text) => text.split(':')[0] ?? '');
   const missing = paths.find((path) => !isThere(path));
-  if (missing !== undefined) return `has no ${missing}`;
+  if (missing !== undefined) return missing;
   const hasGraphics = gpus === undefined || gpuDevices.some((path) => isThere(path));
-  return hasGraphics ? null : 'offers no graphics processor to containers';
+  return hasGraphics ? null : gpu;
 }
 
 /**
@@ -116,11 +118,9 @@ export async function findUnsafeLink(mounts: readonly DesiredMount[]): Promise<s
 export function parseMissingResource(output: string): string | null {
   for (const pattern of missingPhrases) {
     const path = pattern.exec(output)?.[1];
-    if (path !== undefined) return `has no ${path}`;
+    if (path !== undefined) return path;
   }
-  return /could not select device driver .*gpu/.test(output)
-    ? 'offers no graphics processor to containers'
-    : null;
+  return /could not select device driver .*gpu/.test(output) ? gpu : null;
 }
 
 const missingPhrases = [
@@ -132,14 +132,26 @@ const missingPhrases = [
 /** Replaces an engine error about a missing path, device or GPU with a clearer one. */
 export function explainMissing(error: unknown, hostName: string): unknown {
   const missing = parseMissingResource(reasonOf((error as Error).cause ?? error));
-  return missing === null ? error : missingResourceError(`${hostName} ${missing}`, error);
+  return missing === null ? error : missingResourceError(hostName, missing, { cause: error });
 }
 
 /**
  * Creates the error for a missing host resource. It is retried, because a disk may be mounted or a device plugged in
  * later.
  */
-export function missingResourceError(reason: string, cause?: unknown): PluginError {
-  const todo = 'provide it on that host; Trellis retries automatically';
-  return conflict(reason, todo, cause);
+export function missingResourceError(
+  host: string,
+  resource: string,
+  { problem = 'missing-resource', cause }: { problem?: StartProblem; cause?: unknown } = {},
+): PluginError {
+  const reason =
+    resource === gpu ? `${host} offers no ${gpu} to containers` : `${host} has no ${resource}`;
+  return new PluginError(
+    'CONFLICT',
+    { reason, todo: provideTodo, problem, resource },
+    reason,
+    cause,
+  );
 }
+
+export const provideTodo = 'provide it on that host; Trellis retries automatically';

@@ -81,7 +81,7 @@ export class Lifecycle {
 
   async #createOrFind(instance: DesiredInstance, options: ContainerCreateOptions): Promise<string> {
     const missing = missingDevice(instance.settings);
-    if (missing !== null) throw missingResourceError(`${this.hostName} ${missing}`);
+    if (missing !== null) throw missingResourceError(this.hostName, missing);
     const { networks } = this.#parts.surroundings;
     const id = await this.#createOrAdopt(instance, options);
     await this.#parts.volumes.filled(options);
@@ -172,7 +172,7 @@ export class Lifecycle {
   async #startPrepared(instance: DesiredInstance, id: string, isRetry = false): Promise<void> {
     await this.#assertPorts(instance);
     const missing = missingDevice(instance.settings);
-    if (missing !== null) throw missingResourceError(`${this.hostName} ${missing}`);
+    if (missing !== null) throw missingResourceError(this.hostName, missing);
     await this.#parts.surroundings.fillNetworkVolumes(instance);
     try {
       await this.#parts.engine.call(

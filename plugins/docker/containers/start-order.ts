@@ -20,6 +20,9 @@ import { saveJobResult, readJobResults, replicatedStoragePath } from '../status/
 import type { JobResult } from '../status/job-results.ts';
 import { writeFileAtomic, readJson } from '../../shared/atomic-file.ts';
 import { WriteQueue } from '../queues.ts';
+import type { Reason } from '../../../crdt/reason.ts';
+import type { WaitCode } from '../../../crdt/facts/instance-reason.ts';
+import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
 
 type View = Pick<DesiredView, 'instances' | 'storage'>;
 
@@ -71,15 +74,15 @@ export class StartOrder {
     instance: DesiredInstance,
     container: Pick<Observed, 'state'> | null,
     view: Pick<DesiredView, 'instances'>,
-  ): string | null {
+  ): Reason<'dependency'> | null {
     if (container !== null && container.state !== 'created') return null;
     for (const [service, condition] of Object.entries(instance.waitFor ?? {})) {
       const others = view.instances.filter((one) => one.service === service && one.isEnabled);
       if (others.some((one) => !this.#hasReached(one, condition)))
-        return describeWait(service, condition);
+        return dependencyWait(service, condition);
     }
     const { awaited } = instance;
-    return awaited === undefined ? null : describeWait(awaited.service, awaited.condition);
+    return awaited === undefined ? null : dependencyWait(awaited.service, awaited.condition);
   }
 
   /**
@@ -87,8 +90,38 @@ export class StartOrder {
    * again under the current lease. Their containers may still show the result of an earlier run.
    */
   waitsToResume(instance: DesiredInstance, view: View): boolean {
+    return this.#awaitedToResume(instance, view) !== null;
+  }
+
+  /** Returns why an existing container is not started although this host may run it, or null if it awaits nothing. */
+  whyWaiting(
+    instance: DesiredInstance,
+    container: Pick<Observed, 'state'>,
+    view: View,
+  ): Reason<WaitCode> | null {
+    const { exclusive, settings, run } = instance;
+    if (run?.mayStart === false) return null;
+    const host = exclusive?.heldBackBy;
+    if (host !== undefined)
+      return {
+        code: 'host',
+        text: `is waiting for its old container on ${host} to stop`,
+        details: { host },
+      };
+    const joined = joinedServices(settings);
+    const stopped = view.instances.find(
+      (one) => joined.includes(one.service) && this.#factOf(one.instance)?.state !== 'running',
+    );
+    if (stopped !== undefined) return dependencyWait(stopped.service);
+    return (
+      this.waitsFor(instance, container, view) ??
+      (exclusive === undefined ? null : this.#awaitedToResume(instance, view))
+    );
+  }
+
+  #awaitedToResume(instance: DesiredInstance, view: View): Reason<'dependency'> | null {
     const { whenEnded = '' } = instance;
-    if (whenEnded !== 'never' && errorsMaxOf(whenEnded) === Number.POSITIVE_INFINITY) return false;
+    if (whenEnded !== 'never' && errorsMaxOf(whenEnded) === Number.POSITIVE_INFINITY) return null;
     const isReady = (other: DesiredInstance, condition: string): boolean =>
       this.hasEnded(other, view) ||
       (this.#factOf(other.instance)?.state === 'running' && this.#hasReached(other, condition));
@@ -98,10 +131,10 @@ export class StartOrder {
         for (const other of view.instances.filter(
           (one) => one.service === service && one.isEnabled,
         )) {
-          if (!isReady(other, condition)) return true;
+          if (!isReady(other, condition)) return dependencyWait(service, condition);
           dependents.add(other);
         }
-    return false;
+    return null;
   }
 
   #hasReached({ instance, spec }: DesiredInstance, condition: string): boolean {
@@ -240,8 +273,9 @@ function isOnce({ whenEnded, isAwaited }: DesiredInstance): boolean {
   return whenEnded === 'never' || (whenEnded !== undefined && isAwaited === true);
 }
 
-function describeWait(service: string, condition: string): string {
-  return condition === 'started' ? service : `${service} to be ${condition}`;
+export function dependencyWait(service: string, condition = 'started'): Reason<'dependency'> {
+  const what = condition === 'started' ? service : `${service} to be ${condition}`;
+  return { code: 'dependency', text: `is waiting for ${what}`, details: { service } };
 }
 
 /** Returns the restart limit of a policy. For example, 'on-error:3' restarts three times. */

@@ -1,6 +1,7 @@
 /** Converts container engine errors to the daemon's error codes. */
 import { reasonOf as plainReasonOf } from '../../shared/reason.ts';
-import { PluginError } from '../../api.ts';
+import { PluginError, type ItemFailure } from '../../api.ts';
+import type { Reason, StartProblem } from '../../../crdt/reason.ts';
 
 /** dockerode's errors have `statusCode` and `json.message`, while socket errors have `code`. */
 interface EngineError extends Error {
@@ -101,14 +102,31 @@ export function imageUnavailable(
   image: string,
   reason: string,
   cause?: unknown,
-  said?: string,
+  more: { readonly said?: string; readonly problem?: StartProblem } = {},
 ): PluginError {
   return new PluginError(
     'IMAGE_UNAVAILABLE',
-    { image, reason, ...(said === undefined ? {} : { said }) },
+    { image, reason, ...more },
     `image ${image} is unavailable: ${reason}`,
     cause,
   );
+}
+
+/** Returns the reason that an instance reports for a failure, with only the details that other hosts act on. */
+export function failureReason({
+  code,
+  message,
+  details,
+}: Pick<ItemFailure, 'code' | 'message' | 'details'>): Reason {
+  const { problem, resource } = details ?? {};
+  return {
+    code,
+    text: message,
+    details: {
+      ...(typeof problem === 'string' && { problem }),
+      ...(typeof resource === 'string' && { resource }),
+    },
+  };
 }
 
 /** Formats an error as one line for users, without the HTTP details that dockerode adds. */

@@ -210,15 +210,15 @@ export class Exclusive {
         {
           item,
           code: 'START_FAILED',
-          message: `${item} did not start: ${why}`,
-          details: { item, reason: why, lease, epoch, spec, isNoneUp },
+          message: `${item} did not start: ${why.text}`,
+          details: { item, reason: why.text, problem: why.code, lease, epoch, spec, isNoneUp },
           isTransient: false,
         },
       ];
     });
   }
 
-  #failureOf(instance: DesiredInstance): string | null {
+  #failureOf(instance: DesiredInstance): Reason | null {
     const attempt = this.#attemptOf(instance);
     if (attempt === null || !instance.isEnabled) return null;
     return this.#restarts.failureOf(instance.instance, attempt, this.#nowMs());
@@ -285,7 +285,9 @@ export class Exclusive {
   }
 
   #recordFailedStart(instance: DesiredInstance, attempt: Attempt, error: unknown): void {
-    const now = { why: reasonOf(error), nowMs: this.#nowMs() };
+    const code =
+      error instanceof PluginError && error.code === 'PORT_TAKEN' ? 'port-taken' : 'refused';
+    const now = { why: { code, text: reasonOf(error) }, nowMs: this.#nowMs() };
     this.#restarts.refused(instance.instance, attempt, now);
     this.#wakeAt(this.#restarts.dueMs(instance.instance, attempt, now.nowMs));
   }

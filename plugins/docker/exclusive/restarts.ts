@@ -4,6 +4,7 @@
  * processes exit until their database is available, so a container only counts as failing on this host if it does not
  * come up for about 30 seconds or the engine refuses to start it. The current time is always passed in.
  */
+import type { Reason } from '../../../crdt/reason.ts';
 
 /**
  * Identifies the lease acquisition (epoch) and configuration that a container is started with. A change of either
@@ -23,7 +24,7 @@ interface History {
   shortRuns: number;
   dueMs: number;
   /** Why the container counts as failing on this host. Cleared once a run lasts long enough. */
-  failure: string | null;
+  failure: Reason | null;
 }
 
 export const restartPauseMsMin = 500;
@@ -59,7 +60,7 @@ export class Restarts {
    * Records that Docker refused to start the container. Such an error is rarely temporary, so the next attempt waits
    * for the maximum backoff delay.
    */
-  refused(instance: string, attempt: Attempt, now: { why: string; nowMs: number }): void {
+  refused(instance: string, attempt: Attempt, now: { why: Reason; nowMs: number }): void {
     const history = this.#of(instance, attempt);
     history.startedMs = null;
     history.failure = now.why;
@@ -70,7 +71,7 @@ export class Restarts {
    * Returns why the instance keeps failing to start on this host. Null if it is not failing, or if its current run has
    * outlasted the start period.
    */
-  failureOf(instance: string, attempt: Attempt, nowMs: number): string | null {
+  failureOf(instance: string, attempt: Attempt, nowMs: number): Reason | null {
     const history = this.#histories.get(instance);
     if (history?.key !== keyOf(attempt)) return null;
     const ranMs = history.startedMs === null ? 0 : nowMs - history.startedMs;
@@ -95,7 +96,10 @@ export class Restarts {
     const pauseMs = restartPauseMsMin * 2 ** (history.shortRuns - 1);
     history.dueMs = nowMs + Math.min(restartPauseMsMax, pauseMs);
     if (history.shortRuns >= shortRunsMax)
-      history.failure = `it ended ${history.shortRuns} times within ${startPeriodMs} ms of its start`;
+      history.failure = {
+        code: 'exited',
+        text: `it ended ${history.shortRuns} times within ${startPeriodMs} ms of its start`,
+      };
   }
 
   #of(instance: string, attempt: Attempt): History {

@@ -5,8 +5,10 @@ import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { mustRunTool } from '../../shared/tools.ts';
 import { hasSystemd } from '../../shared/unit.ts';
+import type { Reason } from '../../../crdt/reason.ts';
 
-export interface Observed extends Pick<InstanceFact, 'state' | 'address' | 'reason'> {
+export interface Observed extends Pick<InstanceFact, 'state' | 'address'> {
+  readonly reason?: Reason;
   /** Changes with every start of a unit, and with every new address of a server. */
   readonly run: string;
 }
@@ -24,7 +26,7 @@ export function driverFor(image: string): Driver {
 }
 
 function missing(text: string): Observed {
-  return { state: 'failed', address: null, run: '', reason: `TARGET_MISSING: ${text}` };
+  return { state: 'failed', address: null, run: '', reason: { code: 'TARGET_MISSING', text } };
 }
 
 const properties =
@@ -71,7 +73,7 @@ function unitDriver(unit: string): Driver {
         return { ...found, state: 'running' };
       if (Job !== '' && SubState !== 'auto-restart') return { ...found, run: '', state: 'created' };
       const how = Result === 'success' ? 'has stopped' : `failed (${Result})`;
-      return { ...found, state: 'failed', reason: `UNIT_FAILED: ${unit} ${how}` };
+      return { ...found, state: 'failed', reason: { code: 'UNIT_FAILED', text: `${unit} ${how}` } };
     },
   };
 }

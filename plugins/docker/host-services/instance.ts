@@ -6,6 +6,7 @@ import { targetOf } from '../status/health-targets.ts';
 import type { Prober, Target } from '../status/health.ts';
 import { driverFor, type Driver, type Observed } from './drivers.ts';
 import { hostServiceOf } from '../../../crdt/containers/host-services.ts';
+import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
 
 const startEveryMs = 10_000;
 
@@ -57,15 +58,15 @@ export class HostInstance {
     const isTried = desired.replacement !== undefined && desired.isFormer !== true;
     if (desired.image !== this.applied.image) {
       const next = driverFor(desired.image);
-      const missing = /^TARGET_MISSING: (.*)/.exec((await next.inspect(true)).reason ?? '')?.[1];
+      const { reason } = await next.inspect(true);
       // A mistyped name must not stop what works.
       if (
-        missing !== undefined &&
+        reason?.code === 'TARGET_MISSING' &&
         isTried &&
         desired.isEnabled &&
         this.#observed.state === 'running'
       )
-        return this.#refuse(desired, missing);
+        return this.#refuse(desired, reason.text);
       await this.driver.release();
       this.driver = next;
     }
@@ -84,11 +85,11 @@ export class HostInstance {
   /** Decides whether a new configuration has become ready or has failed. */
   #judge(): void {
     if (!this.applied.isEnabled) this.#trial = null;
-    const { state, health, healthAnswer, reason } = this.fact();
+    const { state, health, healthAnswer } = this.fact();
     const isReady = state === 'running' && (health === 'none' || health === 'healthy');
     const fault = isReady
       ? null
-      : (reason?.replace(/^\w+: /, '') ?? healthAnswer ?? 'it is still starting');
+      : (this.#observed.reason?.text ?? healthAnswer ?? 'it is still starting');
     const check = {
       fault,
       isRunning: state !== 'failed',
@@ -122,7 +123,7 @@ export class HostInstance {
 
   fact(): InstanceFact {
     const { service, serviceId, slot, instance, image, spec, revision, ports } = this.applied;
-    const { run: _run, ...observed } = this.#observed;
+    const { run: _run, reason, ...observed } = this.#observed;
     const { health = 'starting', answer = null } = this.#prober.of(instance) ?? {};
     return {
       service,
@@ -132,6 +133,7 @@ export class HostInstance {
       image,
       spec,
       ...observed,
+      ...reasonFields(reason),
       containerId: image,
       health: this.healthTarget() === null ? 'none' : health,
       ports: ports.map(({ name, container, host = null }) => ({

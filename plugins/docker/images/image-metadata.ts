@@ -14,6 +14,7 @@ import type { Engine } from '../engine/engine.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { describePullError } from './pull-errors.ts';
 import { registryLogin } from './registry-access.ts';
+import { isLoginProblem } from '../../../crdt/reason.ts';
 
 const registryAnswerMsMax = 15_000;
 
@@ -44,7 +45,7 @@ export async function lookUpInRegistry(
   } catch (error) {
     context.log.info('docker.image-not-at-registry', { reference, reason: reasonOf(error) });
     const reason = describePullError(reasonOf(error), reference, secret);
-    if (reason?.includes(' requires authentication') === true) onRefused?.(reason);
+    if (reason !== null && isLoginProblem(reason.code)) onRefused?.(reason.text);
     return null;
   }
 }

@@ -18,6 +18,7 @@ import {
 import type { Registry } from './registry.ts';
 import { Limiter } from '../queues.ts';
 import { maskError } from '../logs/masking.ts';
+import { PullProgress } from './pull-progress.ts';
 
 const pullsMax = 3;
 /** The minimum delay before a failed pull is retried. */
@@ -27,14 +28,16 @@ const progressLineCharsMax = 1 << 20;
 
 interface PullOptions {
   readonly platform?: string | undefined;
-  /** Called when the image's layers start to arrive. */
-  readonly onLayer?: (() => void) | undefined;
+  /** Called with each of the engine's messages about a layer. */
+  readonly onLayer?: ((message: unknown) => void) | undefined;
 }
 
 interface Pending {
   readonly work: Promise<string>;
   /** Callbacks that are called once, when the image's layers start to arrive. */
   readonly onArrival: (() => void)[];
+  readonly onProgress: ((text: string) => void)[];
+  readonly progress: PullProgress;
 }
 
 interface Parts {
@@ -66,11 +69,12 @@ export class ImagePulls {
 
   /**
    * Returns the engine's ID of the image that an instance must run, pulling it if necessary. `onArrival` is called when
-   * its layers start to arrive. Rejects with IMAGE_UNAVAILABLE.
+   * its layers start to arrive, and `onProgress` when the pull advances. Rejects with IMAGE_UNAVAILABLE.
    */
   resolve(
     wanted: Pick<DesiredInstance, 'image' | 'clusterImage' | 'settings'>,
     onArrival: () => void = () => undefined,
+    onProgress: (text: string) => void = () => undefined,
   ): Promise<string> {
     const instance = { ...wanted, image: versionOf(wanted) };
     if (!isReference(instance.image)) {
@@ -80,6 +84,7 @@ export class ImagePulls {
     const pending = this.#pending.get(key);
     if (pending !== undefined) {
       pending.onArrival.push(onArrival);
+      pending.onProgress.push(onProgress);
       return pending.work;
     }
     const failed = this.#failed.get(key);
@@ -89,18 +94,29 @@ export class ImagePulls {
     if (failed?.login === login && this.#parts.context.clock.monotonicMs() < failed.untilMs)
       return Promise.reject(failed.error as Error);
     const waiting = [onArrival];
-    const arrives = (): void => {
+    const progress = new PullProgress(this.#parts.context.clock, (text) => this.#report(key, text));
+    const onLayer = (message: unknown): void => {
       for (const notify of waiting.splice(0)) notify();
+      progress.onEngineMessage(message);
     };
-    const work = this.#resolve(instance, arrives)
+    const work = this.#resolve(instance, onLayer, progress)
       .then((id) => this.#assertRunnable(instance.image, id))
       .catch((error: unknown) => {
         this.#remember(key, error, login);
         throw error;
       })
       .finally(() => this.#pending.delete(key));
-    this.#pending.set(key, { work, onArrival: waiting });
+    this.#pending.set(key, { work, onArrival: waiting, onProgress: [onProgress], progress });
     return work;
+  }
+
+  /** Reports a pull's progress. It also counts for the pulls that are queued behind it, here or in the engine. */
+  #report(advanced: string, text: string): void {
+    for (const [key, { progress, onProgress }] of this.#pending) {
+      if (key !== advanced && progress.hasBegun) continue;
+      for (const notify of onProgress)
+        notify(key === advanced ? text : `queued behind another image at ${text}`);
+    }
   }
 
   async #assertRunnable(name: string, id: string): Promise<string> {
@@ -111,7 +127,8 @@ export class ImagePulls {
 
   async #resolve(
     instance: Pick<DesiredInstance, 'image' | 'clusterImage' | 'settings'>,
-    onLayer: () => void,
+    onLayer: PullOptions['onLayer'],
+    progress: PullProgress,
   ): Promise<string> {
     if (instance.clusterImage === null) {
       const options = { onLayer, platform: instance.settings?.platform };
@@ -127,7 +144,7 @@ export class ImagePulls {
     return (
       local ??
       (await this.#pulls.run(() =>
-        this.#pullFromCluster(instance.image, { manifest, imageId }, onLayer),
+        this.#pullFromCluster(instance.image, { manifest, imageId }, onLayer, progress),
       ))
     );
   }
@@ -159,7 +176,8 @@ export class ImagePulls {
   async #pullFromCluster(
     image: string,
     { manifest, imageId }: ClusterImage,
-    onLayer: () => void,
+    onLayer: PullOptions['onLayer'],
+    progress: PullProgress,
   ): Promise<string> {
     const startedMs = this.#parts.context.clock.monotonicMs();
     const stop = new AbortController();
@@ -175,7 +193,10 @@ export class ImagePulls {
       manifest,
       contents: [content.config.hash, ...content.layers.map((layer) => layer.hash)],
       signal,
-      onProgress: () => touch(),
+      onProgress: (hash, downloaded, total) => {
+        touch();
+        progress.advance(hash, { downloaded, total });
+      },
     });
     try {
       await this.#pull(offer.reference, { subscribe: (onTouch) => (touch = onTouch), onLayer });
@@ -271,7 +292,7 @@ async function readProgress(
         throw new Error('a progress line from the container engine is too long');
       for (const line of lines) {
         throwIfError(line);
-        if (line.includes('"progressDetail"')) onLayer?.();
+        if (line.includes('"progressDetail"')) onLayer?.(JSON.parse(line));
       }
     }
     throwIfError(rest);

@@ -4,6 +4,7 @@ import { PluginError } from '../../api.ts';
 import { imageUnavailable, reasonOf } from '../engine/errors.ts';
 import type { Credential } from '../../secrets-api.ts';
 import { registrySecretNames } from '../../../crdt/containers/registries.ts';
+import type { Reason, StartProblem } from '../../../crdt/reason.ts';
 
 function registry(text: string): string {
   const [, host = ''] =
@@ -11,55 +12,70 @@ function registry(text: string): string {
   return host === '' ? 'its registry' : `registry ${host}`;
 }
 
-const noSpace = 'no space is left for it';
+type PullError = Reason<StartProblem>;
+
+const noSpace: PullError = { code: 'disk-full', text: 'no space is left for it' };
+
+function notPulled(text: string): PullError {
+  return { code: 'not-pulled', text };
+}
 
 interface LoginState {
   /** Completes the sentence 'the registry requires authentication'. */
   readonly advice: string;
-  readonly hasSecret: boolean;
+  readonly code: StartProblem;
 }
 
 /** Known pull errors. The first match wins, because a registry's response may also contain connection details. */
-const knownErrors: readonly (readonly [RegExp, (text: string, login: LoginState) => string])[] = [
-  [/no space left on device/i, () => noSpace],
-  [/toomanyrequests|too many requests/i, (text) => `${registry(text)} is rate-limiting requests`],
+const knownErrors: readonly (readonly [RegExp, (text: string, login: LoginState) => PullError])[] =
   [
-    /no matching manifest for|no match for platform/i,
-    () => "it was not built for this host's CPU architecture",
-  ],
-  [
-    /^(?!.*no basic auth).*(pull access denied|requested access to the resource is denied|insufficient_scope)/is,
-    (_, { advice, hasSecret }) =>
-      hasSecret
-        ? `it does not exist, or its registry requires authentication${advice}`
-        : 'it does not exist or requires `docker login`',
-  ],
-  [
-    /unauthorized|authentication required|no basic auth credentials/i,
-    (text, { advice }) => `${registry(text)} requires authentication${advice}`,
-  ],
-  [
-    /manifest unknown|manifest for \S+ not found|name unknown|: not found$/i,
-    () => 'it does not exist in its registry',
-  ],
-  [
-    /server gave HTTP response to HTTPS client/i,
-    (text) => `${registry(text)} does not support HTTPS`,
-  ],
-  [/x509: /i, (text) => `${registry(text)} has an untrusted certificate`],
-  [
-    /dial tcp|proxyconnect|i\/o timeout|TLS handshake timeout|Client\.Timeout|deadline exceeded|connection re(fused|set)|: EOF$/i,
-    (text) => `${registry(text)} cannot be reached`,
-  ],
-];
+    [/no space left on device/i, () => noSpace],
+    [
+      /toomanyrequests|too many requests/i,
+      (text) => notPulled(`${registry(text)} is rate-limiting requests`),
+    ],
+    [
+      /no matching manifest for|no match for platform/i,
+      () => notPulled("it was not built for this host's CPU architecture"),
+    ],
+    [
+      /^(?!.*no basic auth).*(pull access denied|requested access to the resource is denied|insufficient_scope)/is,
+      (_, { advice, code }) =>
+        code !== 'needs-login'
+          ? { code, text: `it does not exist, or its registry requires authentication${advice}` }
+          : { code: 'private-or-missing', text: 'it does not exist or requires `docker login`' },
+    ],
+    [
+      /unauthorized|authentication required|no basic auth credentials/i,
+      (text, { advice, code }) => ({
+        code,
+        text: `${registry(text)} requires authentication${advice}`,
+      }),
+    ],
+    [
+      /manifest unknown|manifest for \S+ not found|name unknown|: not found$/i,
+      () => notPulled('it does not exist in its registry'),
+    ],
+    [
+      /server gave HTTP response to HTTPS client/i,
+      (text) => notPulled(`${registry(text)} does not support HTTPS`),
+    ],
+    [/x509: /i, (text) => notPulled(`${registry(text)} has an untrusted certificate`)],
+    [
+      /dial tcp|proxyconnect|i\/o timeout|TLS handshake timeout|Client\.Timeout|deadline exceeded|connection re(fused|set)|: EOF$/i,
+      (text) => ({ code: 'unreachable', text: `${registry(text)} cannot be reached` }),
+    ],
+  ];
 
 /** Returns a readable message for a known pull error, or null for an unknown one. `secret` is the registry's. */
 export function describePullError(
   output: string,
   image: string,
   secret: Credential | null,
-): string | null {
-  const login = { advice: loginAdvice(image, secret), hasSecret: secret !== null };
+): PullError | null {
+  const isAwaited = secret?.text === null && secret.isNeeded;
+  const code = secret === null ? 'needs-login' : isAwaited ? 'awaits-secret' : 'bad-secret';
+  const login: LoginState = { advice: loginAdvice(image, secret), code };
   return knownErrors.find(([pattern]) => pattern.test(output))?.[1](output, login) ?? null;
 }
 
@@ -79,16 +95,8 @@ function loginAdvice(image: string, secret: Credential | null): string {
  * Returns a readable message if the disk is full, the only local cause for a failed pull from the cluster. Null for
  * other errors.
  */
-export function describeDiskFull(output: string): string | null {
+export function describeDiskFull(output: string): PullError | null {
   return /no space left on device/i.test(output) ? noSpace : null;
-}
-
-/**
- * Whether a pull failed because the disk is full. A retry would download everything again and fail the same way until
- * space is freed.
- */
-export function isDiskFull(reason: string | null): boolean {
-  return reason?.endsWith(noSpace) === true;
 }
 
 /** Removes the engine's ephemeral source port from an error, so that the same problem always produces the same message. */
@@ -103,7 +111,7 @@ export function withoutOwnPort(output: string): string {
 export function toUnavailable(
   image: string,
   error: unknown,
-  describe: (output: string) => string | null = () => null,
+  describe: (output: string) => PullError | null = () => null,
 ): PluginError {
   if (
     error instanceof PluginError &&
@@ -112,10 +120,10 @@ export function toUnavailable(
   )
     return error;
   const output = withoutOwnPort(withoutSecret(reasonOf(error)));
-  const words = describe(output);
-  return words === null
+  const known = describe(output);
+  return known === null
     ? imageUnavailable(image, output, error)
-    : imageUnavailable(image, words, error, output);
+    : imageUnavailable(image, known.text, error, { said: output, problem: known.code });
 }
 
 /** Removes the built-in registry's secret path, which must not appear in logs or messages. */

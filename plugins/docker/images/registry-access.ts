@@ -36,5 +36,7 @@ export async function registryLogin(
   throw imageUnavailable(
     image,
     `its registry requires authentication, and secret ${secret.name} is not USER:PASSWORD: run \`trellis secret put ${secret.name}\``,
+    undefined,
+    { problem: 'bad-secret' },
   );
 }

@@ -34,7 +34,7 @@ interface OfferedImage {
   /** The hashes of the image's configuration and layers. */
   readonly contents: readonly Hash[];
   readonly signal: AbortSignal;
-  readonly onProgress: () => void;
+  readonly onProgress: (hash: Hash, doneBytes: number, totalBytes: number) => void;
 }
 
 interface Options {
@@ -136,7 +136,7 @@ export class Registry {
     if (entry === undefined) return refuse(response, 404, 'BLOB_UNKNOWN');
     const path = await this.#options.fetch(hash, {
       signal: entry.signal,
-      onProgress: entry.onProgress,
+      onProgress: (doneBytes, totalBytes) => entry.onProgress(hash, doneBytes, totalBytes),
     });
     await sendFile(path, { hash, mediaType: 'application/octet-stream', request, response });
   }

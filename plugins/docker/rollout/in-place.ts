@@ -96,7 +96,10 @@ export class InPlaceReplacement {
   async #drain({ instance, replacement }: DesiredInstance, old: Observed): Promise<void> {
     const { situations, traffic, onChange } = this.#parts;
     this.#leaving.add(instance);
-    situations.wait(instance, 'is waiting for the old container to drain');
+    situations.wait(instance, {
+      code: 'rollout',
+      text: 'is waiting for the old container to drain',
+    });
     onChange();
     const limits = { leastMs, rulesMsMax, drainMs: replacement?.drainMs ?? 0 };
     await traffic.isGone(old, limits, this.#parts.stopping());

@@ -78,7 +78,7 @@ export class PreRolloutCommands {
     const reason = `is waiting for \`${before.command.join(' ')}\` to finish`;
     try {
       await this.#claim(before, isReplaced);
-      situations.wait(instance.instance, reason);
+      situations.wait(instance.instance, { code: 'rollout', text: reason });
       await this.#runOnce(instance, before, describe);
     } catch (error) {
       if (error instanceof PluginError && error.code === 'PROGRAM_FAULT')

@@ -129,7 +129,7 @@ export class Replacement {
       isAlone: () => !this.#parts.seen().isRunning(old.id),
       onState: (state: keyof typeof stateMessages, fault: string | null) => {
         const reason = fault === null ? stateMessages[state] : `${stateMessages[state]} (${fault})`;
-        situations.wait(instance.instance, reason);
+        situations.wait(instance.instance, { code: 'rollout', text: reason });
       },
       onOver: () => lifecycle.start(instance, next.id),
     };

@@ -10,7 +10,9 @@ import type { FailedRevision } from '../rollout/trial-records.ts';
 import type { InstanceProgress } from './progress-tracker.ts';
 import { label } from '../labels.ts';
 import { portsToServe } from './listeners.ts';
-import { deadReason, summarizeOutput, type ContainerState } from '../containers/container-state.ts';
+import { summarizeOutput, type ContainerState } from '../containers/container-state.ts';
+import type { Reason } from '../../../crdt/reason.ts';
+import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
 
 /** The maximum number of instances in this host's published status, which must stay below 256 KiB. */
 export const instancesMax = 300;
@@ -55,6 +57,8 @@ export interface InstanceFactSources {
   probeOf(containerId: string): { health: InstanceFact['health']; answer: string | null } | null;
   /** Returns why the instance's process cannot be reached on its ports, or null if no problem is known. */
   idlePortOf(instance: string): string | null;
+  /** Returns what a container that is not running is waiting for, or null if nothing. */
+  whyWaiting?(desired: DesiredInstance, seen: ContainerState): Reason | null;
   lastEndOf(containerId: string): InstanceExit | null;
   /** Returns the result of a job that will not run again. See `start-order.ts`. */
   endOf(desired: DesiredInstance): InstanceExit | null;
@@ -79,7 +83,7 @@ export function instanceFacts(known: InstanceFactSources): InstanceFact[] {
   const names = new Set(all.map(({ name }) => name));
   for (const found of all) {
     if (isStandIn(found.name, names)) continue;
-    const isGoing = found.reason === deadReason && known.isBusy(found.name);
+    const isGoing = found.reason?.code === 'DEAD' && known.isBusy(found.name);
     const seen: ContainerState = isGoing ? { ...found, state: 'exited', reason: undefined } : found;
     const instance = seen.labels[label.instance] ?? '';
     const wanted = desired.get(instance);
@@ -114,16 +118,21 @@ function withMissingSecrets(
     fact.state === 'unknown' || fact.isDone === true || (isRunning && fact.isDue !== true);
   const missing =
     desired?.isEnabled !== true || isFine ? [] : (known.missingSecrets?.(desired) ?? []);
-  const { lastEnd: _lastEnd, reason: before = '', ...rest } = fact;
+  const { lastEnd, reason: _reason, reasonCode, reasonDetails: _details, ...rest } = fact;
   // At boot, the engine tries to start the container before its volatile secrets exist. The daemon starts it next.
   const isEarlyAttempt =
     desired?.hasVolatileSecrets === true &&
     known.situationOf(fact.instance)?.state !== 'failed' &&
-    before.startsWith('ENGINE_REFUSED');
+    reasonCode === 'ENGINE_REFUSED';
   if (missing.length === 0) return isEarlyAttempt ? { ...rest, state: 'waiting' } : fact;
   const missingSecrets = missing.slice(0, secretsNamedMax);
-  const reason = `is waiting for secrets: ${missingSecrets.join(', ')}`;
-  return { ...(isRunning ? fact : { ...rest, state: 'waiting' }), reason, missingSecrets };
+  const text = `is waiting for secrets: ${missingSecrets.join(', ')}`;
+  return {
+    ...rest,
+    ...(isRunning ? lastEnd && { lastEnd } : { state: 'waiting' }),
+    ...reasonFields({ code: 'secret', text }),
+    missingSecrets,
+  };
 }
 
 /**
@@ -153,12 +162,10 @@ function factOf(
   const past = isAtRest && situation === null ? known.endOf(desired) : null;
   const state = past === null ? seen.state : 'exited';
   const lastEnd = isStopped ? null : (past ?? known.lastEndOf(seen.id));
-  const given = situation?.reason;
-  // If the start was abandoned after several attempts, the last exit explains why.
-  const tried = given?.startsWith('START_FAILED') === true && lastEnd !== null;
-  const why = tried ? `${given}: ${lastEnd.text}` : given;
-  const ended = past ?? seen.ended;
-  const reason = known.engineFault ?? why ?? reasonOf({ ...seen, ended }, lastEnd);
+  const reason =
+    engineReason(known) ??
+    reasonOf({ ...seen, ended: past ?? seen.ended }, situation, lastEnd) ??
+    (isAtRest ? waitOf(desired, seen, known) : null);
   // Report a finished job as soon as it exits. Otherwise the host would report a failure until the next reconcile.
   const isJobOver =
     !isDue && state === 'exited' && lastEnd !== null && desired?.whenEnded !== undefined;
@@ -197,8 +204,8 @@ function factOf(
     ports: desired === undefined ? [] : portsOf({ ...desired, ...made }, known.view),
     lease: seen.labels[label.lease] ?? null,
     sinceMs: seen.sinceMs,
-    ...(reason === '' ? {} : { reason }),
-    ...engineMessageField(situation),
+    ...reasonFields(reason),
+    ...situationFields(situation),
     restarts: Math.max(seen.restarts, known.endsOf(seen.id)),
     ...(isDue ? { isDue } : {}),
     ...(revision === undefined ? {} : { revision }),
@@ -255,18 +262,41 @@ function healthResultFields(
   return healthAnswer === answer ? { healthAnswer } : { healthAnswer, healthOutput: answer };
 }
 
-/** Returns the reason for a container's state, or '' if it is running or Trellis stopped it. */
-function reasonOf(seen: ContainerState, lastEnd: InstanceExit | null): string {
-  if (seen.ended === null || lastEnd === null) return seen.reason ?? '';
+function engineReason({ engineFault }: InstanceFactSources): Reason | null {
+  return engineFault === null ? null : { code: 'engine', text: engineFault };
+}
+
+/** Returns the reason for a container's state, or null if it is running or Trellis stopped it. */
+function reasonOf(
+  seen: ContainerState,
+  situation: InstanceProgress | null,
+  lastEnd: InstanceExit | null,
+): Reason | null {
+  const given = situation?.reason;
+  // If the start was abandoned after several attempts, the last exit explains why.
+  if (given?.code === 'START_FAILED' && lastEnd !== null)
+    return { ...given, text: `${given.text}: ${lastEnd.text}` };
+  if (given !== undefined) return given;
+  if (seen.ended === null || lastEnd === null) return seen.reason ?? null;
   const { text } = lastEnd;
   return seen.isLooping
-    ? `CRASH_LOOP: ${text}; the container engine is restarting it`
-    : `EXITED: ${text}`;
+    ? { code: 'CRASH_LOOP', text: `${text}; the container engine is restarting it` }
+    : { code: 'EXITED', text };
+}
+
+function waitOf(
+  desired: DesiredInstance,
+  seen: ContainerState,
+  known: InstanceFactSources,
+): Reason | null {
+  const reason = known.whyWaiting?.(desired, seen) ?? null;
+  // An exited container with a text counts as failed, so it reports only the code and details.
+  return reason !== null && seen.state === 'exited' ? { ...reason, text: '' } : reason;
 }
 
 function absentFact(desired: DesiredInstance, known: InstanceFactSources): InstanceFact {
   const situation = known.situationOf(desired.instance);
-  const reason = known.engineFault ?? situation?.reason ?? '';
+  const reason = engineReason(known) ?? situation?.reason;
   return {
     service: desired.service,
     serviceId: desired.serviceId,
@@ -281,14 +311,20 @@ function absentFact(desired: DesiredInstance, known: InstanceFactSources): Insta
     ports: portsOf(desired, known.view),
     lease: desired.exclusive?.lease ?? null,
     sinceMs: 0,
-    ...(reason === '' ? {} : { reason }),
-    ...engineMessageField(situation),
+    ...reasonFields(reason),
+    ...situationFields(situation),
     restarts: 0,
   };
 }
 
-function engineMessageField(situation: InstanceProgress | null): Pick<InstanceFact, 'engineSaid'> {
-  return situation?.said === undefined ? {} : { engineSaid: situation.said };
+function situationFields(
+  situation: InstanceProgress | null,
+): Pick<InstanceFact, 'engineSaid' | 'progress'> {
+  const { said, progress } = situation ?? {};
+  return {
+    ...(said !== undefined && { engineSaid: said }),
+    ...(progress !== undefined && { progress }),
+  };
 }
 
 function portsOf(
@@ -309,6 +345,7 @@ function truncateMessages(facts: readonly InstanceFact[]): InstanceFact[] {
   const countMessages = (fact: InstanceFact): number =>
     [
       fact.reason,
+      fact.reasonDetails,
       fact.engineSaid,
       fact.lastEnd,
       fact.healthAnswer,
@@ -322,6 +359,9 @@ function truncateMessages(facts: readonly InstanceFact[]): InstanceFact[] {
   return facts.map((fact) => ({
     ...fact,
     ...(fact.reason === undefined ? {} : { reason: cut(fact.reason) }),
+    ...(fact.reasonDetails?.['resource'] !== undefined && {
+      reasonDetails: { ...fact.reasonDetails, resource: cut(fact.reasonDetails['resource']) },
+    }),
     ...(fact.engineSaid === undefined ? {} : { engineSaid: cut(fact.engineSaid) }),
     ...(fact.lastEnd === undefined
       ? {}

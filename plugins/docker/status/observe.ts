@@ -307,9 +307,11 @@ export class Observer {
    * result is stored in replicated storage, and this host's copy may be outdated.
    */
   #endOf(instance: DesiredInstance, view: DesiredView): InstanceExit | null {
-    const lease = instance.exclusive?.lease;
-    const isHere = lease === undefined || this.#parts.gates.stateOf(lease) === 'open';
-    return isHere ? this.#parts.turns.endOf(instance, view) : null;
+    return this.#mayRun(instance) ? this.#parts.turns.endOf(instance, view) : null;
+  }
+
+  #mayRun({ exclusive }: DesiredInstance): boolean {
+    return exclusive === undefined || this.#parts.gates.stateOf(exclusive.lease) === 'open';
   }
 
   #instances(view: DesiredView): InstanceFact[] {
@@ -337,6 +339,8 @@ export class Observer {
       idlePortOf: (instance) => this.#health.listeners.faultOf(instance),
       lastEndOf: (containerId) => lastEnds.of(containerId),
       endOf: (instance) => this.#endOf(instance, view),
+      whyWaiting: (instance, seen) =>
+        this.#mayRun(instance) ? this.#parts.turns.whyWaiting(instance, seen, view) : null,
       endsOf: (containerId) => lastEnds.count(containerId),
       addressOf: (instance) => network.addressOf(containers.places.of(instance)),
       imageOf: (id) =>

@@ -4,10 +4,14 @@
  * tied to the configuration that it started with.
  */
 import type { DesiredInstance, PluginContext } from '../../api.ts';
+import type { Reason } from '../../../crdt/reason.ts';
+import type { WaitCode } from '../../../crdt/facts/instance-reason.ts';
 
 export interface InstanceProgress {
   readonly state: 'waiting' | 'pulling' | 'failed';
-  readonly reason?: string;
+  readonly reason?: Reason;
+  /** How far the pull is. */
+  readonly progress?: string;
   /** The engine's original message, if `reason` rephrases it. */
   readonly said?: string;
 }
@@ -78,8 +82,8 @@ export class ProgressTracker {
    * failing.
    */
   faultOf(instance: string): string | null {
-    const { state, reason = '' } = this.of(instance) ?? {};
-    return state === 'failed' ? reason.replace(/^[A-Z][A-Z_]+: /, '') : null;
+    const { state, reason } = this.of(instance) ?? {};
+    return state === 'failed' ? (reason?.text ?? '') : null;
   }
 
   /**
@@ -102,7 +106,7 @@ export class ProgressTracker {
     this.#onChange();
   }
 
-  wait(instance: string, reason: string): void {
+  wait(instance: string, reason: Reason<WaitCode>): void {
     this.settle(instance, { state: 'waiting', reason });
   }
 

@@ -127,7 +127,7 @@ export class Reloads {
     const { instance: name } = instance;
     const signal = this.#parts.stopping();
     try {
-      situations.wait(name, 'is reloading its files');
+      situations.wait(name, { code: 'rollout', text: 'is reloading its files' });
       const reported = await this.#change(instance, container, signal);
       if (reported !== null && this.#changes.length < changesMax) this.#changes.push(reported);
       this.#failed.delete(name);

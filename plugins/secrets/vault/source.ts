@@ -12,6 +12,7 @@ import { registrySecretOf } from '../credentials.ts';
 import { MaskedValues } from './masked-values.ts';
 import { entriesFor } from './needs.ts';
 import { hostError } from '../../shared/host-error.ts';
+import { PluginError } from '../../api.ts';
 
 export class HostSecretSource implements SecretSource {
   readonly #memory: Memory;
@@ -56,8 +57,7 @@ export class HostSecretSource implements SecretSource {
   textOf(secret: SecretRef): string {
     const value = this.#valueOf(secret);
     if (isText(value)) return Buffer.from(value).toString();
-    // `conditions.ts` recognizes unusable values by the beginning of this reason and the next.
-    throw hostError(
+    throw unusable(
       `secret ${secret.name} is not text, so it cannot be used in a variable, command or template`,
       'mount it with `secrets` instead',
     );
@@ -68,7 +68,7 @@ export class HostSecretSource implements SecretSource {
     const text = renderWithSecrets(template, secrets, (secret) => this.textOf(secret));
     if (text !== null) return Buffer.from(text);
     // The template engine's message could contain a value.
-    throw hostError(
+    throw unusable(
       `a template cannot be rendered with the values of ${secrets.map(({ name }) => name).join(', ')}`,
       'check the filters that it applies to them',
     );
@@ -92,4 +92,8 @@ export class HostSecretSource implements SecretSource {
     if (entry !== null) return entry.value;
     throw hostError(`this host is waiting for secret ${secret.name}`, 'run `trellis secret ls`');
   }
+}
+
+function unusable(reason: string, todo: string): PluginError {
+  return new PluginError('CONFLICT', { reason, todo, problem: 'unusable-secret' }, reason);
 }

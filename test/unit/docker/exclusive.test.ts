@@ -188,7 +188,8 @@ describe('a process that exits', () => {
 
   test('repeatedly counts as failed only after half a minute, and is retried indefinitely', () => {
     const restarts = new Restarts();
-    const failureAt = (nowMs: number): string | null => restarts.failureOf('db-0', attempt, nowMs);
+    const failureAt = (nowMs: number): string | null =>
+      restarts.failureOf('db-0', attempt, nowMs)?.text ?? null;
     let nowMs = 0;
     let failsFromMs: number | null = null;
     for (let run = 0; run < shortRunsMax + 3; run += 1) {
@@ -208,17 +209,20 @@ describe('a process that exits', () => {
 
   test('no longer counts as failed once it stays up', () => {
     const restarts = new Restarts();
-    restarts.refused('db-0', attempt, { why: 'port in use', nowMs: 0 });
-    expect(restarts.failureOf('db-0', attempt, 0)).toBe('port in use');
+    restarts.refused('db-0', attempt, { why: { code: 'refused', text: 'port in use' }, nowMs: 0 });
+    expect(restarts.failureOf('db-0', attempt, 0)?.text).toBe('port in use');
     const dueMs = restarts.dueMs('db-0', attempt, 0);
     restarts.started('db-0', attempt, dueMs);
-    expect(restarts.failureOf('db-0', attempt, dueMs + 100)).toBe('port in use');
+    expect(restarts.failureOf('db-0', attempt, dueMs + 100)?.text).toBe('port in use');
     expect(restarts.failureOf('db-0', attempt, dueMs + attempt.startPeriodMs)).toBeNull();
   });
 
   test('because it was stopped on purpose restarts without a failure history', () => {
     const restarts = new Restarts();
-    restarts.refused('db-0', attempt, { why: 'no such program', nowMs: 0 });
+    restarts.refused('db-0', attempt, {
+      why: { code: 'refused', text: 'no such program' },
+      nowMs: 0,
+    });
     restarts.forget('db-0');
     expect(restarts.dueMs('db-0', attempt, 5)).toBeLessThanOrEqual(5);
   });

@@ -6,7 +6,11 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { InstanceExit, InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import {
+  type InstanceExit,
+  type InstanceFact,
+  readInstancesFact,
+} from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../../../plugins/api.ts';
 import { describeExit, parseStartFailure } from '../../../plugins/docker/status/exit-reasons.ts';
 import { instanceFacts } from '../../../plugins/docker/status/instance-facts.ts';
@@ -17,6 +21,8 @@ import { IntendedStops } from '../../../plugins/docker/containers/intended-stops
 import { deadReason } from '../../../plugins/docker/containers/container-state.ts';
 import type { ContainerState } from '../../../plugins/docker/containers/container-state.ts';
 import { eventually } from '../../await.ts';
+import { dependencyWait } from '../../../plugins/docker/containers/start-order.ts';
+import { evaluateInstance } from '../../../daemon/operations/services/conditions.ts';
 
 const runc = (what: string): string =>
   `failed to create shim task: OCI runtime create failed: runc create failed: unable to start container process: ${what}: unknown`;
@@ -332,7 +338,8 @@ test("does not report the engine's attempt to start a container before its volat
   const desired = { service: 'pay', instance: 'pay-0', spec: 's', containerName: 'c', ports: [] };
   const labels = { 'trellis.instance': 'pay-0', 'trellis.service': 'pay', 'trellis.spec': 's' };
   const reason = 'ENGINE_REFUSED: error mounting';
-  const seen = [{ id: 'c', name: 'c', labels, state: 'exited', reason, ended: null }];
+  const refusal = { code: 'ENGINE_REFUSED', text: 'error mounting' };
+  const seen = [{ id: 'c', name: 'c', labels, state: 'exited', reason: refusal, ended: null }];
   const factWith = (hasVolatileSecrets: boolean, situation: object | null = null) =>
     factsOf({
       view: { instances: [{ ...desired, hasVolatileSecrets }], routes: [] },
@@ -342,8 +349,39 @@ test("does not report the engine's attempt to start a container before its volat
   expect(factWith(true)?.state).toBe('waiting');
   expect(factWith(true)?.reason).toBeUndefined();
   expect(factWith(false)).toMatchObject({ state: 'exited', reason });
-  expect(factWith(true, { state: 'failed', reason })).toMatchObject({ state: 'failed', reason });
+  expect(factWith(true, { state: 'failed', reason: refusal })).toMatchObject({
+    state: 'failed',
+    reason,
+  });
 });
+
+test.each(['created', 'exited'])(
+  'a container that is %s names the dependency that it awaits',
+  (state) => {
+    const desired = { service: 'web', instance: 'web-0', spec: 's', containerName: 'c', ports: [] };
+    const labels = { 'trellis.instance': 'web-0', 'trellis.service': 'web', 'trellis.spec': 's' };
+    const instances = factsOf({
+      view: { instances: [desired], routes: [] },
+      seen: [{ id: 'c', name: 'c', labels, state, ended: null }],
+      whyWaiting: () => dependencyWait('db'),
+    } as unknown as InstanceFactSources);
+    const fact = readInstancesFact({ instances })!.instances[0]!;
+    const row = {
+      host: 'h1',
+      reason: null,
+      steadyMs: 0,
+      lastEnd: null,
+      healthAnswer: null,
+      closedPort: null,
+    };
+    expect(evaluateInstance({ ...row, ...fact, isDue: false, isStopped: false })).toMatchObject({
+      state: 'starting',
+      code: 'dependency',
+      details: { service: 'db' },
+      cause: 'web-0 on h1 is waiting for db',
+    });
+  },
+);
 
 test('reports a job as done as soon as it exits successfully', () => {
   const desired = { service: 'job', instance: 'job-0', spec: 's', containerName: 'c', ports: [] };
@@ -398,7 +436,10 @@ test('reports a few instances in full, and truncates hundreds to fit into a stat
     }));
     return factsOf({
       view: { instances, routes: [] } as unknown as DesiredView,
-      situationOf: () => ({ state: 'failed', reason: 'because '.repeat(300) }),
+      situationOf: () => ({
+        state: 'failed',
+        reason: { code: 'INTERNAL', text: 'because '.repeat(300) },
+      }),
     });
   };
   expect(manyOf(3)[0]?.reason).toHaveLength(2_400);

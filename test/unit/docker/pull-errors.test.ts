@@ -1,6 +1,7 @@
 /** Tests how the engine's image pull errors are translated into messages for users. */
 import { expect, test } from 'vitest';
 import { describePullError, withoutOwnPort } from '../../../plugins/docker/images/pull-errors.ts';
+import { PullProgress } from '../../../plugins/docker/images/pull-progress.ts';
 
 const refused = 'the container engine failed to pull x:1: (HTTP code 500) server error - ';
 
@@ -49,11 +50,34 @@ test.each([
   ['write /var/lib/docker/tmp/x: no space left on device', 'no space is left for it'],
   ['something that nobody has seen before', null],
 ])('explains the pull error: %s', (engineMessage, explanation) => {
-  expect(describePullError(engineMessage, 'r.test/x:1', null)).toBe(explanation);
+  expect(describePullError(engineMessage, 'r.test/x:1', null)?.text ?? null).toBe(explanation);
 });
 
 test('produces the same error text regardless of the local source port', () => {
   const engineMessage = (port: number): string =>
     `read udp [::1]:${port}->[::1]:53: read: connection refused`;
   expect(withoutOwnPort(engineMessage(49_292))).toBe(withoutOwnPort(engineMessage(55_445)));
+});
+
+test('the progress of a pull changes only when it advances, and at most every five seconds', () => {
+  const reports: string[] = [];
+  let nowMs = 0;
+  const progress = new PullProgress({ monotonicMs: () => nowMs }, (text) => reports.push(text));
+  const after = (ms: number, status: string, mebibytes: number): void => {
+    nowMs += ms;
+    const progressDetail = { current: mebibytes * 2 ** 20, total: 800 * 2 ** 20 };
+    progress.onEngineMessage({ id: 'a'.repeat(12), status, progressDetail });
+  };
+  after(1_000, 'Downloading', 10);
+  after(4_000, 'Downloading', 120);
+  after(9_000, 'Downloading', 120);
+  after(9_000, 'Downloading', 5);
+  progress.advance('a'.repeat(64), { downloaded: 800 * 2 ** 20 });
+  after(1_000, 'Extracting', 10);
+  after(4_000, 'Extracting', 50);
+  expect(reports).toEqual([
+    '120 MiB of 800 MiB',
+    '800 MiB of 800 MiB',
+    '800 MiB of 800 MiB, 50 MiB extracted',
+  ]);
 });

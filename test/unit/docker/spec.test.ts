@@ -208,12 +208,10 @@ describe('checks before a container starts', () => {
       (...paths: string[]) =>
       (path: string) =>
         paths.includes(path);
-    expect(missingDevice({ devices: ['/dev/ttyUSB0:/dev/modem'] }, host())).toBe(
-      'has no /dev/ttyUSB0',
-    );
+    expect(missingDevice({ devices: ['/dev/ttyUSB0:/dev/modem'] }, host())).toBe('/dev/ttyUSB0');
     expect(missingDevice({ devices: ['/dev/ttyUSB0'] }, host('/dev/ttyUSB0'))).toBeNull();
     expect(missingDevice({ devices: ['/dev/ttyUSB0'] }, host('/.dockerenv'))).toBeNull();
-    expect(missingDevice({ gpus: 'all' }, host())).toContain('no graphics processor');
+    expect(missingDevice({ gpus: 'all' }, host())).toBe('graphics processor');
     expect(missingDevice({ gpus: 'all' }, host('/dev/nvidiactl'))).toBeNull();
   });
 
@@ -239,7 +237,7 @@ describe('checks before a container starts', () => {
       'rootfs_linux.go:76: mounting "/mnt/photos" to rootfs at "/photos" caused: stat /mnt/photos: no such file or directory: unknown',
       'error gathering device information while adding custom device "/mnt/photos": no such file or directory',
     ])
-      expect(parseMissingResource(engineMessage), engineMessage).toBe('has no /mnt/photos');
+      expect(parseMissingResource(engineMessage), engineMessage).toBe('/mnt/photos');
     expect(parseMissingResource('exec: "/x": stat /x: no such file or directory')).toBeNull();
     const error = new Error('bind source path does not exist: /a b');
     expect((explainMissing(error, 'h2') as Error).message).toBe('h2 has no /a b');

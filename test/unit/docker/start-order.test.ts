@@ -51,12 +51,15 @@ describe('a container with dependencies', () => {
 
   test('starts once their conditions are met, and treats a running one without a health check as healthy', () => {
     const order = turns();
-    expect(order.waitsFor(web, null, view)).toBe('db to be healthy');
+    expect(order.waitsFor(web, null, view)?.text).toBe('is waiting for db to be healthy');
     facts.set('db-0', { state: 'running', health: 'starting' });
-    expect(order.waitsFor(web, { state: 'created' }, view)).toBe('db to be healthy');
+    expect(order.whyWaiting(web, { state: 'created' }, view)?.details).toEqual({ service: 'db' });
+    expect(order.waitsFor(web, { state: 'created' }, view)?.text).toBe(
+      'is waiting for db to be healthy',
+    );
     facts.set('db-0', { state: 'running', health: 'healthy' });
     facts.set('setup-0', ended(1));
-    expect(order.waitsFor(web, null, view)).toBe('setup to be done');
+    expect(order.waitsFor(web, null, view)?.text).toBe('is waiting for setup to be done');
     facts.set('setup-0', ended(0));
     expect(order.waitsFor(web, null, view)).toBeNull();
     facts.set('db-0', { state: 'running', health: 'none' });
@@ -65,7 +68,7 @@ describe('a container with dependencies', () => {
 
   test('waits for a dependency on another host, unless it has run before', () => {
     const replica = one('web', { awaited: { service: 'db', condition: 'healthy' } });
-    expect(turns().waitsFor(replica, null, view)).toBe('db to be healthy');
+    expect(turns().waitsFor(replica, null, view)?.text).toBe('is waiting for db to be healthy');
     expect(turns().waitsFor(replica, { state: 'exited' }, view)).toBeNull();
   });
 
@@ -78,7 +81,7 @@ describe('a container with dependencies', () => {
   test('ignores a job run from before the job was changed', () => {
     facts.set('db-0', { state: 'running', health: 'healthy' });
     facts.set('setup-0', { ...ended(0), spec: 'before' });
-    expect(turns().waitsFor(web, null, view)).toBe('setup to be done');
+    expect(turns().waitsFor(web, null, view)?.text).toBe('is waiting for setup to be done');
   });
 
   test('does not wait if it has run before, or for services that are stopped or on other hosts', () => {

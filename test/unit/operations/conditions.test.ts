@@ -7,6 +7,7 @@ import {
   evaluateSlot,
 } from '../../../daemon/operations/services/conditions.ts';
 import type { SeenInstance, SeenSlot } from '../../../daemon/operations/services/conditions.ts';
+import type { SeenInstance } from '../../../daemon/operations/services/start-failures.ts';
 
 const seen = (changes: Partial<SeenInstance> = {}): SeenInstance => ({
   service: 'site',
@@ -278,7 +279,12 @@ describe('service slots', () => {
     const states = [
       slot({ instances: [], host: { name: 'h1', isGone: true } }),
       slot({ instances: [], host: { name: 'h1', isGone: true }, isUnheard: true }),
-      slot({ instances: [], host: null, whyNowhere: 'no host has the role web' }),
+      slot({
+        instances: [],
+        host: null,
+        whyNowhere: 'no host has the role web',
+        missingRole: 'web',
+      }),
       slot({ instances: [] }),
     ].map(evaluateSlot);
     expect(states.map(({ state, cause }) => `${state}: ${cause}`)).toEqual([

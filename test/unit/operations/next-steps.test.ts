@@ -5,11 +5,23 @@ import { serviceProgress } from '../../../daemon/cli/views/services.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { evaluateInstance } from '../../../daemon/operations/services/conditions.ts';
 import type { ChangeAnswer } from '../../../daemon/operations/services/rollout-answers.ts';
-import { describePullError } from '../../../plugins/docker/images/pull-errors.ts';
+import { describePullError, toUnavailable } from '../../../plugins/docker/images/pull-errors.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 import type { Credential } from '../../../plugins/secrets-api.ts';
+import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
+import { failureReason } from '../../../plugins/docker/engine/errors.ts';
 
 function todoAfter(pullError: string, secret: Credential | null = null): string | null {
+  const image = 'r.test/app:1';
+  const error = toUnavailable(image, new Error(pullError), (text) =>
+    describePullError(text, image, secret),
+  );
+  const todo = todoFor(reasonFields({ ...failureReason(error), text: 'any other wording' }));
+  expect(todoFor({ reason: `${error.code}: ${error.message}` }), 'for an older host').toBe(todo);
+  return todo;
+}
+
+function todoFor(reported: ReturnType<typeof reasonFields>): string | null {
   return evaluateInstance({
     service: 'site',
     instance: 'site-0',
@@ -17,7 +29,8 @@ function todoAfter(pullError: string, secret: Credential | null = null): string 
     state: 'failed',
     health: 'none',
     image: 'r.test/app:1',
-    reason: `IMAGE_UNAVAILABLE: image r.test/app:1 is unavailable: ${describePullError(pullError, 'r.test/app:1', secret)}`,
+    reason: null,
+    ...reported,
     restarts: 0,
     steadyMs: 0,
     lastEnd: null,
