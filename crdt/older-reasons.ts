@@ -51,3 +51,84 @@ export function olderInstanceReason(reason: string): Reason {
 export function withoutStartPrefix(text: string): string {
   return text.replace(/^\S+ did not start: /, '');
 }
+
+/** Whether a fault of the names plugin means that another program holds a published port. */
+export function isOlderPortDispute(message: string): boolean {
+  return /^port (tcp|udp)\/\d+ .*is in use by /.test(message);
+}
+
+/** Whether an error in a file means that a port already has an owner. */
+export function isOlderPortConflict(message: string): boolean {
+  return /\bport \S+( of \S+)? belongs to /.test(message);
+}
+
+/** Returns the code for a host's reason not to have its secrets. */
+export function olderSecretsCode(reason: string): string {
+  if (reason.startsWith('volatile secrets are refused')) return 'unsafe-memory';
+  return reason.startsWith("the host's guard is not responding") ? 'unknown-vault' : 'other';
+}
+
+/** Returns the host that a `host.alive` or `host.dead` event is about. */
+export function olderEventHost(text: string): string | undefined {
+  return /^host (\S+) is (?:alive|dead)$/.exec(text)?.[1];
+}
+
+/** Whether a host is missing from a response only because the caller is not logged in. */
+export function wasNotAsked(host: { readonly reason: string; readonly isAsked?: false }): boolean {
+  return host.isAsked === false || host.reason === 'was not asked';
+}
+
+// ---- Stored text ----
+// Plans, histories and firewall reports have no field for these codes, so this release writes the same text.
+
+/** Finds the plan's warning that `subject` stays on `host`, or on any host, and returns the reason. */
+export function whyItStays(
+  warnings: readonly string[],
+  subject: string,
+  host?: string,
+): Reason<'no-target' | 'pinned'> | null {
+  const begin = host === undefined ? `${subject} stays on` : `${subject} stays on ${host}`;
+  const warning = warnings.find(
+    (one) => one.startsWith(`${begin}:`) || one.startsWith(`${begin} `),
+  );
+  if (warning === undefined) return null;
+  const text = warning.slice(warning.indexOf(': ') + 2);
+  return { code: text === 'no other host can take it' ? 'no-target' : 'pinned', text };
+}
+
+/** Removes the effect on the service from a plan's message about a missing value or file. */
+export function withoutOutcome(lacking: string): string {
+  return lacking.replace(/ (stays as it is|does not start): /, ': ');
+}
+
+/** Matches a plan's reason that a host lacks a metadata key. */
+export const missingMetadata = /(\S+) is not set, not /g;
+
+/** Whether a reason in a lease's history is one of `automaticMoveReasons`. */
+export function isAutomaticMove(why: string): boolean {
+  const reason = why.replace(/^.*? handed it over: /s, '');
+  return /^failing: |did not renew it$|^(the daemon is gone|a better candidate is there|not renewed in time)$/.test(
+    reason,
+  );
+}
+
+/**
+ * Parses the "(part N of M)" suffix of a configuration change's description. Returns null if the change was not split
+ * into parts.
+ */
+export function parsePartMessage(
+  message: string,
+): { readonly text: string; readonly number: number; readonly count: number } | null {
+  const found = /^(.*) \(part (\d{1,6}) of (\d{1,6})\)$/s.exec(message);
+  return found === null
+    ? null
+    : { text: found[1] ?? '', number: Number(found[2]), count: Number(found[3]) };
+}
+
+/** Returns the program in the `askedBy` field of a firewall report's `taken-over` row. */
+export function takenOverProgram(askedBy: string): string {
+  return askedBy.replace('taken over: ', '');
+}
+
+/** The line in a lease's `trouble` that only repeats that it has no holder. */
+export const noHolder = 'no host holds it';

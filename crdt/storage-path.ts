@@ -91,9 +91,13 @@ export function replicatedName({
  * it. `copied` is the storage's name if other hosts may have replicas.
  */
 export function missingDirectoryMessage(path: string, copied?: string): string {
+  return `is gone: ${missingDirectoryAdvice(path, copied)}`;
+}
+
+export function missingDirectoryAdvice(path: string, copied?: string): string {
   const others = `restore it, or start empty with \`mkdir ${path}\``;
-  if (copied === undefined) return `is gone: ${others}`;
+  if (copied === undefined) return others;
   // Only the first 120 characters of this message are sent to other hosts, so the suggestion that preserves the data
   // comes first.
-  return `is gone: \`trellis lease switch ${copied}\` continues with the newest replica; or ${others}`;
+  return `\`trellis lease switch ${copied}\` continues with the newest replica; or ${others}`;
 }

@@ -6,6 +6,7 @@
  * `retiredCodes`. A test compares the error reference in the manual with this table.
  */
 import { isLoginProblem } from '../crdt/reason.ts';
+
 export interface ErrorKind {
   readonly exit: 1 | 2 | 3 | 4 | 5;
   readonly http: number;

@@ -348,6 +348,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
         kind: `host.${change.status}`,
         severity: change.status === 'dead' ? 'warn' : 'info',
         text: `host ${host.name} is ${change.status}`,
+        details: { peer: host.name },
       });
     }
     this.#turns.changed();

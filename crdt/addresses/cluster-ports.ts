@@ -101,17 +101,10 @@ function clashesAmong(sorted: readonly Claimant[], doClash: ConflictRule): reado
   });
 }
 
-/** Whether every validation error of a file is a port conflict, in which case the file itself is valid. */
-export function arePortsTaken(messages: readonly string[]): boolean {
-  return messages.length > 0 && messages.every((text) => takenPort.test(text));
+export function describePortClash({ port, owner, other }: PortClash): string {
+  return `service ${other.name}: port ${port} belongs to service ${owner.name}`;
 }
 
-/**
- * Matches the port conflict message of this module and of every other check that rejects a port because it has an
- * owner.
- */
-const takenPort = /\bport \S+( of \S+)? belongs to /;
-
-export function formatPortClash({ port, owner, other }: PortClash): string {
-  return `service ${other.name}: port ${port} belongs to service ${owner.name}; publish another`;
+export function formatPortClash(clash: PortClash): string {
+  return `${describePortClash(clash)}; publish another`;
 }

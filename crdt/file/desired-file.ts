@@ -342,7 +342,9 @@ function checkHostPorts({ file, existing, report }: Checking): void {
       if (host === undefined || protocol !== 'tcp') continue;
       const owner = existing?.portOwner?.(host, role) ?? null;
       if (owner !== null)
-        report(['services', name, 'ports', i, 'host'], `port ${host} belongs to ${owner}`);
+        report(['services', name, 'ports', i, 'host'], `port ${host} belongs to ${owner}`, {
+          takenPort: `${host}/tcp`,
+        });
     }
   }
 }

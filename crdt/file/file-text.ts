@@ -4,7 +4,7 @@
  */
 export type FileText =
   | { readonly text: string }
-  | { readonly fault: { readonly line: number; readonly words: string } };
+  | { readonly fault: { readonly line: number; readonly words: string; readonly isBinary?: true } };
 
 const marks = [
   { bytes: [0xff, 0xfe, 0, 0], label: null },
@@ -38,10 +38,14 @@ export function decodeFile(bytes: Uint8Array): FileText {
   if (label !== 'utf-8')
     return fault(1, `the file has a UTF-16 byte order mark but is not valid UTF-16; ${saveAsUtf8}`);
   if (bytes.subarray(0, headBytes).includes(0))
-    return fault(
-      1,
-      'the file is not text, but an archive, an executable or other binary data; specify the file that defines your services',
-    );
+    return {
+      fault: {
+        line: 1,
+        isBinary: true,
+        words:
+          'the file is not text, but an archive, an executable or other binary data; specify the file that defines your services',
+      },
+    };
   return invalidUtf8(bytes);
 }
 

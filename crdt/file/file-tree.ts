@@ -30,9 +30,15 @@ export interface FileError {
   /** NOT_SUPPORTED means that the field is part of the format but this release does not implement it. */
   readonly code: 'FILE_INVALID' | 'NOT_SUPPORTED';
   readonly message: string;
+  /** For NOT_SUPPORTED, the name of the feature. */
+  readonly feature?: string;
+  /** Set if the only problem is that this port already has an owner. Omitted by older releases. */
+  readonly takenPort?: string;
   /** Set if a required value is missing, so that an interactive client can prompt for it. */
   readonly missing?: { readonly name: string; readonly description?: string };
 }
+
+export type ErrorDetails = Pick<FileError, 'takenPort'>;
 
 export interface Place {
   readonly line: number;
@@ -88,13 +94,14 @@ export class FileErrors {
     this.#errors.push(...errors);
   }
 
-  add(at: Place, path: string, message: string): void {
-    this.#push(at, path, 'FILE_INVALID', message);
+  add(at: Place, path: string, message: string, details: ErrorDetails = {}): void {
+    this.#push(at, path, { code: 'FILE_INVALID', message, ...details });
   }
 
   /** Reports an unsupported feature. `todo` suggests an alternative. */
   notSupported(at: Place, path: string, feature: string, todo = 'remove it'): void {
-    this.#push(at, path, 'NOT_SUPPORTED', `${feature} is not supported yet; ${todo}`);
+    const message = `${feature} is not supported yet; ${todo}`;
+    this.#push(at, path, { code: 'NOT_SUPPORTED', message, feature });
   }
 
   missingValue(at: Place, missing: NonNullable<FileError['missing']>, message: string): void {
@@ -116,9 +123,9 @@ export class FileErrors {
     return [...sorted.slice(0, errorsMax), { ...last, path: '', code: 'FILE_INVALID', message }];
   }
 
-  #push(at: Place, path: string, code: FileError['code'], message: string): void {
+  #push(at: Place, path: string, error: Omit<FileError, keyof Place | 'path'>): void {
     const { line, column, file = this.#file } = at;
-    this.#errors.push({ file, line, column, path, code, message });
+    this.#errors.push({ file, line, column, path, ...error });
   }
 }
 

@@ -1,5 +1,5 @@
 /** Finds source positions by key path, for errors that are detected after parsing. */
-import type { FileNode, MapEntry, FileErrors } from './file-tree.ts';
+import type { FileNode, MapEntry, FileErrors, ErrorDetails } from './file-tree.ts';
 import { nodeAt } from '../compose/nodes.ts';
 
 /** A path of keys and list indexes from the root of the file. */
@@ -40,9 +40,9 @@ export function locate(tree: FileNode, where: Where): { line: number; column: nu
 }
 
 /** Reports an error about the field at a key path. */
-export type Report = (where: Where, words: string) => void;
+export type Report = (where: Where, words: string, details?: ErrorDetails) => void;
 
 export function reporterFor(tree: FileNode, errors: FileErrors): Report {
-  return (where, words) =>
-    errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${words}`);
+  return (where, words, details) =>
+    errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${words}`, details);
 }

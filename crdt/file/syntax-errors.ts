@@ -21,7 +21,8 @@ const specialSpace = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u2060\u3000\ufeff]/
 const specialSpaceMessage =
   'contains a non-breaking or other special space, often copied from a web page; replace it with a regular space';
 
-const image = 'specify an image in a Compose file: `services: { app: { image: … } }`';
+const inCompose = 'in a Compose file: `services: { app: { image: … } }`';
+const image = `specify an image ${inCompose}`;
 
 /** Other file types, each recognized by its first significant line. */
 const otherKinds: readonly (readonly [RegExp, string])[] = [
@@ -34,7 +35,7 @@ const otherKinds: readonly (readonly [RegExp, string])[] = [
   [
     /^(FROM|ARG)\s+\S/,
     'is a Dockerfile, which builds an image; run `docker build -t NAME .` in its directory, and ' +
-      image.replace('an image', 'that image'),
+      `specify that image ${inCompose}`,
   ],
   [
     /^(\$ ?)?(sudo )?(docker|podman) (run|create|compose)\b/,

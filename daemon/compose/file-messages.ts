@@ -1,8 +1,8 @@
 /** Formats errors and warnings for a Compose file and related files, with line numbers. */
-import { arePortsTaken } from '../../crdt/addresses/cluster-ports.ts';
 import type { ComposeWarning } from '../../crdt/compose/warnings.ts';
 import type { FileError } from '../../crdt/file/file-tree.ts';
 import { ClusterError } from '../errors.ts';
+import { isOlderPortConflict } from '../../crdt/older-reasons.ts';
 
 export interface FilePlace {
   readonly fileName: string;
@@ -18,7 +18,11 @@ export function fileError(
 ): ClusterError {
   const lines = errors.map((error) => lineOf(error, file));
   const all = [...(lines.length === 1 ? [] : [`${lines.length} errors`]), ...lines, ...more];
-  const isTaken = arePortsTaken(errors.map(({ message }) => message));
+  const isTaken =
+    errors.length > 0 &&
+    errors.every(
+      ({ takenPort, message }) => takenPort !== undefined || isOlderPortConflict(message),
+    );
   const taken = isTaken ? { isTaken } : {};
   return new ClusterError('FILE_INVALID', { file, reason: all.join('\n  '), errors, ...taken });
 }

@@ -39,7 +39,12 @@ export function packed(given: Uint8Array, isExact: boolean): Packed {
     plain === null || isExact || isSame
       ? null
       : 'was converted to UTF-8 with LF line endings and no byte order mark';
-  const fault = 'fault' in decoded ? decoded.fault.words.replace(/, but an archive.*/, '') : null;
+  const fault =
+    'text' in decoded
+      ? null
+      : decoded.fault.isBinary
+        ? 'the file is not text'
+        : decoded.fault.words;
   if (text !== null && (isSame || !isExact) && bytes.length <= inlineBytesMax)
     return { body: { text }, note, fault, send: () => Promise.resolve() };
   const blob = createHash('sha256').update(bytes).digest('hex');

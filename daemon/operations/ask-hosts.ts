@@ -22,7 +22,7 @@ export async function askHosts(
   await Promise.all(
     hosts.map(async ({ id, name: host, liveness }) => {
       if (context.caller.session === null)
-        return void unheard.push({ host, reason: 'was not asked' });
+        return void unheard.push({ host, reason: 'was not asked', isAsked: false });
       if (liveness === 'dead') return void unheard.push({ host, reason: 'is not responding' });
       try {
         answers.push(await withTimeout(context, context.remote(id, call), waitMs));

@@ -113,19 +113,6 @@ function mayEndBefore(next: LeafPut, last: LeafPut | undefined): boolean {
 }
 
 /**
- * Parses the "(part N of M)" suffix of a configuration change's description. Returns null if the change was not split
- * into parts.
- */
-export function parsePartMessage(
-  message: string,
-): { readonly text: string; readonly number: number; readonly count: number } | null {
-  const found = /^(.*) \(part (\d{1,6}) of (\d{1,6})\)$/s.exec(message);
-  return found === null
-    ? null
-    : { text: found[1] ?? '', number: Number(found[2]), count: Number(found[3]) };
-}
-
-/**
  * Warns when the configuration is changed on a host that cannot reach most other hosts, because they will not act on
  * the change until they reconnect. Returns null if a majority of the hosts is reachable.
  */

@@ -11,6 +11,7 @@ import { prepareApply } from './operations/volumes.ts';
 import { poolRows, userOf, volumeRows } from './status.ts';
 import { refuse } from '../../daemon/errors.ts';
 import { soleVolumeCopies } from './sole-copies.ts';
+import { poolHost } from './records.ts';
 
 function volumesOn(node: NodeApi, { name }: HostView): readonly string[] {
   return volumeRows(node).flatMap((row) =>
@@ -101,7 +102,9 @@ export default defineHooks({
       holdMs: 60_000,
       find: (node) =>
         poolRows(node)
-          .filter(({ problem }) => problem !== '' && !problem.endsWith('offline'))
+          .filter(({ problem }) => problem !== '')
+          // An offline host has its own alert.
+          .filter(({ name }) => (poolHost(node, name)?.liveness ?? 'alive') === 'alive')
           .map(({ name, host, problem }) => ({
             subject: `pool ${name}`,
             objects: objectRefs('host', host ? [host] : []),

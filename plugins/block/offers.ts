@@ -53,10 +53,7 @@ export function pickPools(
   }
   if (picked.length === wanted.count) return picked;
   return refuse(
-    `volume ${name} needs ${formatSize(sizeBytes)} in ${count(wanted.count, 'more pool')}, on ${wanted.count > 1 ? 'different hosts' : 'a host without a copy'}, but ${picked.length} can offer it${reasons.length > 0 ? ` (${reasons.slice(0, 8).join('; ')})` : ''}`.replace(
-      ' more ',
-      beside.length > 0 ? ' more ' : ' ',
-    ),
+    `volume ${name} needs ${formatSize(sizeBytes)} in ${count(wanted.count, beside.length > 0 ? 'more pool' : 'pool')}, on ${wanted.count > 1 ? 'different hosts' : 'a host without a copy'}, but ${picked.length} can offer it${reasons.length > 0 ? ` (${reasons.slice(0, 8).join('; ')})` : ''}`,
     'add a pool with `trellis pool add HOST`, and see `trellis pool ls`',
   );
 }

@@ -65,7 +65,8 @@ async function read(place: string, isOptional = false): Promise<string | undefin
     }
     return bytes.toString('base64');
   } catch (error) {
-    if (isOptional && /ENOENT|status 40[34]/.test(String(error))) return undefined;
+    const { code, status } = error as { code?: string; status?: number };
+    if (isOptional && (code === 'ENOENT' || status === 403 || status === 404)) return undefined;
     throw unreadable(place, (error as Error).cause ?? error);
   }
 }
@@ -77,6 +78,7 @@ async function get(url: string, hops = 5): Promise<AsyncIterable<Uint8Array>> {
   if (status === 200 && body !== null) return body;
   await body?.cancel();
   const next = headers.get('location');
-  if (next === null || hops === 0) throw new Error(`the server responded with status ${status}`);
+  if (next === null || hops === 0)
+    throw Object.assign(new Error(`the server responded with status ${status}`), { status });
   return await get(new URL(next, url).href, hops - 1);
 }

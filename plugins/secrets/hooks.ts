@@ -5,7 +5,7 @@ import { objectRefs } from '../../daemon/health/problem.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { prepareApply } from './operations/apply.ts';
 import { guardPasswords } from './operations/repository-passwords.ts';
-import { hostStatuses, vaultState, unknownVault, unsafeMemory } from './vault/status.ts';
+import { hostStatuses, vaultState, reasonCodeOf } from './vault/status.ts';
 import { hasVolatileSecrets, volatileMemoryCheck } from './doctor.ts';
 import { exposureHooks } from './operations/exposure.ts';
 import { refuseCredentialsInUse } from './credentials.ts';
@@ -66,7 +66,7 @@ export default defineHooks({
         const objects = objectRefs('secret', names.slice(0, objectsMax));
         const severity = names.length === 0 ? 'warn' : 'alarm';
         const closed = statuses.filter(({ host, locked }) => isOnline(host) && locked > 0);
-        if (closed.length > 0 && closed.every(({ reason }) => reason?.startsWith(unsafeMemory))) {
+        if (closed.length > 0 && closed.every((one) => reasonCodeOf(one) === 'unsafe-memory')) {
           const text = `the vault is closed on ${closed[0]!.host.name}: ${closed[0]!.reason}`;
           const todo =
             'turn swap off on that host, restart its daemon and run `trellis login`, or make the secrets persistent';
@@ -101,11 +101,15 @@ export default defineHooks({
         const vault = statuses.filter(({ isVault }) => isVault);
         const waiting = statuses
           .filter(({ host, missing }) => state !== 'closed' && isOnline(host) && missing.length > 0)
-          .map(({ host, missing, reason }) => {
+          .map((status) => {
+            const { host, missing, reason } = status;
             const lost = missing.find((name) =>
               vault.every(({ lacking }) => lacking.includes(name)),
             );
-            const todo = reason === unknownVault ? startGuardAdvice : 'run `trellis secret vault`';
+            const todo =
+              reasonCodeOf(status) === 'unknown-vault'
+                ? startGuardAdvice
+                : 'run `trellis secret vault`';
             if (reason !== undefined)
               return { host, missing, subject: `secrets on ${host.name}`, cause: reason, todo };
             if (lost === undefined || state === 'offline')

@@ -28,15 +28,19 @@ export function baselineOf(context: HostContext): Baseline {
 }
 
 /** Returns 'ok', 'daemon' if only the guard is not ready, or the daemon's problem. */
-export function healthReport(context: HostContext, before: Baseline): string {
+export function healthReport(
+  context: HostContext,
+  before: Baseline,
+  daemon = 'the new daemon',
+): string {
   const { node } = context.member;
   const now = baselineOf(context);
   const level = node.envView().needs ?? knownLevel;
   if (level > knownLevel) return `this release does not support feature level ${level}`;
   const isReady = fieldsOf(node.fact('host', node.self.node)?.value)['isReady'] === true;
-  if (!isReady || !context.isSynced()) return 'the new daemon has not become ready';
+  if (!isReady || !context.isSynced()) return `${daemon} has not become ready`;
   if (now.aliveHosts < before.aliveHosts)
-    return `the new daemon sees ${now.aliveHosts} hosts online instead of ${before.aliveHosts}`;
+    return `${daemon} sees ${now.aliveHosts} hosts online instead of ${before.aliveHosts}`;
   const fault = context.faults().find(({ subject }) => !before.faults.includes(subject));
   if (fault !== undefined) return fault.text;
   const guard = context.leases.link.status();

@@ -108,7 +108,12 @@ test.each([
     };
     const { failures } = await fixed.look([open as never], situation);
     expect(failures).toEqual([
-      { ...reported, item: 'web/http', details: expect.anything(), isTransient: false },
+      {
+        ...reported,
+        item: 'web/http',
+        details: expect.objectContaining({ isDisputed: true }),
+        isTransient: false,
+      },
     ]);
   },
 );

@@ -83,9 +83,6 @@ function describeFailure({ code, message, details }: ItemFailure): Pick<Symptom,
     };
   if (code === 'ENGINE_UNREACHABLE')
     return { text: message, todo: 'start the container engine: `systemctl start docker`' };
-  // The storage plugin reports a missing directory and the remedy in one message.
-  const [, gone, way] = /^(path \S+ is gone): (.+)$/.exec(message) ?? [];
-  if (gone !== undefined && way !== undefined) return { text: gone, todo: way };
   if (code === 'STORAGE_FAILED')
     return { text: message, todo: 'check its directory and disk, and run `trellis storage ls`' };
   return { text: message, todo: `check the daemon log: ${logLocation}` };

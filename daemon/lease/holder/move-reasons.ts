@@ -5,6 +5,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseHistory } from '../guard-api.ts';
+import { isAutomaticMove } from '../../../crdt/older-reasons.ts';
 
 /**
  * The reasons recorded in the lease history. They are stored, sent to other hosts and matched, so the text must not
@@ -38,14 +39,6 @@ export function automaticMoves<Entry extends Pick<LeaseHistory, 'host' | 'what' 
     if (before === undefined || before.host === entry.host || entry.what !== 'acquired')
       return false;
     const end = before.what === 'acquired' ? '' : before.why;
-    return isAutomaticReason(end) || isAutomaticReason(entry.why);
+    return isAutomaticMove(end) || isAutomaticMove(entry.why);
   });
-}
-
-function isAutomaticReason(why: string): boolean {
-  const at = why.indexOf(handedOver);
-  const reason = at < 0 ? why : why.slice(at + handedOver.length);
-  const { probes, daemon, better, silent, late } = automaticMoveReasons;
-  const isExactMatch = reason === daemon || reason === better || reason === late;
-  return isExactMatch || reason.startsWith(probes) || reason.endsWith(silent);
 }

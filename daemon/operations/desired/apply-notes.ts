@@ -109,7 +109,7 @@ export function refuseConflictsWithAbsent(
   const [first] = blockers;
   if (first === undefined || blockers.includes(undefined)) return;
   throw new ClusterError('CONFLICT', {
-    reason: `${[...new Set(blockers)].join(', ')} is no longer in ${fileName} but still causes a conflict: ${problems.at(-1)?.replace(/; publish another$/, '')}`,
+    reason: `${[...new Set(blockers)].join(', ')} is no longer in ${fileName} but still causes a conflict: ${problems.at(-1)}`,
     todo: 'remove it with `--prune`',
   });
 }

@@ -2,7 +2,6 @@
 import { applyEdits, type ApplyInputs } from '../../../crdt/file/apply-file.ts';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
 import type { ApplyResult } from '../../../crdt/file/apply-result.ts';
-import { arePortsTaken } from '../../../crdt/addresses/cluster-ports.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { SentFile } from '../../../crdt/file/from-files.ts';
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
@@ -30,7 +29,7 @@ import { viewAfter, overlay } from '../planning/plan-after.ts';
 import { originPuts } from '../projects/project-origin.ts';
 import { fileError, staleError } from './file-errors.ts';
 import { readDesiredFile } from './file-reader.ts';
-import { sshNotAsked } from './file-reading.ts';
+import { sshPort } from './file-reading.ts';
 import { newFileErrors, setPuts } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 
@@ -177,7 +176,7 @@ export async function parse(
   const reading = { text, fileName, existing, ownPorts: ownPortsOf(node) };
   let read = await readDesiredFile(reading, context.signal);
   // Query the hosts for their SSH ports only if the file publishes port 22.
-  if ('errors' in read && read.errors.some(({ message }) => message.endsWith(sshNotAsked))) {
+  if ('errors' in read && read.errors.some(({ takenPort }) => takenPort === `${sshPort}/tcp`)) {
     const ssh = await sshHostsOf(context, node);
     read = await readDesiredFile({ ...reading, ssh }, context.signal);
   }
@@ -200,11 +199,14 @@ function refuseNewProblems(node: NodeApi, given: FileParams, result: ApplyResult
   const after = viewAfter(node, edit.puts);
   const fresh = after.problems.filter((problem) => !before.has(problem.detail));
   if (fresh.length === 0) return refuseSameHostPorts(node, given, { before: now, after });
-  const words = formatProblems(fresh, now, after);
+  const problems = formatProblems(fresh, now, after);
+  const words = problems.map(({ text }) => text);
   refuseConflictsWithAbsent(words, summary, given.fileName);
   refuseOwnedPorts(node, given, { before: now, after });
-  const reason = words.join('; ');
-  const taken = arePortsTaken(words) ? { isTaken: true } : {};
+  const reason = problems
+    .map(({ code, text }) => (code === 'port-taken' ? `${text}; publish another` : text))
+    .join('; ');
+  const taken = problems.every(({ code }) => code === 'port-taken') ? { isTaken: true } : {};
   throw new ClusterError('FILE_INVALID', {
     file: given.fileName,
     reason,

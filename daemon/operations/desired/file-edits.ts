@@ -17,6 +17,7 @@ import { envDoc } from '../member-access.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import type { Secret } from '../../../crdt/files/secrets.ts';
 import { listsIn } from '../../plan/files/member-lists.ts';
+import { withoutOutcome } from '../../../crdt/older-reasons.ts';
 
 const faultsNamedMax = 5;
 const listsLevel = 7;
@@ -41,7 +42,7 @@ export function newFileErrors(node: NodeApi, after: EnvView): string {
   const faults = fileWarnings(node.planInputs({ view: after, without: null }));
   const known = new Set(faults.length === 0 ? [] : fileWarnings(node.planInputs()));
   const fresh = faults.filter((fault) => !known.has(fault));
-  const causes = fresh.map((one) => one.replace(/ (stays as it is|does not start): /, ': '));
+  const causes = fresh.map(withoutOutcome);
   return withMore(causes, faultsNamedMax).join('; ');
 }
 

@@ -1,6 +1,5 @@
 /** Builds the errors for a rejected desired state file, with a message for users and all error locations for scripts. */
 import type { StaleField } from '../../../crdt/file/apply-result.ts';
-import { arePortsTaken } from '../../../crdt/addresses/cluster-ports.ts';
 import { composeFieldPath, isDerivedField } from '../../compose/field-names.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { segmentsOf } from '../../../crdt/document/pointer.ts';
@@ -19,7 +18,7 @@ export function fileError(fileName: string, errors: readonly FileError[]): Clust
   const named = errors.slice(0, errorsNamedMax);
   const more = andMore(errors.length - named.length);
   if (errors.every(({ code }) => code === 'NOT_SUPPORTED')) {
-    const features = named.map(({ message }) => message.replace(/ is not supported yet.*$/s, ''));
+    const features = named.map(({ feature, message }) => feature ?? message);
     const lines = [...new Set(errors.map(({ line }) => line))].slice(0, errorsNamedMax);
     return new ClusterError('NOT_SUPPORTED', {
       feature: features.join(', ') + more,
@@ -38,7 +37,7 @@ export function fileError(fileName: string, errors: readonly FileError[]): Clust
 
 /** If all errors are port conflicts, returns a flag that makes `errors.ts` use its port conflict message. */
 function takenIn(errors: readonly FileError[]): { readonly isTaken?: true } {
-  return arePortsTaken(errors.map(({ message }) => message)) ? { isTaken: true } : {};
+  return errors.every(({ takenPort }) => takenPort !== undefined) ? { isTaken: true } : {};
 }
 
 export function staleError(

@@ -23,7 +23,6 @@ export interface OwnPorts {
 }
 
 export const sshPort = 22;
-export const sshNotAsked = 'SSH; choose a different port';
 
 /** Names of the hosts that prevent a service from publishing port 22. */
 export interface SshHosts {
@@ -77,7 +76,7 @@ function ownerAmong(hosts: readonly OwnPorts[], port: number, role: string): str
 }
 
 function sshOwner(ssh: SshHosts | undefined): string | null {
-  if (ssh === undefined) return sshNotAsked;
+  if (ssh === undefined) return 'SSH; choose a different port';
   const other = 'publish a different port, such as 2222:22';
   if (ssh.listening.length > 0)
     return `SSH on ${firstOf(ssh.listening, namedMax)}; ${other}, or change the SSH port there: set \`Port\` in /etc/ssh/sshd_config (and in ssh.socket, if that is enabled) and restart SSH`;

@@ -6,8 +6,15 @@ import {
   formatPortClash,
   clusterPortClashes,
   type PortClash,
+  describePortClash,
 } from '../../../crdt/addresses/cluster-ports.ts';
-import { FileErrors, parseTree, type FileNode, type Place } from '../../../crdt/file/file-tree.ts';
+import {
+  FileErrors,
+  parseTree,
+  type FileNode,
+  type Place,
+  type ErrorDetails,
+} from '../../../crdt/file/file-tree.ts';
 import { claimsWith, mayShare } from '../../../crdt/addresses/host-claims.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import {
@@ -30,6 +37,7 @@ import { sshPort, type OwnPorts, type SshHosts } from './file-reading.ts';
 import { hostFactOf } from '../hosts/host-rows.ts';
 import { entryOf } from '../../../crdt/compose/nodes.ts';
 import { envMembers } from '../../exclusive/members.ts';
+import type { Reason } from '../../../crdt/reason.ts';
 
 interface Views {
   readonly before: EnvView;
@@ -52,14 +60,18 @@ export function formatProblems(
   problems: readonly Problem[],
   before: EnvView,
   after: EnvView,
-): string[] {
+): Reason<'port-taken' | 'other'>[] {
   const isWide = isWideIn(after);
   const unordered = new Set(
     clusterPortClashes(after.services.values(), { isWide }).map(formatPortClash),
   );
-  const others = problems.map(({ detail }) => detail).filter((detail) => !unordered.has(detail));
+  const others = problems
+    .map(({ detail }) => detail)
+    .filter((detail) => !unordered.has(detail))
+    .map((text) => ({ code: 'other' as const, text }));
   if (others.length === problems.length) return others;
-  return [...others, ...clashesOf({ before, after }).map(formatPortClash)];
+  const clashes = clashesOf({ before, after }).map(describePortClash);
+  return [...others, ...clashes.map((text) => ({ code: 'port-taken' as const, text }))];
 }
 
 function clashesOf({ before, after }: Views): readonly PortClash[] {
@@ -108,6 +120,7 @@ export function refuseOwnedPorts(node: NodeApi, given: GivenFile, views: Views):
         : `, or publish it on one host only: prefix it with \`127.0.0.1:\` (\`reach: loopback\`)${alone}`;
       return {
         service: other.name,
+        takenPort: port,
         words: `port ${port} belongs to service ${owner.name}; publish another${more}`,
       };
     }),
@@ -156,7 +169,7 @@ export function refuseSameHostPorts(
       const host = names.get(home) ?? home;
       const move = `move one of the services first with \`trellis lease switch ${service.follows}\``;
       const words = `port ${claim.key.split('/')[0]} of ${host} belongs to service ${owner.name}, and ${service.name} has its data on ${host}; publish another, or ${move}`;
-      return [{ service: service.name, words }];
+      return [{ service: service.name, words, takenPort: claim.key }];
     });
   });
   refuse(given, taken, true);
@@ -186,18 +199,18 @@ function serviceHostLookup(node: NodeApi): (service: Service, hasBegun?: boolean
  */
 function refuse(
   { text, fileName }: GivenFile,
-  taken: readonly { readonly service: string; readonly words: string }[],
+  taken: readonly (ErrorDetails & { readonly service: string; readonly words: string })[],
   isOfFile = false,
 ): void {
   if (taken.length === 0) return;
   const errors = new FileErrors(fileName);
   const tree = text.length > searchedMax ? null : parseTree(text, new FileErrors(fileName));
-  for (const { service, words } of taken) {
+  for (const { service, words, ...details } of taken) {
     const path = `services.${service}.ports`;
     const at = placeOf(tree, service) ?? (isOfFile ? { line: 0, column: 0 } : null);
     // Skip a service that is not found in the file's text, because it is defined elsewhere. The caller reports that
     // conflict with a more general message.
-    if (at !== null) errors.add(at, path, `${path}: ${words}`);
+    if (at !== null) errors.add(at, path, `${path}: ${words}`, details);
   }
   if (errors.count > 0) throw fileError(fileName, errors.sorted());
 }

@@ -21,7 +21,7 @@ import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { resumeLaterStorage } from '../data/resumed-storage.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { formatUndoChange, formatKeptField } from './format-change.ts';
-import { parsePartMessage } from '../edit-document.ts';
+import { parsePartMessage } from '../../../crdt/older-reasons.ts';
 
 /** The maximum number of history entries listed when old and new values are included. */
 const valuedEntriesMax = 500;

@@ -5,7 +5,7 @@
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import type { HistoryRow } from './history-answers.ts';
 import { isoOf } from '../format-time.ts';
-import { parsePartMessage } from '../edit-document.ts';
+import { parsePartMessage } from '../../../crdt/older-reasons.ts';
 import { onlyMatch } from '../only-match.ts';
 
 const choicesMax = 5;

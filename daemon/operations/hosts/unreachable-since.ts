@@ -6,6 +6,7 @@ import { isoOf } from '../format-time.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { EventRow } from '../overview/overview-answers.ts';
 import type { HostRow } from './host-answers.ts';
+import { olderEventHost } from '../../../crdt/older-reasons.ts';
 
 /** The alert kind for a host whose daemon is not responding while its guard process is. */
 export const daemonDownAlertKind = 'daemon-down';
@@ -56,11 +57,10 @@ export function silentSince(
  * outage began.
  */
 function declaredDeadAt(name: string, events: readonly EventRow[]): number | null {
-  const last = events.findLastIndex(
-    ({ kind, text }) => kind === 'host.alive' && text === `host ${name} is alive`,
+  const own = events.filter(
+    ({ details, text }) => (details?.['peer'] ?? olderEventHost(text)) === name,
   );
-  const dead = events.find(
-    ({ kind, text }, i) => i > last && kind === 'host.dead' && text === `host ${name} is dead`,
-  );
+  const last = own.findLastIndex(({ kind }) => kind === 'host.alive');
+  const dead = own.find(({ kind }, i) => i > last && kind === 'host.dead');
   return dead === undefined ? null : Date.parse(dead.at);
 }

@@ -34,7 +34,7 @@ import {
 import { formatYield } from './yielded-hosts.ts';
 import { quorumOf } from '../environments/quorum.ts';
 import { whyNowhere } from '../services/service-slots.ts';
-import { olderUnfitCode } from '../../../crdt/older-reasons.ts';
+import { olderUnfitCode, noHolder } from '../../../crdt/older-reasons.ts';
 
 export function leaseRows(world: LeaseWorld): LeaseRow[] {
   const quorum = quorumOf(world);
@@ -115,8 +115,7 @@ function leaseProblems(
   const { holder, quorum } = seen;
   const lines = unplaceableLines(world, subject);
   if (holder === null && subject.objects.length > 0 && !isStopped(world, subject)) {
-    // The web UI matches this text in `ui/views/leases.tsx` to avoid showing it twice.
-    lines.push('no host holds it');
+    lines.push(noHolder);
     if (!orderedRows(world, subject).some((row) => row.mayTake))
       lines.push('no host is eligible to take over');
   }

@@ -4,6 +4,7 @@ import { Field } from '../add/field.tsx';
 import { chainWarning, type ChainWarning } from '../data/chain-warnings.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import { Warning } from './warning.tsx';
+import { capitalize } from '../parts/sentence.ts';
 
 export function ChainWarningDialog() {
   const { value } = chainWarning;
@@ -14,7 +15,7 @@ function Step({ step, env, warning, lines, answer }: ChainWarning) {
   const typed = useSignal('');
   return (
     <Dialog title={`Untested change: warning ${step} of 2`} onClose={() => answer(false)}>
-      <Warning>{warning.replace(/^this /, 'This ')}</Warning>
+      <Warning>{capitalize(warning)}</Warning>
       {lines.map((line) => (
         <p key={line} class="mono">
           {line}

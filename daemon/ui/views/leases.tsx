@@ -24,17 +24,13 @@ import { Reason } from '../parts/reason.tsx';
 import { ServiceLinks } from '../parts/service-links.tsx';
 import { statusLabel, type Tone } from '../parts/tone.ts';
 import { at, route, setQuery } from '../route.ts';
+import { noHolder } from '../../../crdt/older-reasons.ts';
 
 type Lease = LiveRows['leases'];
 
 const columns = ['Lease', 'Status', 'Holder', 'Failover order', 'Details', 'Actions'];
 const candidateColumns = ['Candidate', 'Status', 'Details'];
 const termsShown = 12;
-/**
- * The daemon's message for a lease that no host holds. It is left out of the problem list, because the status badge
- * already shows it.
- */
-const noHolder = 'no host holds it';
 
 export default function Leases() {
   const known = store.leases

@@ -30,8 +30,8 @@ export class InitiatorSupport {
   async check(): Promise<void> {
     const nowMs = this.#context.clock.monotonicMs();
     if (this.problem === null || nowMs < this.#checkedMs + recheckMs) return;
+    this.#checkedMs = nowMs;
     this.problem = await this.#find().catch(reasonOf);
-    if (!this.problem?.startsWith('installing')) this.#checkedMs = nowMs;
   }
 
   async #find(): Promise<string | null> {
@@ -43,6 +43,8 @@ export class InitiatorSupport {
     for (const [program, installation] of this.#installations) {
       if (!installation.isInProgress && programPath(program) !== undefined) continue;
       installation.begin();
+      // Notice the end of the installation without delay.
+      this.#checkedMs = -Infinity;
       return `installing ${program}`;
     }
     return null;

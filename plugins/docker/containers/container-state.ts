@@ -150,7 +150,7 @@ type Situation = Pick<ContainerState, 'state' | 'reason' | 'ended' | 'isLooping'
  * The reason shown for a container in Docker's 'dead' state. Docker also reports that state while it is removing a
  * container.
  */
-const deadReason: Reason = { code: 'DEAD', text: 'the engine could not remove it' };
+export const deadReason: Reason = { code: 'DEAD', text: 'the engine could not remove it' };
 const pausedReason: Reason = { code: 'paused', text: 'PAUSED' };
 
 function without(state: ContainerState['state'], reason?: Reason): Situation {

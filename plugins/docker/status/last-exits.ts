@@ -146,7 +146,7 @@ export class LastExits {
    */
   gateIsClosed(id: string, found: InstanceExit | null = null): void {
     const known = this.of(id);
-    const isOutOfMemory = [known?.why, found?.why].includes('memory');
+    const isOutOfMemory = known?.why === 'memory' || found?.why === 'memory';
     const isKilled = (found ?? known)?.exitCode === killed && !isOutOfMemory;
     if (isKilled || (known === null && found?.exitCode === lost)) this.#markIntended(id);
   }

@@ -2,6 +2,7 @@
 import { firstOf } from '../../../crdt/listed.ts';
 import type { FirewallRow, RefusedRow } from '../host/report-types.ts';
 import type { FirewallAnswer, FirewallKeptAnswer } from './firewall-answers.ts';
+import { takenOverProgram } from '../../../crdt/older-reasons.ts';
 
 const namesShown = 6;
 
@@ -26,12 +27,7 @@ export function formatSources({ from }: FirewallRow): string {
 /** Says why a port has a rule. The API's wording for a port that was kept open automatically is spelled out. */
 export function formatPurpose({ kind, askedBy }: FirewallRow): string {
   if (kind !== 'taken-over') return askedBy;
-  return `${formatProgram(askedBy)}, kept open because it was already in use`;
-}
-
-/** Returns the program in the `askedBy` field of a `taken-over` row. */
-export function formatProgram(askedBy: string): string {
-  return askedBy.replace('taken over: ', '');
+  return `${takenOverProgram(askedBy)}, kept open because it was already in use`;
 }
 
 /**

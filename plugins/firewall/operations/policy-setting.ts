@@ -22,7 +22,7 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { EditOptions } from '../../../daemon/operations/planning/planning.ts';
 import { editSettings } from '../../../daemon/operations/environments/edit-settings.ts';
 import type { FirewallAnswer } from './firewall-answers.ts';
-import { formatProgram } from './format-firewall.ts';
+import { takenOverProgram } from '../../../crdt/older-reasons.ts';
 
 const counted = ['potential', 'actual'] as const;
 /** How many hosts are queried concurrently, and how many in total. */
@@ -137,7 +137,7 @@ async function previewHost(
   const refused = answer.refused.map(({ from, to }) => `${from} to ${to}`);
   const taken = answer.rows
     .filter(({ kind }) => kind === 'taken-over')
-    .map(({ port, askedBy }) => `${port} (${formatProgram(askedBy)})`);
+    .map(({ port, askedBy }) => `${port} (${takenOverProgram(askedBy)})`);
   const warnings = [
     ...(refused.length === 0
       ? []

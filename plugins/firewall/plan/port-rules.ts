@@ -12,6 +12,7 @@ import { callersOf, hostsOfServices } from './callers.ts';
 import { isChosen, numberedPorts } from './firewall-inputs.ts';
 import type { FirewallInputs, NumberedPort } from './firewall-inputs.ts';
 import { aliasOf, tunnelInterfaceOf } from '../../../crdt/addresses/tunnel-address.ts';
+import { isOlderPortDispute } from '../../../crdt/older-reasons.ts';
 
 /** The index of the host group that contains all cluster members. */
 const membersGroup = 0;
@@ -80,7 +81,7 @@ function othersPorts({ self, hosts, facts }: FirewallInputs): OthersPorts {
   const disputed = new Set(
     listOf('faults')
       .map(fieldsOf)
-      .filter(({ message }) => /^port (tcp|udp)\/\d+ .*is in use by /.test(String(message)))
+      .filter(({ isDisputed, message }) => isDisputed ?? isOlderPortDispute(String(message)))
       .map(({ item }) => item),
   );
   return {

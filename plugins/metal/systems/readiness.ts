@@ -36,11 +36,8 @@ export class Readiness {
   /** Returns what is worse than before the update, or null. The self-test is slow, so it runs only on request. */
   async regression(before: SystemBaseline, runsSelfTest: boolean): Promise<string | null> {
     await this.#refresh();
-    const report = healthReport(this.#context, before);
-    if (report !== 'ok')
-      return report === 'daemon'
-        ? 'it has not reached a quorum'
-        : report.replace('new daemon', 'daemon');
+    const report = healthReport(this.#context, before, 'the daemon');
+    if (report !== 'ok') return report === 'daemon' ? 'it has not reached a quorum' : report;
     const failed = runsSelfTest
       ? (await this.#failedChecks()).find(({ name }) => !before.failedChecks.includes(name))
       : undefined;

@@ -164,7 +164,7 @@ function portConflict(
   const item = itemOf(route);
   if (!isServed && ways.some(({ isLocal }) => isLocal)) {
     const message = `port ${key} is in use by ${owner}: ${item} is not reachable on it`;
-    const details = { port: fixed.number, host, owner };
+    const details = { port: fixed.number, host, owner, isDisputed: true };
     return { item, code: 'PORT_TAKEN', message, details, isTransient: false };
   }
   // Report this as a problem of the host, not of the service, because the service runs on other hosts or is still
@@ -172,7 +172,12 @@ function portConflict(
   const reason = isServed
     ? `port ${key} is forwarded to ${item}, so ${owner}, which also listens on it, is unreachable`
     : `port ${key} is in use by ${owner}: ${item} is reachable on other hosts but not on this one`;
-  return conflict(item, reason, 'stop that program, or move one of them to a different port');
+  const failure = conflict(
+    item,
+    reason,
+    'stop that program, or move one of them to a different port',
+  );
+  return { ...failure, details: { ...failure.details, isDisputed: !isServed } };
 }
 
 function bindingOf(fixed: FixedPort, protocol: 'tcp' | 'udp', advertise: string): PortBinding {

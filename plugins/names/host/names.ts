@@ -179,9 +179,7 @@ export class RunningNames implements RunningPlugin {
       ...this.#leads,
       taken: [...taken].filter((key) => routes.some((route) => keyOf(route) === key)).toSorted(),
       listening: fixedListeners(listening),
-      faults: run.failures
-        .slice(0, failuresMax)
-        .map(({ item, code, message }) => ({ item, code, message })),
+      faults: run.failures.slice(0, failuresMax).map(publishedFault),
       // Commands that wait for a service to be reachable everywhere use this list to see that the host has opened its
       // ports.
       ...(kept === null || kept.open.length > openMax
@@ -431,6 +429,11 @@ class Run {
       return null;
     }
   }
+}
+
+/** `isDisputed` means that another program holds the item's published port, so the firewall must leave it alone. */
+function publishedFault({ item, code, message, details }: ItemFailure): object {
+  return { item, code, message, isDisputed: details?.['isDisputed'] === true };
 }
 
 function noteTaken(

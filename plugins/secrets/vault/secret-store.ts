@@ -28,10 +28,10 @@ import {
   namesMax,
   secretsTopic,
   unknownVault,
-  unsafeMemory,
   type SecretsFact,
 } from './status.ts';
 import { VaultFiles } from './vault-files.ts';
+import type { Reason } from '../../../crdt/reason.ts';
 
 export const secretStoreKey: PluginKey<SecretStore> = vaultKey as string;
 
@@ -61,7 +61,7 @@ export class SecretStore implements Vault {
   #unsaved: string | null = null;
   #hasPublished = false;
   /** Why values are missing, if that is known. */
-  #reason: string | null = null;
+  #reason: Reason | null = null;
 
   constructor(context: HostContext) {
     const { member, store, runDir } = context;
@@ -208,8 +208,8 @@ export class SecretStore implements Vault {
   async #run(): Promise<void> {
     this.#isDue = false;
     const isComplete = await this.#sync().catch((error: unknown) => {
-      this.#reason = reasonOf(error);
-      this.#context.log.warn('secrets.sync-failed', { reason: this.#reason });
+      this.#reason = { code: 'other', text: reasonOf(error) };
+      this.#context.log.warn('secrets.sync-failed', { reason: this.#reason.text });
       return false;
     });
     this.#running = null;
@@ -236,10 +236,13 @@ export class SecretStore implements Vault {
     const risk = absent.length === 0 ? null : await memory.prepare();
     const wanted = risk === null ? absent : absent.filter((id) => !isVolatile(id));
     const needsVault = vault === null && wanted.some((id) => id !== versionOf(id));
-    const refusal =
-      (await this.#fetch(wanted, vault ?? [])) ??
-      (needsVault && this.#context.isSynced() ? unknownVault : null);
-    this.#reason = wanted.length < absent.length ? `${unsafeMemory}: ${risk}` : refusal;
+    const refusal = await this.#fetch(wanted, vault ?? []);
+    if (wanted.length < absent.length)
+      this.#reason = { code: 'unsafe-memory', text: `volatile secrets are refused: ${risk}` };
+    else if (refusal !== null) this.#reason = { code: 'other', text: refusal };
+    else if (needsVault && this.#context.isSynced())
+      this.#reason = { code: 'unknown-vault', text: unknownVault };
+    else this.#reason = null;
     const persistent = [...own.keys()].filter((id) => memory.has(id) && !isVolatile(id)).toSorted();
     // Until the plan is known, the values from before the reboot must stay.
     if (node.committedPlan()?.isAccepted === true && this.#saved !== persistent.join()) {
@@ -343,7 +346,7 @@ export class SecretStore implements Vault {
       locked,
       lacking: lacking.slice(0, namesMax),
       missing: missing.slice(0, namesMax),
-      ...(reason !== null && { reason: reason.slice(0, 500) }),
+      ...(reason !== null && { reason: reason.text.slice(0, 500), reasonCode: reason.code }),
       ...(this.#unsaved !== null && { unsaved: this.#unsaved.slice(0, 500) }),
     };
   }

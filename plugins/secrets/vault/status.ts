@@ -4,11 +4,10 @@ import { z } from 'zod';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
+import { olderSecretsCode } from '../../../crdt/older-reasons.ts';
 
 export const secretsTopic = 'secrets';
 export const namesMax = 100;
-/** Starts the `reason` of a host whose memory for secrets could reach a disk. */
-export const unsafeMemory = 'volatile secrets are refused';
 /** The `reason` of a host that cannot tell which hosts keep the vault. */
 export const unknownVault =
   "the host's guard is not responding, and only the guard knows which hosts keep the vault";
@@ -29,6 +28,8 @@ const factSchema = z.object({
   missing: names,
   /** Why the host cannot get them, if it knows. */
   reason: z.string().max(500).optional(),
+  /** The code of `reason`: 'unsafe-memory', 'unknown-vault' or 'other'. Omitted by older releases. */
+  reasonCode: z.string().max(64).optional(),
   /** Why the host cannot save its persistent secrets for the next boot. */
   unsaved: z.string().max(500).optional(),
 });
@@ -56,6 +57,10 @@ export function hostStatuses(node: NodeApi): readonly HostStatus[] {
     const fact = readSecretsFact(value);
     return host === undefined || fact === undefined ? [] : { ...fact, host };
   });
+}
+
+export function reasonCodeOf({ reason = '', reasonCode }: SecretsFact): string {
+  return reasonCode ?? olderSecretsCode(reason);
 }
 
 /** Returns the hash by which hosts compare the versions that they have stored. */

@@ -14,7 +14,7 @@ import { isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { reasonOf } from '../../../daemon/errors.ts';
 import { loadX509 } from '../../../daemon/trust/certificates.ts';
 import { runHook, waitForRecord, type DnsHook } from './dns-hook.ts';
-import { OrderError } from './order-error.ts';
+import { OrderError, AuthorityError } from './order-error.ts';
 
 export interface Order {
   readonly directory: string;
@@ -142,7 +142,7 @@ async function waitForStatus(
     if (now.status === 'invalid') {
       const challenges = (await client.getAuthorizations(now)).flatMap((one) => one.challenges);
       const problem = challenges.find(({ error }) => error !== undefined)?.error ?? now.error;
-      throw new OrderError(
+      throw new AuthorityError(
         `the certificate authority reported: ${detailOf(problem) || 'the order is invalid'}`,
       );
     }
@@ -290,7 +290,7 @@ function toOrderError({ status, data, headers }: AcmeResponse): OrderError {
   const after = typeof headers['retry-after'] === 'string' ? headers['retry-after'] : '';
   const namedMs = /^\d+$/.test(after) ? Date.now() + Number(after) * 1_000 : Date.parse(after);
   const message = `the certificate authority reported: ${detailOf(data) || `HTTP status ${status}`}`;
-  return new OrderError(message, Number.isNaN(namedMs) ? (status === 429 ? 0 : null) : namedMs);
+  return new AuthorityError(message, Number.isNaN(namedMs) ? (status === 429 ? 0 : null) : namedMs);
 }
 
 function detailOf(problem: unknown): string {

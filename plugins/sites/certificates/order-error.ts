@@ -12,3 +12,6 @@ export class OrderError extends Error {
     this.notBeforeMs = notBeforeMs;
   }
 }
+
+/** An order that the certificate authority itself rejected. */
+export class AuthorityError extends OrderError {}

@@ -20,7 +20,7 @@ import { newAccount } from './account.ts';
 import type { CertificateSync } from './sync.ts';
 import type { DomainCheck, checkDomain } from './domain-check.ts';
 import { readCertificate, covers } from './pem.ts';
-import { OrderError } from './order-error.ts';
+import { OrderError, AuthorityError } from './order-error.ts';
 import {
   recheckDelayMs,
   pickTimeInWindow,
@@ -282,7 +282,7 @@ export class Orders {
       const seen = look.obstacle ?? look.doubt;
       // Append the result of the local DNS and HTTP check only to errors from the certificate authority, since it does
       // not explain other errors.
-      const isVerdict = reasonOf(error).startsWith('the certificate authority reported');
+      const isVerdict = error instanceof AuthorityError;
       const reason = `${reasonOf(error)}${seen === null || !isVerdict ? '' : ` (${seen})`}`;
       const notBeforeMs = error instanceof OrderError ? error.notBeforeMs : null;
       const state = isBegun ? (notBeforeMs === null ? 'failed' : 'limited') : 'blocked';

@@ -16,6 +16,7 @@ import { pairs, table, stateLabel } from '../../../daemon/cli/layout.ts';
 import type { Style } from '../../../daemon/cli/terminal.ts';
 import { shellQuote } from '../../../daemon/cli/views/parts.ts';
 import type { ViewContext } from '../../../daemon/cli/view.ts';
+import { wasNotAsked } from '../../../crdt/older-reasons.ts';
 
 export function sitePlanLines({
   headline,
@@ -169,7 +170,7 @@ export function siteDetails(site: SiteDetails, { style }: ViewContext): string {
     ]),
     style,
   );
-  const isUnasked = site.unheard.some(({ reason }) => reason === 'was not asked');
+  const isUnasked = site.unheard.some(wasNotAsked);
   return [
     pairs(rows, style),
     hosts,

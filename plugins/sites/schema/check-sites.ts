@@ -47,14 +47,14 @@ export function checkSites(
     image: (reference) => existing?.images?.get(reference),
     settings: existing?.siteSettings ?? {},
   });
-  for (const { site, field, words } of faults) {
+  for (const { site, field, words, ...details } of faults) {
     const where = ['sites', keys.get(site) ?? site, ...(field === null ? [] : [field])];
     const service = file.sites.find(({ name }) => name === site)?.service ?? '';
     const isMissing = field === 'service' && !services.has(service);
     const near =
       isMissing && errors.count < 20 ? suggestService(service, [...services.keys()]) : null;
     const hint = near === null ? '' : `; did you mean ${near}?`;
-    errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${words}${hint}`);
+    errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${words}${hint}`, details);
   }
 }
 

@@ -6,8 +6,9 @@ import { domainKey, portOfSite } from './resolve.ts';
 import { isWildcard, placeOfSite } from '../../../crdt/addresses/site-name.ts';
 import type { Site, SiteSettings } from './site.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
+import type { ErrorDetails } from '../../../crdt/file/file-tree.ts';
 
-export interface SiteError {
+export interface SiteError extends ErrorDetails {
   readonly site: string;
   /** The field with the error, or null if the error is in the site's name. */
   readonly field: string | null;
@@ -43,9 +44,9 @@ export function siteErrors(
   const aliased = new Map<string, string>();
   return sites.flatMap((site) => {
     const siblings = byDomain.get(domainKey(site.name)) ?? [];
-    const found: readonly (readonly [string | null, string | null])[] = [
+    const found: readonly (readonly [string | null, string | null, ErrorDetails?])[] = [
       serviceError(site, context),
-      [null, portError(site, hasDomains)],
+      [null, portError(site, hasDomains), { takenPort: site.name }],
       ['tls', tlsError(site, siblings, context.settings)],
       ['tls', disagreement(site, siblings, 'tls')],
       ['lb', disagreement(site, siblings, 'lb')],
@@ -58,8 +59,8 @@ export function siteErrors(
         ] as const;
       }),
     ];
-    return found.flatMap(([field, words]) =>
-      words === null ? [] : [{ site: site.name, field, words }],
+    return found.flatMap(([field, words, details]) =>
+      words === null ? [] : [{ site: site.name, field, words, ...details }],
     );
   });
 }

@@ -174,7 +174,7 @@ class Storage implements RunningStorage {
     const reconcileOne = async ([id, desired]: [string, DesiredStorage]): Promise<void> => {
       const problem = this.#pathProblem(id);
       if (problem !== null) {
-        failures.push({ ...failureOf(desired, new Error(problem)), isTransient: false });
+        failures.push(this.#paths.failureOf(desired, problem));
         if (!this.#managed.has(id)) {
           await this.#paths.miss(id);
           const row = await this.#lostRow(desired);

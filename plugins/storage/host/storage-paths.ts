@@ -4,7 +4,7 @@
  */
 import { mkdir } from 'node:fs/promises';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
-import type { DesiredStorage, DesiredView, PluginContext } from '../../api.ts';
+import type { DesiredStorage, DesiredView, PluginContext, ItemFailure } from '../../api.ts';
 import { hasEntries } from './files.ts';
 import { Layout } from './layout.ts';
 import { planMove, type Move } from './move.ts';
@@ -22,12 +22,14 @@ import {
   pathsOverlap,
   reservedPathProblem,
   storagePathProblem,
+  missingDirectoryAdvice,
 } from '../../../crdt/storage-path.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { Disks, type Disk, type PathLocation } from './disks.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';
 import { findLeftovers, isReplicaElsewhere, type Leftovers } from './leftovers.ts';
+import { failureOf } from './desired-storage.ts';
 
 interface PathCheck {
   /** The path, with symbolic links resolved if possible. */
@@ -36,6 +38,8 @@ interface PathCheck {
   readonly disk: Disk | null;
   /** Why the path cannot be used, as a phrase that completes 'path …', or null if it can. */
   readonly problem: string | null;
+  /** What to do about it, if the problem is that the directory is gone. */
+  readonly goneAdvice?: string;
   /** True if the path is the mount point of a subvolume, or will be when this host is the primary. */
   readonly usesSnapshots?: boolean;
   /** Why the path is not on a data disk. Set only if the storage requires or recommends one. */
@@ -129,7 +133,7 @@ export class StoragePaths {
       const isGone = !place.isThere && ((await this.#isMissed(one, place.path)) ?? before.isUsed);
       const isEscape = place.path !== path && (await escapesThroughLink(path, resolveLinks));
       const diskProblem = dataDisk === undefined ? null : place.diskProblem;
-      const problem =
+      const misplaced =
         reservedPathProblem(place.path, reserved) ??
         (isEscape
           ? `resolves to the system directory ${place.path} through a symbolic link`
@@ -137,10 +141,14 @@ export class StoragePaths {
         (before.disk === undefined ? null : disks.differenceFrom(before.disk, place.disk)) ??
         (dataDisk === 'required' && diskProblem !== null
           ? `${diskProblem}: mount a data disk there, or remove \`dataDisk: required\``
-          : null) ??
+          : null);
+      const problem =
+        misplaced ??
         (isGone ? missingDirectoryMessage(place.path, replicatedName(one)) : null) ??
         (driver === 'sync' ? mountProblem(place) : null);
-      return { path: place.path, disk: place.disk, problem, usesSnapshots, diskProblem };
+      const gone = misplaced === null &&
+        isGone && { goneAdvice: missingDirectoryAdvice(place.path, replicatedName(one)) };
+      return { path: place.path, disk: place.disk, problem, usesSnapshots, diskProblem, ...gone };
     } catch (error) {
       return { path, disk: null, problem: reasonOf(error) };
     }
@@ -186,6 +194,14 @@ export class StoragePaths {
   /** Returns a storage's resolved path, or undefined if this host does not have the storage. */
   pathOf(id: string): string | undefined {
     return this.#checks.get(id)?.path;
+  }
+
+  /** Reports the result of `problemOf`. For a missing directory, the details keep the remedy apart. */
+  failureOf(desired: DesiredStorage, problem: string): ItemFailure {
+    const failure = failureOf(desired, new Error(problem));
+    const todo = this.#checks.get(desired.id)?.goneAdvice;
+    const gone = todo !== undefined && { reason: `path ${desired.path} is gone`, todo };
+    return { ...failure, details: { ...failure.details, ...gone }, isTransient: false };
   }
 
   /** Returns why a storage's path cannot be used, or null if it can. */

@@ -278,7 +278,7 @@ describe('an exit caused by Trellis', () => {
         seen: [one] as unknown as ContainerState[],
         isBusy: () => isBusy,
       })[0];
-    expect(reported(false)).toMatchObject({ state: 'failed', reason: deadReason });
+    expect(reported(false)).toMatchObject({ state: 'failed', reason: `DEAD: ${deadReason.text}` });
     expect(reported(true)).toMatchObject({ state: 'exited' });
     expect(reported(true)?.reason).toBeUndefined();
   });
@@ -438,7 +438,7 @@ test('reports a few instances in full, and truncates hundreds to fit into a stat
       view: { instances, routes: [] } as unknown as DesiredView,
       situationOf: () => ({
         state: 'failed',
-        reason: { code: 'INTERNAL', text: 'because '.repeat(300) },
+        reason: { code: 'rollout', text: 'because '.repeat(300) },
       }),
     });
   };

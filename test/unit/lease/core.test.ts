@@ -701,7 +701,9 @@ describe('a handover', () => {
     };
     for (const more of [{}, { isPreparing: true, isFrozen: true }])
       expect(from!.replies.get(move(more))).toMatchObject({ code: 'HANDOVER_ABORTED' });
+    expect(to!.lease().whyCode).toBe('ineligible');
     move({ isPreparing: true });
+    expect(to!.lease().whyCode).toBe('preparing');
     expect(from!.lease().moving?.step).toBe('preparing');
     // The target is still preparing when the lease is released, as if a rollout had recreated a container.
     answered(world, to!, 'prepare');

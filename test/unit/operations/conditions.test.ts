@@ -1,13 +1,15 @@
 import { describe, expect, test } from 'vitest';
 import { ClusterError } from '../../../daemon/errors.ts';
 import {
-  isRefused,
   evaluateInstance,
   evaluateService,
   evaluateSlot,
 } from '../../../daemon/operations/services/conditions.ts';
-import type { SeenInstance, SeenSlot } from '../../../daemon/operations/services/conditions.ts';
-import type { SeenInstance } from '../../../daemon/operations/services/start-failures.ts';
+import type { SeenSlot } from '../../../daemon/operations/services/conditions.ts';
+import {
+  type SeenInstance,
+  isRefused,
+} from '../../../daemon/operations/services/start-failures.ts';
 
 const seen = (changes: Partial<SeenInstance> = {}): SeenInstance => ({
   service: 'site',

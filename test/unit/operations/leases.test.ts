@@ -249,6 +249,8 @@ describe('lease show', () => {
     node.setHostFact('h2', {});
     leases.setFact('h2', { unfit: [{ name: db, why: 'an image is being pulled' }] });
     expect(await reasons('h2')).toEqual(['unfit']);
+    leases.setFact('h2', { unfit: [{ name: db, why: 'reworded', code: 'start-failed' }] });
+    expect(await reasons('h2')).toEqual(['start-failed']);
     leases.setFact('h2', { unfit: [] });
     await run('lease/freeze', { name: 'db' });
     expect(await reasons('h2')).toEqual(['lease-frozen']);

@@ -175,6 +175,8 @@ test('does not close a port that another process uses or may use', () => {
     },
   ];
   expect(ports({ faults, open: [], taken: [`tcp/${numbers[0]}`] })).toEqual([numbers[1]]);
+  const reworded = [{ item: 'wiki/http', message: 'reworded', isDisputed: true }];
+  expect(ports({ faults: reworded, open: [] })).toEqual(numbers);
 });
 
 test('F1, F2: a dependency adds a rule at both ends, and removing it removes both', () => {
