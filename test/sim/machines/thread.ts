@@ -19,6 +19,20 @@ export interface JobResult extends Exploration {
   readonly events: number;
 }
 
+export interface Script {
+  readonly hosts: readonly string[];
+  /** The files that every host has, by their paths. */
+  readonly files: Readonly<Record<string, string>>;
+  /** Steps such as `h1: host ls`, `h2: power off` and `wait: 5s`. Each command reads the output of the one before. */
+  readonly steps: readonly string[];
+}
+
+export interface StepOutput {
+  readonly step: string;
+  readonly code: number;
+  readonly text: string;
+}
+
 export class SimulatorThread {
   readonly #worker = new Worker(new URL('worker.ts', import.meta.url), {
     env: {},
@@ -31,6 +45,12 @@ export class SimulatorThread {
     this.#worker.postMessage(job);
     const [result] = (await once(this.#worker, 'message')) as [JobResult];
     return result;
+  }
+
+  async runScript(script: Script): Promise<readonly StepOutput[]> {
+    this.#worker.postMessage(script);
+    const [outputs] = (await once(this.#worker, 'message')) as [readonly StepOutput[]];
+    return outputs;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

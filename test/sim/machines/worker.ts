@@ -4,7 +4,7 @@ import { setFlagsFromString } from 'node:v8';
 import { parentPort } from 'node:worker_threads';
 import { replaceGlobals } from './globals.ts';
 import { preloadModules, replaceModules } from './module-hooks.ts';
-import type { Job } from './thread.ts';
+import type { Job, Script } from './thread.ts';
 
 // Most of the product's code runs too rarely to be optimized, so keep it compiled.
 setFlagsFromString('--always-sparkplug');
@@ -13,9 +13,11 @@ enableCompileCache();
 replaceModules();
 replaceGlobals();
 const { runJob } = await import('./run-job.ts');
+const { runScript } = await import('./run-script.ts');
 await preloadModules();
 flushCompileCache();
 
-parentPort?.on('message', (job: Job) => {
-  void runJob(job).then((result) => parentPort?.postMessage(result));
+parentPort?.on('message', (job: Job | Script) => {
+  const running = 'steps' in job ? runScript(job) : runJob(job);
+  void running.then((result) => parentPort?.postMessage(result));
 });

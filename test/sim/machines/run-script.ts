@@ -1,0 +1,31 @@
+/** Runs a fixed list of steps on empty simulated machines, and records what each command prints. */
+import { outputOf } from '../../explorer/operator.ts';
+import { hostActions } from '../../explorer/steps.ts';
+import { SimulatedCluster } from './simulated-cluster.ts';
+import type { Script, StepOutput } from './thread.ts';
+
+export function runScript(script: Script): Promise<readonly StepOutput[]> {
+  Error.stackTraceLimit = 0;
+  const cluster = new SimulatedCluster(script.hosts.length, null);
+  return cluster.kernel.run(runSteps(cluster, script));
+}
+
+async function runSteps(cluster: SimulatedCluster, script: Script): Promise<readonly StepOutput[]> {
+  for (const host of script.hosts) {
+    await cluster.act(host, 'power on');
+    for (const [path, text] of Object.entries(script.files)) cluster.writeFile(host, path, text);
+  }
+  const outputs: StepOutput[] = [];
+  let piped = '';
+  for (const step of script.steps) {
+    const [host = '', rest = ''] = step.split(': ');
+    const action = hostActions.find((one) => one === rest);
+    let result = { code: 0, stdout: '', stderr: '' };
+    if (host === 'wait') await cluster.wait(Number.parseFloat(rest) * 1_000);
+    else if (action !== undefined) await cluster.act(host, action);
+    else result = await cluster.trellis(host, rest.split(' '), piped);
+    piped = result.stdout;
+    outputs.push({ step, code: result.code, text: outputOf(result) });
+  }
+  return outputs;
+}
