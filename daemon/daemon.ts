@@ -63,6 +63,7 @@ import { hintsOf } from './member/peer-addresses.ts';
 import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
 import { shortfalls } from '../crdt/facts/minimums.ts';
 import { mountKey } from './api/mount.ts';
+import { reportStep } from './operations/progress.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may
@@ -162,7 +163,7 @@ export class Daemon implements Lifecycle, MachineControl {
         reason: `recovery file ${request.recoveryFile} already exists`,
       });
     }
-    control.progress('generating keys and certificates');
+    reportStep(control, 'generating keys and certificates');
     const { identity, stateDir } = this.#state.store;
     const hostName = request.hostName ?? dnsLabelOf(hostname());
     const founding = await bootstrapCluster({
@@ -223,9 +224,9 @@ export class Daemon implements Lifecycle, MachineControl {
       name: request.hostName ?? dnsLabelOf(hostname()),
       listenAddresses: this.#settings.listen,
       signal: control.signal,
-      progress: (text) => control.progress(text),
+      progress: (text) => reportStep(control, text),
     });
-    control.progress('joined the cluster; fetching its configuration');
+    reportStep(control, 'joined the cluster; fetching its configuration');
     const { clusterId, clusterName, member, hostId, peer } = joined;
     const life = await this.#undoOnFailure(async () => {
       writeIssuingKey(stateDir, joined.issuingKeyPem);
@@ -574,7 +575,7 @@ async function initEnvironment(node: NodeApi, session: EditSession): Promise<voi
   if (knownLevel === firstLevel) return;
   const { env } = node;
   const edit = {
-    message: `environment ${env}: level ${knownLevel}`,
+    message: `create environment ${env}`,
     puts: newEnvironmentPuts(knownLevel),
   };
   const edited = Promise.withResolvers<void>();

@@ -1,10 +1,10 @@
 /**
- * The daemon's logger, which writes JSON with pino or text for the systemd journal. Writes are synchronous so that the
+ * The daemon's logger, which writes JSON, or text for a terminal or the journal. Writes are synchronous so that the
  * last line before a crash or `process.exit` is not lost, and because an asynchronous destination may not be open yet.
  * Values whose key looks like a secret are redacted, and long values are truncated.
  */
 import { pino, type DestinationStream, type LevelWithSilent } from 'pino';
-import { formatJournalLine, type LogLevel } from './journal.ts';
+import { formatEvent, formatJournalLine, type LogLevel } from './journal.ts';
 import type { Log, LoggedEvent } from './ports.ts';
 
 const secretKey =
@@ -22,7 +22,7 @@ export interface LoggerOptions {
   /** Fields added to every log line, such as { host: 'h1' }. */
   readonly base?: Record<string, unknown>;
   /** The output format. Defaults to 'json'. */
-  readonly format?: 'json' | 'journal';
+  readonly format?: 'json' | 'journal' | 'terminal';
 }
 
 export function createLog(options: LoggerOptions = {}): Log {
@@ -57,9 +57,16 @@ export function createLog(options: LoggerOptions = {}): Log {
       if (!isEnabled) return;
       if (options.format === 'journal')
         destination.write(formatJournalLine(level, event, { ...options.base, ...cleaned }));
+      else if (options.format === 'terminal')
+        destination.write(formatTerminalLine(level, event, cleaned));
       else logger[level](cleaned, event);
     };
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), follow };
+}
+
+/** Formats a line such as `14:02:11 warn  docker.pull-failed image=redis:7`, with the local time. */
+function formatTerminalLine(level: LogLevel, event: string, values: LoggedEvent['values']): string {
+  return `${new Date().toTimeString().slice(0, 8)} ${level.padEnd(5)} ${formatEvent(event, values)}\n`;
 }
 
 /** A logger that discards all messages. */

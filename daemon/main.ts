@@ -53,7 +53,7 @@ async function main(argv: readonly string[]): Promise<void> {
   }
   const isRoot = process.getuid?.() === 0;
   const paths = resolvePaths(process.env, { state: values.state ?? null, isRoot, home: homedir() });
-  const format = isJournalStream(2) ? 'journal' : 'json';
+  const format = isJournalStream(2) ? 'journal' : process.stderr.isTTY ? 'terminal' : 'json';
   const log = createLog({ level: logLevel(values['log-level']), format });
   if (values['stop-containers'] === true) {
     await stopContainers(log);

@@ -131,7 +131,8 @@ function upgraded(input: Schema): Schema {
 
 const progressCode: Schema = {
   type: 'string',
-  description: 'Set when waiting starts: `change-saved` or `no-change`.',
+  description:
+    'Set if the next line supersedes this one: `change-saved` or `no-change` when waiting starts, `step` for a change of state, and `detail` for a minor update.',
 };
 
 /** Schemas of the progress and error lines, which are the same for every operation. */

@@ -69,9 +69,8 @@ export class LineWriter {
     });
   }
 
-  progress(text: string, plan?: PlanRows): void {
+  progress(text: string, plan?: PlanRows, code = progressCodeOf(text)): void {
     if (this.#out.writableLength >= progressBufferedBytesMax) return;
-    const code = progressCodeOf(text);
     void this.write({ type: 'progress', text, ...(plan && { plan }), ...(code && { code }) });
   }
 

@@ -44,7 +44,7 @@ export async function streamResponse(
   const control: CallControl = {
     signal: disconnectSignal(raw),
     io: lines.io(taking?.input),
-    progress: (text, plan) => lines.progress(text, plan),
+    progress: (...line) => lines.progress(...line),
   };
   const stopHeartbeat = beats === null ? null : every(beats, heartbeatMs, () => lines.beat());
   await lines.finish(() => run(control)).finally(stopHeartbeat);

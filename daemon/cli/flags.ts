@@ -182,3 +182,7 @@ export function localFileFlag<const Name extends string>(
 export function followFlag(summary: string) {
   return { name: 'follow', short: 'f', kind: 'boolean', summary } as const;
 }
+
+export function verboseFlag(summary: string) {
+  return { name: 'verbose', kind: 'boolean', summary, only: 'cli' } as const;
+}

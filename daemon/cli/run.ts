@@ -7,13 +7,14 @@ import { makeClient, type Client, type Params } from './client.ts';
 import { type Context, localContext, selectContext } from './contexts/saved.ts';
 import { Interrupted, interruptedExit } from './interrupted.ts';
 import { plainText } from './plain-text.ts';
-import { show, callOperation } from './show.ts';
+import { show, callOperation, withProgressCleanup } from './show.ts';
 import { socketPath } from './socket.ts';
 import type { Command, Run } from './spec.ts';
 import { rejectForeignCommand } from './foreign-commands.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
 import { withChainWarnings } from './chain-warnings.ts';
+import { withEnvInHints } from './env-hints.ts';
 
 /**
  * Runs the CLI and returns the exit code: 0 success, 1 failure, 2 usage error, 3 rejected, 4 not found, 5 timeout, 130
@@ -87,19 +88,28 @@ async function dispatch(
     commands,
     params,
     options,
-    terminal,
-    client: withChainWarnings(client, terminal, globals),
+    terminal: { ...terminal, note: (text) => terminal.note(withEnvInHints(text, run)) },
+    client: withChainWarnings(withProgressCleanup(client, terminal), terminal, globals),
   };
   try {
     return command.handler === undefined
       ? await runPlain(run)
       : await (await command.handler()).run(run);
   } catch (error) {
-    const { withCliParamNames } = await import('./param-names.ts');
-    throw withCliParamNames(error, command);
+    throw await inTermsOfCommand(error, run);
   } finally {
     client.close?.();
   }
+}
+
+/** Rewords an error of the API for the command line that the user typed. */
+async function inTermsOfCommand(cause: unknown, run: Run): Promise<unknown> {
+  const { withCliParamNames } = await import('./param-names.ts');
+  const error = withCliParamNames(cause, run.command);
+  if (!(error instanceof ClusterError)) return error;
+  const message = run.command.describeError?.(error, run.params) ?? error.message;
+  error.message = withEnvInHints(message, run);
+  return error;
 }
 
 async function connectToContext(

@@ -4,7 +4,8 @@ import { camelCase } from './args.ts';
 import { planTable } from './layout.ts';
 import { plainData, plainText } from './plain-text.ts';
 import type { Run } from './spec.ts';
-import type { Params } from './client.ts';
+import type { Client, Params } from './client.ts';
+import { printsReport, withEnvInHints } from './env-hints.ts';
 
 /** The plan that a command has already printed with its progress, so that the result does not repeat it. */
 const printedPlans = new WeakMap<Run['options'], string>();
@@ -22,21 +23,34 @@ export function progressHooks(run: Run): {
       }
       if (code === 'change-saved')
         terminal.setInterruptMessage(
-          'the change was saved and continues in the background; check it with `trellis status`',
+          withEnvInHints(
+            'the change was saved and continues in the background; check it with `trellis status`',
+            run,
+          ),
         );
       if (code === 'no-change')
         terminal.setInterruptMessage(
-          'nothing was changed; check the cluster with `trellis status`',
+          withEnvInHints('nothing was changed; check the cluster with `trellis status`', run),
         );
       const { style } = terminal;
       const words = plainText(text);
-      terminal.note(text.startsWith(warningMark) ? style.warn(words) : style.dim(words));
+      if (code !== undefined && terminal.showProgress !== undefined) terminal.showProgress(words);
+      else if (code !== 'detail')
+        terminal.note(text.startsWith(warningMark) ? style.warn(words) : style.dim(words));
     },
   };
 }
 
+/** Removes the progress line when a call ends, so that it cannot mix with a prompt or another program's output. */
+export function withProgressCleanup(client: Client, terminal: Run['terminal']): Client {
+  return {
+    call: (...call) => client.call(...call).finally(() => terminal.showProgress?.('')),
+    open: (...call) => client.open(...call),
+  };
+}
+
 /** Calls the command's operation and prints its progress. */
-export function callOperation(run: Run, params: Params): Promise<unknown> {
+export function callOperation(run: Run, { verbose: _, ...params }: Params): Promise<unknown> {
   return run.client.call(run.command.call ?? '', params, progressHooks(run));
 }
 
@@ -50,7 +64,10 @@ export function show(run: Run, data: unknown, ownView = run.command.view): void 
   const { draft } = run.params;
   if (typeof draft === 'string' && run.params['dryRun'] !== true) {
     terminal.out(
-      `added to draft ${draft}, and not applied; review it with \`trellis change show ${draft}\` and deploy it with \`trellis promote ${draft}\`\n`,
+      withEnvInHints(
+        `added to draft ${draft}, and not applied; review it with \`trellis change show ${draft}\` and deploy it with \`trellis promote ${draft}\`\n`,
+        run,
+      ),
     );
     return;
   }
@@ -64,5 +81,5 @@ export function show(run: Run, data: unknown, ownView = run.command.view): void 
       : view(plainData(data) as never, { style: terminal.style, params: run.params });
   const whole = text === '' || text.endsWith('\n') ? text : `${text}\n`;
   const rest = whole.replace(printedPlans.get(options) ?? '', '');
-  if (rest !== '') terminal.out(rest);
+  if (rest !== '') terminal.out(printsReport(run) ? withEnvInHints(rest, run) : rest);
 }

@@ -3,6 +3,7 @@ import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
 import type { Client, Params } from './client.ts';
 import type { Terminal } from './terminal.ts';
 import type { View } from './view.ts';
+import type { ClusterError } from '../errors.ts';
 
 /**
  * Where shell completion gets the candidates for an argument. Most values name a kind of object, such as 'host', whose
@@ -162,6 +163,8 @@ export interface Command {
   readonly isFailure?: (data: never) => boolean;
   /** Returns the arguments of follow-up commands, which the CLI offers to run if it is interactive. */
   readonly offers?: (data: never) => readonly (readonly string[])[];
+  /** Returns a message to show instead of the error's own, which may be worded for another command. */
+  readonly describeError?: (error: ClusterError, params: Params) => string | undefined;
   readonly confirm?: (run: Run) => Promise<ToConfirm>;
   /**
    * A custom implementation that replaces `call` and `view`. It is loaded only when the command runs, to keep startup

@@ -1,6 +1,7 @@
 /** The CLI's interface to the user's terminal: output, prompts and interrupts. Tests provide their own implementation. */
 import { ClusterError } from '../errors.ts';
 import { interruptedExit } from './interrupted.ts';
+import { ProgressLine } from './progress-line.ts';
 
 export interface Terminal {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -14,6 +15,8 @@ export interface Terminal {
   write(stream: 'stdout' | 'stderr', bytes: Uint8Array): Promise<void>;
   /** Writes one line of progress or diagnostics to stderr. */
   note(text: string): void;
+  /** Shows the current step in place of the previous one, or nothing for ''. Omitted if the output is not a terminal. */
+  showProgress?(text: string): void;
   /** Sets a message to print if the user presses Ctrl-C, before the CLI exits. */
   setInterruptMessage(text: string): void;
   /** Prompts on stderr and returns the user's input. Call it only if `isInTty` is true. */
@@ -64,6 +67,8 @@ export function processTerminal(): Terminal {
     if (error.code === 'EPIPE') process.exit(0);
     throw error;
   });
+  const progress = new ProgressLine(stderr);
+  const canRedraw = stdout.isTTY && stderr.isTTY && env['TERM'] !== 'dumb';
   return {
     env,
     isOutTty: stdout.isTTY,
@@ -73,9 +78,16 @@ export function processTerminal(): Terminal {
       ...makeStyle(isColored(env, stdout.isTTY)),
       ...(stdout.isTTY ? { columns: terminalSize(stdout).columns } : {}),
     },
-    out: (text) => void stdout.write(text),
-    write: (stream, bytes) => writeAll(stream === 'stdout' ? stdout : stderr, bytes),
-    note: (text) => void stderr.write(`${text}\n`),
+    out: (text) => {
+      progress.show('');
+      stdout.write(text);
+    },
+    write: (stream, bytes) => {
+      progress.show('');
+      return writeAll(stream === 'stdout' ? stdout : stderr, bytes);
+    },
+    note: (text) => progress.printAbove(text),
+    ...(canRedraw && { showProgress: (text: string) => progress.show(text) }),
     setInterruptMessage: (text) => {
       process.once('SIGINT', () => {
         stderr.write(`\n${text}\n`);

@@ -112,7 +112,7 @@ export function noFailoverReason({ hosts }: ClusterInfo, role: string | null): s
   const able = hosts.filter(({ roles }) => role === null || roles.includes(role));
   const [first] = able;
   if (first === undefined || able.some(({ leaseFault }) => leaseFault === null)) return null;
-  return `the project cannot fail over to another host: no host can hold leases (${first.name}: ${first.leaseFault})`;
+  return `the project cannot fail over to another host: no host supports failover (${first.name}: ${first.leaseFault})`;
 }
 
 interface NewProject {

@@ -154,8 +154,8 @@ export class StartWatch {
     this.#member.node.emit({
       kind: 'lease.start-failed',
       severity: 'alarm',
-      text: `${item} did not start on this host (lease epoch ${epoch}): ${why}`,
-      details: { lease },
+      text: `${item} did not start on this host: ${why}`,
+      details: { lease, epoch },
     });
   }
 }

@@ -10,7 +10,7 @@ import type { LeaseApi } from '../exclusive/api.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import type { Display } from '../trust/displays.ts';
-import type { PlanRows } from './wire.ts';
+import type { PlanRows, ProgressCode } from './wire.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
 import type { AskFact } from '../member/current-facts.ts';
 
@@ -116,7 +116,7 @@ export interface OperationContext {
    * Reports progress, which the CLI prints on stderr. Any step that takes over a second should call it. `plan` is the
    * plan being applied.
    */
-  progress(text: string, plan?: PlanRows): void;
+  progress(text: string, plan?: PlanRows, code?: ProgressCode): void;
   readonly io: StreamIo | null;
   /** This host's container engine. In another environment, use it only as a source of images. */
   readonly runtime: ContainerRuntime | null;

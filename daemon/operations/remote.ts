@@ -147,7 +147,7 @@ async function readReplies(
     if (line?.type === 'begun' || line?.type === 'data') onBegun();
     switch (line?.type) {
       case 'progress':
-        control.progress?.(line.text);
+        control.progress?.(line.text, undefined, line.code);
         break;
       case 'data':
         await control.io?.send(line.data);
@@ -216,7 +216,7 @@ export function serveRemoteCalls(options: RemoteServerOptions): void {
       const control: CallControl = {
         signal: stream.ended,
         io,
-        progress: (text) => notify({ type: 'progress', text }),
+        progress: (text, _plan, code) => notify({ type: 'progress', text, ...(code && { code }) }),
       };
       const data = await options.bus.run(call, caller, control);
       await reply({ type: 'result', data });

@@ -26,12 +26,13 @@ export const nothingIsChanged = 'nothing had to change; waiting until it is so';
 /** The prefix that marks a progress message as a warning. Clients of all releases look for it, so it must not change. */
 export const warningMark = 'warning: ';
 
-const progressMessages = {
-  'change-saved': 'change saved; waiting for it to take effect',
-  'no-change': 'no changes to apply; waiting for the services to be ready',
-} as const;
+/** A progress line with a code is superseded by the next one; see `progress.ts`. */
+export type ProgressCode = 'change-saved' | 'no-change' | 'step' | 'detail';
 
-export type ProgressCode = keyof typeof progressMessages;
+const progressMessages: ReadonlyMap<ProgressCode | undefined, string> = new Map([
+  ['change-saved', 'change saved; waiting for it to take effect'],
+  ['no-change', 'no changes to apply; waiting for the services to be ready'],
+]);
 
 export function progressCodeOf(text: string): ProgressCode | undefined {
   if (text === changeIsMade) return 'change-saved';
@@ -44,9 +45,7 @@ export function readProgress(line: { readonly text: string; readonly code?: Prog
   readonly code: ProgressCode | undefined;
 } {
   const code = line.code ?? progressCodeOf(line.text);
-  // A newer daemon may send a code that this client does not know.
-  const isKnown = code !== undefined && Object.hasOwn(progressMessages, code);
-  return { message: isKnown ? progressMessages[code] : line.text, code };
+  return { message: progressMessages.get(code) ?? line.text, code };
 }
 
 export interface WireError {

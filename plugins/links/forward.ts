@@ -60,7 +60,7 @@ export function forwardOperation(tools: LinkTools): Operation {
       const answer = await callEndpoint(endpoint, call, {
         signal,
         token: login?.token,
-        progress: (text, plan) => context.progress(text, plan),
+        progress: (...line) => context.progress(...line),
         onData: (data) => io?.send(data),
         duplex: isDuplex ? io : null,
       }).catch(rethrow);

@@ -51,7 +51,7 @@ export async function callEndpoint(
       const line = JSON.parse(text) as ServerLine;
       if ('error' in line) throw fromWireError(line.error);
       if (line.type === 'result') return line.data;
-      if (line.type === 'progress') options.progress?.(String(line.text), line.plan);
+      if (line.type === 'progress') options.progress?.(String(line.text), line.plan, line.code);
       if (line.type === 'data') await options.onData?.(line.data);
     }
     throw new Error('the connection closed before the response was complete');

@@ -1,6 +1,6 @@
 /** Commands for managing storage. */
 import { command, section, typed } from '../../daemon/cli/command.ts';
-import { dryRunFlag, editFlags, reads } from '../../daemon/cli/flags.ts';
+import { dryRunFlag, editFlags, reads, verboseFlag } from '../../daemon/cli/flags.ts';
 import type { Run } from '../../daemon/cli/spec.ts';
 import { edited } from '../../daemon/cli/views/edits.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
@@ -50,6 +50,7 @@ const storageCommands = section('leases', {
   'storage ls': command({
     summary: 'List storage with its primary, replicas, lag and quarantined data',
     ...reads,
+    flags: [verboseFlag('Also show the epoch of each copy')],
     examples: ['trellis storage ls', 'trellis storage ls --json'],
     answer: typed<readonly StorageRow[]>(),
     view: storageTable,

@@ -69,7 +69,9 @@ describe('a pool', slow, () => {
   });
 
   test('passes doctor while it is empty', async () => {
-    expect((await cluster.trellis(0, ['doctor'])).stdout).toMatch(/ok +pool h1 .*no volume yet/);
+    expect((await cluster.trellis(0, ['doctor', '--verbose'])).stdout).toMatch(
+      /ok +pool h1 .*no volume yet/,
+    );
   });
 
   test('is resized by the same command, and does not contain another', async () => {

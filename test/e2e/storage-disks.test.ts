@@ -119,7 +119,7 @@ test('replicated storage moves while its service runs, and the printed commands 
   expect(await output(move)).toContain('moved the files of shop');
   expect(await output('storage convert shop --yes')).toContain('converted shop to snapshots');
   expect(await untilWriting(host, '/mnt/disk/shop')).toBe(first);
-  await untilShown('storage ls', /shop +snapshots [^]*? replica +\d+ +0\.\d s/);
+  await untilShown('storage ls', /shop +snapshots [^]*? replica +0\.\d s/);
 }, 300_000);
 
 test('storage that was removed and created again still has its data after both edits are undone', async () => {
@@ -132,5 +132,5 @@ test('storage that was removed and created again still has its data after both e
   for (const hash of edits.toReversed()) await edit(`history undo ${hash} --yes --wait`);
   await untilShown('ps', /wiki-0 +h\d +running/);
   expect(await untilWriting(await hostOf('wiki'), '/srv/wiki')).toBe(first);
-  await untilShown('storage ls', /wiki +snapshots [^]*? replica +\d+ +0\.\d s/);
+  await untilShown('storage ls', /wiki +snapshots [^]*? replica +0\.\d s/);
 }, 240_000);

@@ -60,6 +60,13 @@ test('writes one journal line per event, with a priority prefix and without secr
   ]);
 });
 
+test('writes readable lines without secrets for a terminal', () => {
+  let text = '';
+  const destination = { write: (line: string) => void (text += line) };
+  createLog({ destination, format: 'terminal' }).warn('trust.login', { name: 'ada', token: 'p1' });
+  expect(text).toMatch(/^\d\d:\d\d:\d\d warn {2}trust.login name=ada token=\(hidden\)\n$/);
+});
+
 test('the daemon writes priorities only if JOURNAL_STREAM names its own standard error', () => {
   const directory = mkdtempSync(join(tmpdir(), 'trellis-journal-'));
   const path = join(directory, 'stderr');

@@ -15,6 +15,7 @@ import {
   nowFlag,
   maxFlag,
   labelFlags,
+  verboseFlag,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import {
@@ -154,13 +155,9 @@ const initOnFlag = {
   complete: 'host',
   isName: true,
 } as const satisfies Flag;
-const verboseFlag = {
-  name: 'verbose',
-  kind: 'boolean',
-  summary:
-    'For a Compose project, also list every service, secret, missing image and changed field',
-  only: 'cli',
-} as const satisfies Flag;
+const fullReportFlag = verboseFlag(
+  'For a Compose project, also list every service, secret, missing image and changed field',
+);
 const emptyFlag = {
   name: 'empty',
   kind: 'boolean',
@@ -194,7 +191,7 @@ export const desiredCommands = section('desired state', {
     flags: [
       fileFlag,
       ...projectFlags,
-      verboseFlag,
+      fullReportFlag,
       fileDryRunFlag,
       {
         name: 'no-plan',
@@ -316,7 +313,7 @@ export const desiredCommands = section('desired state', {
     flags: [
       fileFlag,
       ...projectFlags,
-      verboseFlag,
+      fullReportFlag,
       fileSourceFlag,
       pruneFlag,
       overwriteFlag,

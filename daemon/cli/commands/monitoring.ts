@@ -18,15 +18,15 @@ import type {
   StatusAnswer,
 } from '../../operations/overview/overview-answers.ts';
 import { command, section, typed } from '../command.ts';
-import { hostFlag, reads, mutation, followFlag, maxFlag } from '../flags.ts';
+import { hostFlag, reads, mutation, followFlag, maxFlag, verboseFlag } from '../flags.ts';
 import {
   alertList,
   auditReport,
-  doctorReport,
   findingsTable,
   infoReport,
   statusReport,
 } from '../views/monitoring.ts';
+import { doctorReport } from '../views/doctor.ts';
 import { editedText } from '../views/parts.ts';
 
 const onHost = hostFlag('Host to query (default: this host)');
@@ -206,6 +206,7 @@ export const monitoringCommands = section('looking', {
         choices: ['minimal', 'dev', 'production'],
         summary: 'Fail unless the host is large enough: minimal, dev or production',
       },
+      verboseFlag('Also list the checks that passed'),
       {
         name: 'unattended',
         kind: 'boolean',
@@ -238,6 +239,7 @@ export const monitoringCommands = section('looking', {
         value: 'TIME',
         summary: 'Show only events before this time',
       },
+      verboseFlag('Show the events of leases as recorded, including routine ones'),
       {
         name: 'around',
         kind: 'string',

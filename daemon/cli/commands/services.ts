@@ -24,6 +24,7 @@ import {
   nowFlag,
   labelFlags,
   historyFlag,
+  verboseFlag,
 } from '../flags.ts';
 import { edited } from '../views/edits.ts';
 import {
@@ -35,7 +36,7 @@ import {
   serviceShow,
 } from '../views/services.ts';
 import { applyReport } from '../views/desired.ts';
-import { moveSummary } from '../views/leases.ts';
+import { describeMoveError, projectMoved } from '../views/project-move.ts';
 import { serviceLoad } from '../views/load.ts';
 
 export const anyServiceArg = {
@@ -97,6 +98,7 @@ export const serviceCommands = section('services', {
         kind: 'boolean',
         summary: 'Include instances on dead hosts, with status unknown',
       },
+      verboseFlag('Show a row for each standby, and the epoch of each lease'),
     ],
     examples: ['trellis ps', 'trellis ps --project shop', 'trellis ps site --json'],
     answer: typed<readonly InstanceRow[]>(),
@@ -268,7 +270,7 @@ export const serviceCommands = section('services', {
     call: 'lease/switch',
     summary: 'Move a project and its data to another host',
     about:
-      'Equivalent to `trellis lease switch PROJECT --to HOST`. The target host prepares first. The project is then stopped ' +
+      'The target host prepares first. The project is then stopped ' +
       'gracefully and started on the target. Without HOST, the best candidate that is ready is used.',
     positionals: [
       { name: 'PROJECT', param: 'name', complete: 'project' },
@@ -276,7 +278,8 @@ export const serviceCommands = section('services', {
     ],
     flags: [dryRunFlag],
     examples: ['trellis project move shop', 'trellis project move shop h2 --yes'],
-    view: moveSummary,
+    view: projectMoved,
+    describeError: describeMoveError,
     confirm: confirmDryRun,
   },
   'project start': command({

@@ -13,7 +13,7 @@ import { asClusterError } from '../../errors.ts';
 import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
 import { programsCheck } from '../../health/doctor/doctor-programs.ts';
 import { resolvePaths } from '../../paths.ts';
-import { progressHooks, show } from '../show.ts';
+import { callOperation, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { bad, good, warn, type CheckResult } from '../../health/doctor/check-result.ts';
 
@@ -27,9 +27,9 @@ export async function run(run: Run): Promise<number> {
 }
 
 async function examine(run: Run): Promise<DoctorAnswer> {
-  const { client, params, terminal } = run;
+  const { params, terminal } = run;
   try {
-    return (await client.call('cluster/doctor', params, progressHooks(run))) as DoctorAnswer;
+    return (await callOperation(run, params)) as DoctorAnswer;
   } catch (error) {
     const failure = asClusterError(error);
     if (failure.code !== 'DAEMON_UNREACHABLE' || params['host'] !== undefined) throw failure;

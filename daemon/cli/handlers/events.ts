@@ -4,22 +4,25 @@
  */
 import { ClusterError } from '../../errors.ts';
 import type { EventRow, MomentAnswer } from '../../operations/overview/overview-answers.ts';
-import { state, when } from '../layout.ts';
+import type { LeaseRow } from '../../operations/leases/lease-answers.ts';
 import { plainData } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
-import type { Style } from '../terminal.ts';
+import { briefEvent, eventLine } from '../views/events.ts';
 import { count } from '../../../crdt/listed.ts';
 
 export async function run(run: Run): Promise<number> {
-  const { terminal, options, params } = run;
+  const { terminal, options } = run;
+  const { verbose, ...params } = run.params;
   if (params['around'] !== undefined) return showEventsAround(run);
   const isFollowing = params['follow'] === true;
   const events: EventRow[] = [];
+  const titles = options.isJson || verbose === true ? null : await leaseTitles(run);
   await run.client.call('events/ls', params, {
     ...progressHooks(run),
     onData: (data) => {
-      const event = data as EventRow;
+      const event = titles === null ? (data as EventRow) : briefEvent(data as EventRow, titles);
+      if (event === null) return;
       if (!options.isJson)
         terminal.out(`${eventLine(plainData(event) as EventRow, terminal.style)}\n`);
       else if (isFollowing) terminal.out(`${JSON.stringify(event)}\n`);
@@ -30,9 +33,14 @@ export async function run(run: Run): Promise<number> {
   return 0;
 }
 
+async function leaseTitles({ client, params: { env } }: Run): Promise<ReadonlyMap<string, string>> {
+  const rows = (await client.call('lease/ls', { env })) as readonly LeaseRow[];
+  return new Map(rows.map(({ name, title }) => [name, title]));
+}
+
 async function showEventsAround(run: Run): Promise<number> {
   const { terminal, options, client } = run;
-  const { around: at, env, ...others } = run.params;
+  const { around: at, env, verbose: _, ...others } = run.params;
   const [other] = Object.keys(others);
   if (other !== undefined) {
     const reason = `--around cannot be combined with --${other}`;
@@ -57,9 +65,4 @@ async function showEventsAround(run: Run): Promise<number> {
   for (const { host, reason } of unheard)
     terminal.note(`${host} ${reason}: only its most recent process exits are shown`);
   return 0;
-}
-
-function eventLine(event: EventRow, style: Style): string {
-  const severity = state(event.severity, style);
-  return `${style.dim(when(event.at))}  ${event.host}  ${severity}  ${event.kind}  ${event.text}`;
 }

@@ -18,7 +18,12 @@ import {
   summaryLines,
 } from './parts.ts';
 import { composeFieldPath } from '../../compose/field-names.ts';
-import { isProjectReport, reportLines } from './project-report.ts';
+import {
+  ignoredSettingLines,
+  isProjectReport,
+  isRoutineUpdate,
+  reportLines,
+} from './project-report.ts';
 import { briefNotes, briefPlan } from '../../compose/project-report.ts';
 import { count, listed } from '../../../crdt/listed.ts';
 import type { ViewContext } from '../view.ts';
@@ -28,8 +33,13 @@ const briefChangesMax = 10;
 
 export function applyReport(answer: ApplyAnswer, { style, params }: ViewContext): string {
   const isBrief = isProjectReport(answer) && params['verbose'] !== true;
+  const isRoutine = isBrief && isRoutineUpdate(answer);
   const data = isBrief
-    ? { ...briefNotes(answer), plan: answer.plan && briefPlan(answer.plan) }
+    ? {
+        ...briefNotes(answer),
+        ...(isRoutine && { replication: [] }),
+        plan: answer.plan && briefPlan(answer.plan),
+      }
     : answer;
   const { powers = [], ...plan } = data.plan ?? {};
   const lines = privilegeLines({ powers }, style);
@@ -40,7 +50,10 @@ export function applyReport(answer: ApplyAnswer, { style, params }: ViewContext)
     lines.push(
       `created role ${data.madeRole.name} and assigned it to ${data.madeRole.hosts.join(', ')}`,
     );
-  for (const name of data.pruned) lines.push(style.bad(`- ${name}`));
+  // A preview highlights every removal. Afterward, the plan's row for an object is enough.
+  const rows = data.dryRun ? [] : (data.plan?.services ?? []);
+  const inPlan = new Set(rows.flatMap(({ name }) => [name, `service ${name}`]));
+  for (const name of data.pruned) if (!inPlan.has(name)) lines.push(style.bad(`- ${name}`));
   for (const cost of data.costs ?? []) lines.push(style.warn(cost));
   const { secrets = [] } = data;
   for (const name of isBrief ? [] : secrets)
@@ -57,8 +70,9 @@ export function applyReport(answer: ApplyAnswer, { style, params }: ViewContext)
   if (data.plan !== null && data.dryRun) lines.push(...summaryLines(data.plan, style));
   lines.push(...foreignLines(data.foreign, style));
   lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
-  if (isProjectReport(answer) && (data.dryRun || data.hash !== null || !isBrief))
-    lines.push(...reportLines(answer, style), '');
+  if (isProjectReport(answer) && !isRoutine) lines.push(...reportLines(answer, style), '');
+  else if (isProjectReport(answer) && data.hash !== null)
+    lines.push(...ignoredSettingLines(answer));
   lines.push(appliedLine(data, params['now'] === true));
   const but = (data.stopped ?? []).length === 0 ? '' : ' except stopped ones';
   const held =

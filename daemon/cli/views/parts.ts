@@ -17,7 +17,7 @@ import {
 import { formatStep } from '../../operations/planning/format-steps.ts';
 import { ago, planTable, state, recordTable } from '../layout.ts';
 import type { Style } from '../terminal.ts';
-import { count, andMore } from '../../../crdt/listed.ts';
+import { count, andMore, firstOf } from '../../../crdt/listed.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 
 /**
@@ -147,13 +147,26 @@ export function shellQuote(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/**
- * Formats a table of instances. The EPOCH column, which counts the holders of a lease, appears only if an instance
- * needs a lease to run.
- */
-export function instanceTable(rows: readonly InstanceRow[], style: Style): string {
-  const hasEpochs = rows.some((row) => row.epoch !== null);
-  const cells = rows.map((row) => ({
+/** Formats a table of instances. Unless `isVerbose` is set, standbys are listed in the row of the active instance. */
+export function instanceTable(
+  rows: readonly InstanceRow[],
+  style: Style,
+  isVerbose = false,
+): string {
+  const hasEpochs = isVerbose && rows.some((row) => row.epoch !== null);
+  const active = new Set(
+    rows.flatMap((row) => (row.epoch === null || row.condition === 'standby' ? [] : row.instance)),
+  );
+  const isFolded = (row: InstanceRow): boolean =>
+    !isVerbose &&
+    row.condition === 'standby' &&
+    statusReason(row) === '' &&
+    active.has(row.instance);
+  const standbys = Map.groupBy(rows.filter(isFolded), ({ instance }) => instance);
+  const shown = rows.filter((row) => !isFolded(row));
+  const standbyHosts = ({ instance, epoch }: InstanceRow): string =>
+    epoch === null ? '' : firstOf((standbys.get(instance) ?? []).map(({ host }) => host));
+  const cells = shown.map((row) => ({
     INSTANCE: row.instance,
     HOST: row.host,
     // Older daemons do not report the summarized status in `condition`, so fall back to the instance's raw state.
@@ -163,6 +176,7 @@ export function instanceTable(rows: readonly InstanceRow[], style: Style): strin
     IMAGE: shortImage(row.image),
     PORTS: shortPorts(row.ports),
     AGE: row.since === null ? '' : ago(Math.max(0, Date.now() - Date.parse(row.since))),
+    ...(standbys.size > 0 && { STANDBY: standbyHosts(row) }),
     '': statusReason(row),
   }));
   return recordTable(cells, style);

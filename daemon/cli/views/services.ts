@@ -18,11 +18,12 @@ import { firstOf } from '../../../crdt/listed.ts';
 
 const secretsNamedMax = 5;
 
-export function instanceList(rows: readonly InstanceRow[], { style }: ViewContext): string {
+export function instanceList(rows: readonly InstanceRow[], { style, params }: ViewContext): string {
   const steps = rows.flatMap(({ condition, awaitedSecrets }) =>
     condition === 'waiting-secrets' ? `to provide the secrets, ${awaitedSecrets?.todo}` : [],
   );
-  return rows.length === 0 ? 'no instances' : withHints(instanceTable(rows, style), steps, style);
+  if (rows.length === 0) return 'no instances';
+  return withHints(instanceTable(rows, style, params['verbose'] === true), steps, style);
 }
 
 function withHints(text: string, hints: readonly string[], style: Style): string {

@@ -19,7 +19,7 @@ import { quorumOf } from '../../operations/environments/quorum.ts';
 import type { HostTools } from '../../operations/tools.ts';
 import { twoHostChoices } from '../../operations/environments/voters.ts';
 
-const fixGuardFirst = 'fix the problem reported by the `guard` check first';
+const fixGuardFirst = 'start the failover process first';
 
 export function leaseChecks(
   context: OperationContext,
@@ -54,7 +54,7 @@ function guardCheck(world: LeaseWorld, grade: typeof bad): CheckResult {
   const { status, node } = world;
   if (status === null) {
     return grade(
-      'the guard is not responding: exclusive services cannot start on this host',
+      'the failover process is not responding: exclusive services cannot start on this host',
       startGuardAdvice,
     );
   }
@@ -88,13 +88,14 @@ async function gateCheck(
   leases: LeaseApi | null,
   grade: typeof bad,
 ): Promise<CheckResult> {
-  if (leases === null) return grade('not tested: no guard is running', fixGuardFirst);
+  if (leases === null)
+    return grade('not tested: the failover process is not running', fixGuardFirst);
   let reply: GuardReply;
   try {
     reply = await leases.testGate(context.signal);
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'GUARD_UNREACHABLE') throw error;
-    return grade('not tested: the guard is not responding', fixGuardFirst);
+    return grade('not tested: the failover process is not responding', fixGuardFirst);
   }
   if (reply.isOk)
     return good('test processes were successfully frozen, started and killed in a fencing cgroup');
@@ -112,7 +113,7 @@ function cgroupsCheck(node: NodeApi, grade: typeof bad): CheckResult {
   if (version === 'none')
     return grade(
       'cgroups are not available',
-      'mount cgroups, which Trellis needs to freeze an exclusive service that loses its lease',
+      'mount cgroups, which Trellis needs to freeze a service before another host takes over',
     );
   return good(version);
 }
@@ -125,9 +126,9 @@ async function trafficCheck(tools: HostTools): Promise<CheckResult> {
   const problem = await tools.tryProgram('nft', ['list', 'tables']);
   if (problem === null) return good('nft works');
   const how = tools.installCommand(['nft']);
-  const todo = `${how}: the kernel can then also block the traffic of an exclusive service that loses its lease`;
+  const todo = `${how}: the kernel can then also block that traffic`;
   return warn(
-    `an exclusive service that loses its lease is frozen, but its traffic cannot be blocked: nft ${problem}`,
+    `a service is frozen before another host takes over, but its traffic cannot be blocked: nft ${problem}`,
     todo,
   );
 }
@@ -157,13 +158,13 @@ function votersCheck(world: LeaseWorld, isNeeded: boolean): CheckResult {
   }
   const detail = `${names.join(', ')}; ${quorum.ifOneMoreGoes}`;
   if (!quorum.hasQuorum && quorum.mode !== 'pair')
-    return bad(detail, 'bring the offline voters back online; see `trellis env show`');
+    return bad(detail, 'bring the offline hosts back online; see `trellis env show`');
   if (choices.length > 0 && world.view.voters === null)
     return warn(
       detail,
       `choose how this two-host environment handles a failure: ${choices.join('; or ')}`,
     );
   return quorum.survives < 1 && quorum.voters.length > 1
-    ? warn(detail, 'bring the offline voters back online, or add hosts')
+    ? warn(detail, 'bring the offline hosts back online, or add hosts')
     : good(detail);
 }

@@ -65,12 +65,15 @@ export function methodIn(reports: readonly HostReport[]): ReplicationMethod | nu
   return newest === undefined ? null : (newest.row?.method ?? 'rsync');
 }
 
-/** Returns one 'HOST: problem' line for each host that cannot use snapshots. */
+/** Returns one 'HOSTS: problem' line for each problem that keeps hosts from using snapshots. */
 export function snapshotProblems(reports: readonly HostReport[]): readonly string[] {
-  return reports.flatMap(({ host, fact, row }) => {
-    const problem = row?.snapshotProblem ?? fact?.snapshotProblem;
-    return problem === undefined ? [] : [`${host.name}: ${problem}`];
-  });
+  const groups = Map.groupBy(
+    reports,
+    ({ fact, row }) => row?.snapshotProblem ?? fact?.snapshotProblem,
+  );
+  return [...groups].flatMap(([problem, own]) =>
+    problem === undefined ? [] : `${own.map(({ host }) => host.name).join(', ')}: ${problem}`,
+  );
 }
 
 /** Returns the host that holds the storage's lease. Throws CONFLICT if there is none. */

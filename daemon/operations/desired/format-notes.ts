@@ -21,12 +21,10 @@ export function replicationLines(notes: readonly ReplicationNote[]): readonly st
   for (const { storage, method, isNew, reason, hasNetworkVolumes } of notes) {
     const isImport = isNew && method === 'snapshots';
     const text = [
-      `${isNew ? 'will be ' : ''}replicated with ${method}`,
+      `${isNew ? 'will be ' : ''}replicated with ${method}${isImport ? ' if the disks of all its hosts support them, and otherwise with rsync' : ''}`,
       ...(reason === null ? [] : [reason]),
       ...(isImport
-        ? [
-            'existing files are copied once into btrfs, and rsync is used instead if there is no space for that copy',
-          ]
+        ? ['existing files are copied once into btrfs, which needs space for that copy']
         : []),
       ...(hasNetworkVolumes === true ? ['files on NFS and CIFS volumes are not replicated'] : []),
     ].join('; ');

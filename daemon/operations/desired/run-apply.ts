@@ -331,6 +331,8 @@ async function waitUntilRunning(
   return {
     ...planned,
     ...seen,
+    // The hosts have now chosen the replication method of new storage, which the plan could only predict.
+    ...replicationNotes(nodeOf(context), storageIn(file, nodeOf(context).envView())),
     ...(stopped.length === 0 && planned.stopped === undefined ? {} : { stopped }),
     ...(held.length === 0 ? {} : { held }),
     plan: plan === null ? null : { ...plan, warnings },

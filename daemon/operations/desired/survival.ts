@@ -124,7 +124,7 @@ function settingObstacles(
       {
         code: 'no-leases',
         message:
-          'No host could hold leases when the project was created, so it never leaves its host.',
+          'No host supported failover when the project was created, so it never leaves its host.',
         remedy:
           'Run the daemons as root outside containers; then remove the project with `trellis down` and apply it again.',
       },
@@ -143,13 +143,13 @@ function settingObstacles(
   if (quorum.survives < 1)
     obstacles.push({
       code: 'no-quorum',
-      message: `A failover needs a quorum of voters: ${quorum.ifOneMoreGoes}.`,
+      message: 'A failover needs a quorum of hosts, and the loss of one host could leave none.',
       remedy: 'Keep at least three voting hosts online; `trellis env show` lists them.',
     });
   if (subject.settings.isFrozen || node.envView().isFrozen)
     obstacles.push({
       code: 'frozen',
-      message: 'Its lease or the environment is frozen, so no host takes over.',
+      message: 'The project or the environment is frozen, so no host takes over.',
       remedy: 'Run `trellis lease unfreeze` or `trellis env set frozen off`.',
     });
   return obstacles;
@@ -257,7 +257,8 @@ async function storageCheck(
   for (const { id } of online)
     if (node.envView().hosts.get(id)?.isFrozen === true) reasons.set(id, 'is frozen');
   for (const { host, fact } of worldOf(node, context.leases).facts)
-    if (fact.gateFault !== null) reasons.set(host.id, `cannot hold leases (${fact.gateFault})`);
+    if (fact.gateFault !== null)
+      reasons.set(host.id, `does not support failover (${fact.gateFault})`);
   for (const { host } of spaceShortages(node, storage))
     reasons.set(host, 'lacks the disk space for a replica');
   if (storage.dataDisk === 'required')

@@ -95,8 +95,7 @@ function isConfig(value: unknown): value is VoterConfig {
   );
 }
 
-const noQuorumEffect =
-  'exclusive services cannot fail over, and they stop when their leases expire';
+const noQuorumEffect = 'exclusive services cannot fail over, and they stop';
 
 function describeFaultTolerance(
   mode: QuorumAnswer['mode'],

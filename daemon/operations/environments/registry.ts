@@ -46,7 +46,7 @@ async function create(
     return { ...answer, notes: [`${name} has the configuration that it had when it was removed`] };
   const created = context.at(name);
   await editDocument(created, {
-    message: `environment ${name}: level ${level}`,
+    message: `create environment ${name}`,
     puts: newEnvironmentPuts(level),
   });
   const notes: string[] = [];

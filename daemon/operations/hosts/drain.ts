@@ -32,6 +32,7 @@ import { activeRollouts } from '../services/rollout-progress.ts';
 import { serviceStatuses } from '../services/service-rows.ts';
 import { refuseSoleCopies, soleCopies } from '../data/sole-copies.ts';
 import { copySources } from '../data/copy-survey.ts';
+import { reportStep } from '../progress.ts';
 
 /** The feature level from which a drain can store options, such as its start time. */
 const drainTermsLevel = 5;
@@ -239,7 +240,7 @@ function untilNothingMoves(
     const nowMs = context.clock.monotonicMs();
     const words = `${left.length} remaining on ${host.name}: ${formatRemaining(left)}`;
     if (words !== reported && !isDone && nowMs - beganMs >= quietMs) {
-      if (lines++ < linesMax) context.progress(words);
+      if (lines++ < linesMax) reportStep(context, words);
       [reported, reportedMs] = [words, nowMs];
     }
     const isStalled = nowMs - reportedMs >= stalledMs && !left.some(isProgressing);

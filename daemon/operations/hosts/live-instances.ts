@@ -6,7 +6,6 @@ import { instancesOf } from './host-rows.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { PlanStep } from '../../../crdt/plan.ts';
 import type { PlacedInstance } from '../../plan/explain/planned-actions.ts';
-import type { RunningInstance } from '../../plan/explain/interruptions.ts';
 import { envMembers } from '../../exclusive/members.ts';
 
 export interface LiveInstance {
@@ -29,26 +28,11 @@ export function isInstanceReady({ state, health, isLeaving }: InstanceFact): boo
   return state === 'running' && (health === 'none' || health === 'healthy') && isLeaving !== true;
 }
 
-/**
- * The longest plausible estimate of an instance's startup time. A longer one is discarded, because it was probably
- * measured from a status report about something else.
- */
-const upAfterMsMax = 60_000;
-
-/** Lists the running instances, with how long each took to become healthy. */
-export function runningInstances(node: NodeApi): readonly RunningInstance[] {
-  return reachableHosts(node).flatMap((host) => {
-    const { instances, atMs } = instancesOf(node, host);
-    const newestMs = Math.max(0, ...instances.flatMap(changedAt));
-    // An instance serves no requests until its first health check has passed.
-    return instances
-      .filter(({ state, health }) => state === 'running' && health !== 'starting')
-      .map((fact) => {
-        const { service, slot } = fact;
-        const upAfterMs = atMs === null ? null : upAfter(fact, { atMs, newestMs });
-        return { service, slot, host: host.id, upAfterMs };
-      });
-  });
+/** Lists the running instances. An instance serves no requests until its first health check has passed. */
+export function runningInstances(node: NodeApi): readonly PlacedInstance[] {
+  return liveInstances(node)
+    .filter(({ fact }) => fact.state === 'running' && fact.health !== 'starting')
+    .map(({ host, fact: { service, slot } }) => ({ service, slot, host: host.id }));
 }
 
 /**
@@ -79,22 +63,4 @@ export function withFirstStarts(node: NodeApi, steps: readonly PlanStep[]): read
     const isFirst = hasContainer.get(`${step.service}/${step.slot}`) === false;
     return step.effect === 'anew' && isFirst ? { ...step, effect: 'start' } : step;
   });
-}
-
-function changedAt({ sinceMs, lastEnd }: InstanceFact): number[] {
-  return [sinceMs, lastEnd?.atMs ?? 0];
-}
-
-/**
- * Estimates how long an instance took to become healthy, as the time from its start to the host's last status report.
- * This is valid only if the instance is healthy and was the last to change on its host, so that its health check
- * triggered that report. Returns null otherwise.
- */
-function upAfter(
-  { health, sinceMs }: InstanceFact,
-  { atMs, newestMs }: { readonly atMs: number; readonly newestMs: number },
-): number | null {
-  const ms = Math.round(atMs - sinceMs);
-  const isLast = sinceMs > 0 && sinceMs === newestMs;
-  return health === 'healthy' && isLast && ms > 0 && ms <= upAfterMsMax ? ms : null;
 }

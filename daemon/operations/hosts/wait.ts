@@ -11,6 +11,7 @@ import { ClusterError } from '../../errors.ts';
 import { memberOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 import { until } from '../until.ts';
+import { reportStep } from '../progress.ts';
 
 const unknownHost = 'not known';
 
@@ -38,7 +39,7 @@ export async function waitForHost(
     const state = host === undefined ? null : hostState(node, host);
     pending = given.healthy === true && state === given.state ? unhealthyOn(node, host!) : [];
     const words = pending.length > 0 ? `waiting for ${firstOf(pending)}` : (state ?? unknownHost);
-    if (words !== seen) context.progress(`${host?.name ?? given.host} is ${words}`);
+    if (words !== seen) reportStep(context, `${host?.name ?? given.host} is ${words}`);
     seen = words;
     return state;
   };

@@ -19,6 +19,7 @@ import { tryDocument } from '../edit-document.ts';
 import { pushImage, putOf } from './image.ts';
 import { haveMixedArchitectures, hostsFor, refuseUnrunnable, versionLevel } from './image-hosts.ts';
 import type { OperationContext } from '../operation.ts';
+import { reportStep } from '../progress.ts';
 
 export interface ImportedImages {
   /** The images that were added to the cluster or updated in it. */
@@ -99,7 +100,7 @@ async function versionOf(
 ): Promise<string | null> {
   // Skip the lookup if some hosts do not support pinning, or if the reference already includes a digest.
   if ((node.envView().needs ?? firstLevel) < versionLevel || image.includes('@')) return null;
-  context.progress(`looking up ${image} in its registry`);
+  reportStep(context, `looking up ${image} in its registry`);
   let problem = `image ${image} was not found in any reachable registry`;
   const onRefused = (reason: string): void => void (problem = `cannot look up ${image}: ${reason}`);
   const found = (await context.runtime?.atRegistry(image, onRefused)) ?? null;
@@ -175,7 +176,7 @@ async function fetchElsewhere(
   hosts: readonly HostView[],
   image: string,
 ): Promise<ImageRow | null> {
-  if (hosts.length > 0) context.progress(`asking other hosts for image ${image}`);
+  if (hosts.length > 0) reportStep(context, `asking other hosts for image ${image}`);
   const ask = async (host: HostView): Promise<HostView | null> => {
     try {
       const params = { images: [image] };
@@ -192,7 +193,7 @@ async function fetchElsewhere(
   };
   const [host] = (await Promise.all(hosts.map(ask))).filter((one) => one !== null);
   if (host === undefined) return null;
-  context.progress(`${host.name} is fetching image ${image} for the cluster`);
+  reportStep(context, `${host.name} is fetching image ${image} for the cluster`);
   try {
     const call = { group: 'image', command: 'fetch', params: { image } };
     return (await context.remote(host.id, call)) as ImageRow;

@@ -18,6 +18,7 @@ import { nodeOf, sessionOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
+import { reportStep } from '../progress.ts';
 
 /** The feature level from which the cluster records each image's platform. */
 const platformLevel = 4;
@@ -82,7 +83,7 @@ async function findImages(
     if ((await runtime.localImageId(image)) !== null) return 'host';
     // Skip the progress message for calls from peers, because several hosts queried at once would all print the same
     // line.
-    if (context.caller.via !== 'peer') context.progress(`looking up ${image} in its registry`);
+    if (context.caller.via !== 'peer') reportStep(context, `looking up ${image} in its registry`);
     return (await runtime.atRegistry(image)) === null ? null : 'registry';
   };
   const found = await Promise.all(
@@ -134,7 +135,8 @@ export async function pushImage(
   }: { readonly mayPull?: boolean | 'always'; readonly platform?: string | undefined } = {},
 ): Promise<ImageRow> {
   const runtime = runtimeOf(context);
-  context.progress(
+  reportStep(
+    context,
     mayPull === false
       ? `pushing image ${reference} to the cluster`
       : `fetching image ${reference} for the cluster`,
@@ -149,7 +151,7 @@ export async function pushImage(
       const nowMs = context.clock.monotonicMs();
       if (nowMs - reportedMs < progressEveryMs) return;
       reportedMs = nowMs;
-      context.progress(`${reference}: ${what} ${formatPercent(doneBytes, totalBytes)}`);
+      reportStep(context, `${reference}: ${what} ${formatPercent(doneBytes, totalBytes)}`);
     },
   });
   const { manifest, imageId, sizeBytes, platform } = pushed;

@@ -20,6 +20,7 @@ import {
   type LeaseWorld,
 } from './lease-view.ts';
 import type { OperationContext } from '../operation.ts';
+import { reportDetail, reportStep } from '../progress.ts';
 
 /** How long to wait for the guard process. A restarted guard or daemon reconnects within this time. */
 const guardMsMax = 5_000;
@@ -61,7 +62,7 @@ export async function waitForGuard(context: OperationContext): Promise<void> {
     if (leases.status() !== null) return true;
     if (!isReported && clock.monotonicMs() >= reportAtMs) {
       isReported = true;
-      context.progress("waiting for this host's guard process");
+      reportStep(context, "waiting for this host's failover process");
     }
     return null;
   };
@@ -137,7 +138,7 @@ async function sendCommand(
     const isLost = error instanceof ClusterError && error.code === 'GUARD_UNREACHABLE';
     if (!isLost || what.kind !== 'switch' || context.clock.monotonicMs() >= endMs) throw error;
   }
-  context.progress("this host's guard process restarted; sending the request again");
+  context.progress("this host's failover process restarted; sending the request again");
   await waitForGuard(context);
   return null;
 }
@@ -216,7 +217,7 @@ export async function onHolder<T>(
       reason,
     });
   }
-  context.progress(`forwarding to ${host}, which holds ${subject.title}`);
+  reportDetail(context, `asking ${host}`);
   return (await runOn(
     context,
     { id: holder.host, name: host },
@@ -256,9 +257,14 @@ export async function withSteps<T>(
   let lastMessage = '';
   let sinceMs = clock.monotonicMs();
   const report = (): void => {
-    const words = formatLeaseStep(leaseWorld(context, {}), subject);
+    const world = leaseWorld(context, {});
+    const words = formatLeaseStep(world, subject);
     if (words === lastMessage) return;
-    if (lastMessage !== '') context.progress(words);
+    const own = statusOfLease(world, subject.name);
+    // Outside a handover, the result of the command says where the lease is.
+    const code = own?.moving == null ? 'detail' : 'step';
+    if (lastMessage !== '')
+      context.progress(words, undefined, own?.gate === 'failed' ? undefined : code);
     lastMessage = words;
     sinceMs = clock.monotonicMs();
   };
@@ -266,7 +272,7 @@ export async function withSteps<T>(
     report();
     const forMs = clock.monotonicMs() - sinceMs;
     if (forMs >= stillEveryMs)
-      context.progress(`${lastMessage} (${Math.round(forMs / 1_000)} s so far)`);
+      reportDetail(context, `${lastMessage} (${Math.round(forMs / 1_000)} s so far)`);
     timer = clock.setTimer(stillEveryMs, repeat);
   };
   report();
@@ -283,8 +289,8 @@ export async function withSteps<T>(
 /** What each state of the lease's cgroup on this host means for the workload, as a suffix for a progress line. */
 const gateNotes = {
   none: '',
-  closed: '; not allowed to run on this host',
-  open: '; allowed to run on this host',
+  closed: '',
+  open: '',
   clearing: '; killing its processes on this host',
   failed: '; its processes on this host could not be frozen or killed',
 } as const;
@@ -293,12 +299,11 @@ function formatLeaseStep(world: LeaseWorld, subject: LeaseSubject): string {
   const { title } = subject;
   const holder = holderOf(world, subject.name);
   const own = statusOfLease(world, subject.name);
-  const isStarting = holder?.host === world.node.self.host && holder.state === 'active';
-  const gate = isStarting && own?.gate === 'closed' ? '' : gateNotes[own?.gate ?? 'none'];
-  if (holder === null) return `${title}: no holder${gate}`;
+  const gate = gateNotes[own?.gate ?? 'none'];
+  if (holder === null) return `${title}: not active on any host${gate}`;
   const who = hostName(world, holder.host);
   const moving = own?.moving ?? null;
-  if (moving === null) return `${title}: ${holder.state} on ${who}, epoch ${holder.epoch}${gate}`;
+  if (moving === null) return `${title}: ${holder.state} on ${who}${gate}`;
   const to = moving.to === null ? 'the candidates' : hostName(world, moving.to);
   switch (moving.step) {
     case 'preparing':

@@ -7,6 +7,7 @@ import { nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 import { activeRollouts } from '../services/rollout-progress.ts';
 import { until } from '../until.ts';
+import { reportStep } from '../progress.ts';
 
 /** The move goes ahead after this time, because it may be the way out of a stalled rollout. */
 const rolloutWaitMsMax = 60_000;
@@ -23,7 +24,7 @@ export async function waitForRollouts(
     });
   const found = updating();
   if (found.length === 0) return;
-  context.progress(`waiting up to a minute for the rollout of ${listed(found)}`);
+  reportStep(context, `waiting up to a minute for the rollout of ${listed(found)}`);
   const endMs = clock.monotonicMs() + rolloutWaitMsMax;
   await until(context, {
     timeoutMs: 2 * rolloutWaitMsMax,

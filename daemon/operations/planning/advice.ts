@@ -28,6 +28,7 @@ import { formatMoves, spreadOut } from '../../plan/placement/rebalancing.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
 import { summaryOf } from '../../plan/explain/plan-summary.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { reportStep } from '../progress.ts';
 
 /** The maximum number of hosts or constraints to evaluate for one kind of recommendation. */
 const triedMax = 4;
@@ -85,7 +86,7 @@ async function advise(context: OperationContext, node: NodeApi): Promise<AdviceA
   if (now.plan.unplaceable.length === 0 && overcommittedHosts(now).length === 0) {
     const hosts = emptiestHosts(now);
     for (const [index, host] of hosts.entries()) {
-      if (index > 0) context.progress(`checking host ${index + 1} of ${hosts.length}`);
+      if (index > 0) reportStep(context, `checking host ${index + 1} of ${hosts.length}`);
       const advice = adviceToRemoveHost(now, host, makePlan);
       await add(advice);
       // Stop at the first host that could be removed. Each check assumes that all other hosts remain, so it might not

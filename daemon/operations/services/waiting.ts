@@ -9,6 +9,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { reportedInstances } from '../../plan/reported.ts';
 import { nodeOf } from '../member-access.ts';
 import { roundedSeconds } from '../format-time.ts';
+import type { ProgressCode } from '../wire.ts';
 import { countdown, until } from '../until.ts';
 import { dependentsOf, formatWaiting } from './dependents.ts';
 import { hostFactOf, instanceRows, instancesOf } from '../hosts/host-rows.ts';
@@ -105,6 +106,7 @@ class Waiting {
   /** The progress lines already sent, so that none is repeated. */
   readonly #reported = new Set<string>();
   #missing: readonly string[] = [];
+  #work: readonly string[] = [];
   /** Why each new instance is not ready yet. */
   #tried: readonly string[] = [];
   readonly #beganMs: number;
@@ -127,20 +129,18 @@ class Waiting {
     this.#tried = seen.own.flatMap((one) => [...triedIn(one.change), ...secretWaits(one)]);
     this.#missing = seen.missing;
     this.isProgressing = seen.ongoing.length > 0;
-    // Hosts often switch between busy and idle, so mention them only when no service is pending.
-    const work = seen.missing.filter((one) => !one.startsWith('host '));
-    const named = work.length > 0 ? work : seen.missing.toSorted();
-    if (named.length > 0) this.#report(`waiting for ${named.join(', ')}`);
     const nowMs = this.#context.clock.monotonicMs();
+    this.#reportPending(seen);
     // Ignore alerts at first, because they may be about the previous configuration.
     const isNews = nowMs - this.#beganMs >= alertAfterMs;
     const blocker = isNews
       ? describeBlocker(this.#node, seen.missing, this.#wanted.services)
       : null;
     if (blocker !== null) this.#report(`still waiting: ${blocker}`);
-    for (const words of isNews ? [...seen.waits, ...this.#copies()] : []) this.#report(words);
+    for (const words of isNews ? seen.waits : []) this.#report(words);
+    for (const words of isNews ? this.#copies() : []) this.#report(words, 'step');
     for (const words of nowMs - this.#beganMs >= slowAfterMs ? seen.ongoing : [])
-      this.#report(words);
+      this.#report(words, 'step');
     for (const { name } of seen.onPlan)
       this.#planSeenMs.set(name, this.#planSeenMs.get(name) ?? nowMs);
     const certain = new Set(
@@ -164,10 +164,20 @@ class Waiting {
     );
   }
 
-  #report(line: string): void {
+  #reportPending({ missing, work, isSteady }: WaitState): void {
+    // Hosts often switch between busy and idle, so mention them only when no service is pending.
+    const named = work.length > 0 ? work : missing.toSorted();
+    const isNew = work.some((one) => !this.#work.includes(one));
+    this.#work = work;
+    if (named.length > 0)
+      this.#report(`waiting for ${named.join(', ')}`, isNew ? 'step' : 'detail');
+    else if (!isSteady) this.#report('checking that the services stay up', 'detail');
+  }
+
+  #report(line: string, code?: ProgressCode): void {
     if (this.#reported.has(line) || this.#reported.size >= linesMax) return;
     this.#reported.add(line);
-    this.#context.progress(line);
+    this.#context.progress(line, undefined, code);
   }
 
   /**
@@ -266,6 +276,8 @@ function untakenWork(node: NodeApi, missing: readonly string[]): ReadonlySet<str
 
 interface WaitState {
   readonly missing: string[];
+  /** The entries of `missing` that are services or instances, and not hosts. */
+  readonly work: readonly string[];
   readonly isSteady: boolean;
   readonly own: readonly ServiceStatus[];
   /** The hosts that have received the committed plan, so that their reports are current. */
@@ -311,6 +323,7 @@ function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
     .map(({ instance, host }) => `${instance} on ${host} to stop`);
   return {
     missing: [...lacking, ...extra, ...late],
+    work: [...lacking, ...extra],
     isSteady: own.every((one) => !one.row.enabled || one.steadyMs >= watchMs || isHeld(one)),
     own,
     onPlan,

@@ -13,23 +13,14 @@ export interface Interruption {
   readonly standsStill: boolean;
   /** Whether the service starts again afterward. */
   readonly comesBack: boolean;
-  /**
-   * How long the process last took from starting to being healthy, or null if no host has reported it. The time to stop
-   * the old instance is unknown and not included.
-   */
+  /** Always null, because hosts do not measure how long a restart takes. Earlier releases sent an estimate. */
   readonly forMs: number | null;
   readonly why: string;
 }
 
-/** An instance that is running on a reachable host. */
-export interface RunningInstance extends PlacedInstance {
-  /** How long the instance took to become ready, or null if unknown; see `Interruption.forMs`. */
-  readonly upAfterMs: number | null;
-}
-
 /** Returns the predicted interruptions, sorted by service name. */
 export function interruptions(
-  judged: ReadonlyMap<string, readonly InstanceAction<RunningInstance>[]>,
+  judged: ReadonlyMap<string, readonly InstanceAction<PlacedInstance>[]>,
   after: Planned,
 ): readonly Interruption[] {
   return [...judged]
@@ -39,7 +30,7 @@ export function interruptions(
 
 function interruptionOf(
   service: string,
-  judged: readonly InstanceAction<RunningInstance>[],
+  judged: readonly InstanceAction<PlacedInstance>[],
   after: Planned,
 ): Interruption | null {
   const recreated = judged.filter(({ action }) => action === 'recreated');
@@ -51,15 +42,13 @@ function interruptionOf(
   const [first] = back.length > 0 ? back : stopping;
   if (first === undefined) return null;
   const standsStill = stopping.length === judged.length;
-  const upAfterMs = back.flatMap(({ instance }) => instance.upAfterMs ?? []);
   return {
     service,
     stops: stopping.length,
     of: judged.length,
     standsStill,
     comesBack: back.length > 0 || (standsStill && isWanted(first.instance.service, after)),
-    // When several instances start together, the interruption ends as soon as the fastest is ready.
-    forMs: upAfterMs.length === 0 ? null : Math.min(...upAfterMs),
+    forMs: null,
     why: first.why,
   };
 }

@@ -4,7 +4,7 @@ import { count, listed } from '../../../crdt/listed.ts';
 import type { Interruption } from './interruptions.ts';
 
 /**
- * Returns a summary such as '2 instances are recreated, 1 moves, 1 is new; db is down for at least 2 s, no other
+ * Returns a summary such as '2 instances are recreated, 1 moves, 1 is new; db is down, no other
  * downtime'. `displaced` lists services that no longer fit on any host, even if they were already down. `objects` lists
  * changed objects that affect no instance.
  */
@@ -81,14 +81,7 @@ function describeDowntime(
   return [
     ...clause(homeless, ['does', 'do'], ' not fit on any host'),
     ...clause(namesOf(ending), ['stops', 'stop']),
-    ...clause(namesOf(pausing), ['is', 'are'], ` down${formatDowntime(pausing)}`),
+    ...clause(namesOf(pausing), ['is', 'are'], ' down'),
     'no other downtime',
   ].join(', ');
-}
-
-/** Formats the longest downtime, or returns '' if any of the durations is unknown. */
-function formatDowntime(pausing: readonly Interruption[]): string {
-  const known = pausing.flatMap(({ forMs }) => forMs ?? []);
-  if (known.length < pausing.length) return '';
-  return ` for at least ${Math.max(1, Math.round(Math.max(...known) / 1_000))} s`;
 }

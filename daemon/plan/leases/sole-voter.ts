@@ -36,7 +36,7 @@ export function twoHostWarnings(
       host === voter.id
         ? `survives a failure of ${other.name}, but not of ${voter.name}`
         : `runs on ${other.name}, but also stops if ${voter.name} fails`;
-    return `${subject.title} ${outcome}, because only ${voter.name} votes on leases in this two-host cluster; add a third host to survive the failure of any host`;
+    return `${subject.title} ${outcome}, because only ${voter.name} votes on failovers in this two-host cluster; add a third host to survive the failure of any host`;
   });
 }
 

@@ -16,6 +16,7 @@ import commands from '../commands.ts';
 import { callWithSecrets, optionsOf } from './forward.ts';
 import { failure } from '../restic/errors.ts';
 import { pauseMessage, pauseOf, tasksOf, type Task } from '../tasks/status.ts';
+import { reportStep } from '../../../daemon/operations/progress.ts';
 
 const planWaitMs = 3_000;
 
@@ -33,7 +34,7 @@ export function backupOperations(tools: HostTools): readonly Operation[] {
       if (!agent.canReach(task.repository))
         await (await agent.open(name)).run(['cat', 'config', '--no-lock'], optionsOf(context));
       const readPercent = readData ? 100 : checkPercent;
-      context.progress(`checking repository ${name}`);
+      reportStep(context, `checking repository ${name}`);
       await agent.check(task, readPercent, optionsOf(context));
       return { repository: name, host: selfHost(nodeOf(context)).name, readPercent };
     }),
@@ -88,7 +89,7 @@ async function run(
     const call = { group: 'backup', command: 'run', params: { storage: name, here: true } };
     return (await runOn(context, host, call)) as BackupResult;
   }
-  context.progress(`backing up ${name} on ${host.name}`);
+  reportStep(context, `backing up ${name} on ${host.name}`);
   const made = await tools.plugin(agentKey).backUp(task, optionsOf(context));
   const { isExclusive, isShared } = task.storage;
   const others = primariesOf(node, task.storage).flatMap((one) =>

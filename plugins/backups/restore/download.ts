@@ -14,6 +14,7 @@ import { agentKey } from '../tasks/agent.ts';
 import type { restoreCommands } from './commands.ts';
 import { assertReplaceable } from './target.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';
+import { reportStep } from '../../../daemon/operations/progress.ts';
 
 const progressIntervalMs = 2_000;
 
@@ -76,7 +77,7 @@ function reportProgress(context: OperationContext, directory: string, total: num
     const startedMs = clock.monotonicMs();
     try {
       const bytes = Math.min(total, await bytesIn(directory));
-      if (!isDone) context.progress(`downloaded ${formatBytes(bytes)} of ${formatBytes(total)}`);
+      if (!isDone) reportStep(context, `downloaded ${formatBytes(bytes)} of ${formatBytes(total)}`);
     } catch (error) {
       log.debug('backup.restore-not-measured', { reason: reasonOf(error) });
     }

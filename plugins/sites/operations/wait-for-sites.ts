@@ -5,6 +5,7 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { roundedSeconds } from '../../../daemon/operations/format-time.ts';
 import { until } from '../../../daemon/operations/until.ts';
 import { siteStatuses, type SiteHostStatus } from './site-rows.ts';
+import { reportStep } from '../../../daemon/operations/progress.ts';
 
 /**
  * How long to wait before treating a load balancer's error as final, because its report may still describe the previous
@@ -55,7 +56,7 @@ export async function waitForSites(
         missing[0] === undefined ? '' : `waiting for site ${missing[0].site}: ${missing[0].reason}`;
       if (line !== '' && forMs >= quietMs && !reported.has(line) && reported.size < reportedMax) {
         reported.add(line);
-        context.progress(line);
+        reportStep(context, line);
       }
       return missing.length === 0 ? true : null;
     },

@@ -16,7 +16,7 @@ import type { Style } from '../../../daemon/cli/terminal.ts';
 import { shellQuote } from '../../../daemon/cli/views/parts.ts';
 import type { ViewContext } from '../../../daemon/cli/view.ts';
 
-export function storageTable(rows: readonly StorageRow[], { style }: ViewContext): string {
+export function storageTable(rows: readonly StorageRow[], { style, params }: ViewContext): string {
   const lines = rows.flatMap((row) =>
     row.hosts
       .flatMap((copy) => [
@@ -39,8 +39,11 @@ export function storageTable(rows: readonly StorageRow[], { style }: ViewContext
   const head = ['STORAGE', 'METHOD', 'HOST', 'STATE', 'EPOCH', 'LAG', 'SIZE', ''];
   const left = rows.find(({ hosts }) => hosts.some(({ isLeft }) => isLeft === true));
   const hint = `unused data is reused if you apply its project's file again; to delete it permanently, run \`find ${shellQuote(left?.path ?? '')} -mindepth 1 -delete\` on its host`;
+  const shown = (cells: readonly string[]): readonly string[] =>
+    params['verbose'] === true ? cells : cells.toSpliced(head.indexOf('EPOCH'), 1);
   const text =
-    table(head, lines, style) || 'no storage is configured, and no host reports any storage data';
+    table(shown(head), lines.map(shown), style) ||
+    'no storage is configured, and no host reports any storage data';
   const notes = [
     ...rows.flatMap(({ name, lostWrites: lost }) =>
       lost === undefined ? [] : style.warn(`${name} ${lost.text}; ${lost.todo}`),

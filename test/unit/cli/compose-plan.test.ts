@@ -177,6 +177,17 @@ volumes: { data: }`,
     expect((await runLine(world, line)).output).toBe('no changes needed\n');
   });
 
+  test('is repeated when a mount changes, but not for a new variable', async () => {
+    const apply = async (fields: string): Promise<string> =>
+      (await runLine(world, `apply -f ${project('news', { 'compose.yaml': service(fields) })}`))
+        .output;
+    await apply('');
+    const routine = await apply('environment: { A: b }, cpu_shares: 2');
+    expect(routine).not.toMatch(/MOUNT|survives|replicated/);
+    expect(routine).toContain('cpu_shares');
+    expect(await apply('volumes: [/cache]')).toMatch(/MOUNT.*survives/s);
+  });
+
   test('never calls the data of a pinned project replicated', async () => {
     const directory = project('meet', {
       'compose.yaml': service('volumes: ["/mnt/meet:/config", "./logs:/logs", /cache]'),

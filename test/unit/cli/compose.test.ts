@@ -105,7 +105,7 @@ test('keeps the data on one host and prints a note if no host can hold leases', 
   const made = await diff({ ...bare, hosts: [{ ...host, leaseFault: 'no cgroups' }] });
   expect(made.sent.storage.shop).toEqual({ role: 'main', path: '/srv/trellis/shop' });
   expect(made.said).toContain(
-    'cannot fail over to another host: no host can hold leases (h1: no cgroups)',
+    'cannot fail over to another host: no host supports failover (h1: no cgroups)',
   );
 });
 

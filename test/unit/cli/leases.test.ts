@@ -112,7 +112,7 @@ test('storage ls prints a line for each host', async () => {
       ],
     },
   ];
-  const { stdout } = await cli(['storage', 'ls'], { 'storage/ls': () => rows });
+  const { stdout } = await cli(['storage', 'ls', '--verbose'], { 'storage/ls': () => rows });
   expect(stdout).toMatch(/dbdata +h1 +primary +3 +2\.1 MB/);
   expect(stdout).toMatch(/\n +h2 +replica +3 +1\.5 s/);
   expect(stdout).toMatch(/h3 +failed +3 +unknown, not eligible for failover +2\.1 MB +no rsync/);
@@ -176,7 +176,7 @@ test("project move switches the project's lease, and project ls lists its hosts"
   };
   expect((await cli(['project', 'move', 'shop', 'h2'], answers)).exit).toBe(3);
   const sure = await cli(['project', 'move', 'shop', 'h2', '--yes'], answers);
-  expect(sure.stdout).toBe('storage shop is now held by h2, epoch 8 (0.3 s)\n');
+  expect(sure.stdout).toBe('moved shop to h2 in 0.3 s; its services are starting\n');
   expect(sure.asked).toEqual([{ call: 'lease/switch', params: { name: 'shop', to: 'h2' } }]);
   const { stdout } = await cli(['project', 'ls'], answers);
   expect(stdout).toMatch(/^shop +h2, h1 +3 +2 running, 1 failing$/m);

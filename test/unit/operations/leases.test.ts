@@ -338,9 +338,7 @@ describe('moving a lease', () => {
     expect(leases.commands).toEqual([
       { kind: 'switch', name: db, to: h2, reason: 'switched by ada' },
     ]);
-    expect(reported).toEqual([
-      'service db: handing-over on h1, epoch 7; allowed to run on this host',
-    ]);
+    expect(reported).toEqual(['service db: handing-over on h1']);
   });
 
   test('does not say that a service may not run on the host that has just taken its lease', async () => {
@@ -353,7 +351,20 @@ describe('moving a lease', () => {
     };
     const onProgress = (text: string) => reported.push(text);
     await run('lease/force-active', { name: 'db', confirm: 'db' }, { onProgress });
-    expect(reported.at(-1)).toBe('service db: active on h1, epoch 5');
+    expect(reported.at(-1)).toBe('service db: active on h1');
+  });
+
+  test('does not end by saying that the service may not run on the host that it left', async () => {
+    const lease = holdDb();
+    const reported: string[] = [];
+    leases.answer = () => {
+      Object.assign(lease, { state: 'handing-over', gate: 'closed' });
+      leases.changed();
+      return { isOk: true, epoch: 8 };
+    };
+    const onProgress = (text: string) => reported.push(text);
+    await run('lease/switch', { name: 'db', to: 'h2' }, { onProgress });
+    expect(reported).toEqual(['service db: handing-over on h1']);
   });
 
   test('is forwarded to the holder at most once', async () => {
@@ -435,7 +446,7 @@ describe('moving a lease', () => {
     await clock.advance(900);
     expect(reported).toEqual([]);
     await clock.advance(600);
-    expect(reported).toEqual(["waiting for this host's guard process"]);
+    expect(reported).toEqual(["waiting for this host's failover process"]);
     leases.isConnected = true;
     leases.answer = () => ({ isOk: true, epoch: 8, holder: node.host('h2').id });
     for (const { name } of node.hostList) leases.setFact(name, {});

@@ -301,7 +301,7 @@ describe('plan', () => {
   test('shows the replication method, and why snapshots are not used', async () => {
     expect(await notes({})).toBe('storage shop: replicated with snapshots');
     expect(await notes(fresh)).toMatch(
-      /^storage wiki: will be replicated with snapshots; existing/,
+      /^storage wiki: will be replicated with snapshots if .*, and otherwise with rsync; existing/,
     );
     reportStorage('h2', { method: 'rsync' });
     expect(await notes()).toMatch(/rsync; .*`trellis storage convert shop`\n.*200,000 files/);

@@ -130,18 +130,15 @@ test('a plan shows which services are scaled down and which stop', async () => {
   });
 });
 
-test('estimates an interruption from the time that the last start on that host took to become healthy', async () => {
+test('does not mistake the time between a start and a later status report for downtime', async () => {
   const home = world.homeOf('db-0');
-  const db = { instance: 'db-0', health: 'healthy' as const, sinceMs: 58_900 };
+  const db = { instance: 'db-0', health: 'healthy' as const, sinceMs: 10_000 };
   const next = 'services: { db: { role: db, image: demo/db:2, exclusive: true } }';
   world.node.setInstances(home, [{ instance: 'agent-0' }, db]);
   expect(await plan(next)).toMatchObject({
-    interrupts: [{ service: 'db', forMs: 2_100 }],
-    summary: '1 instance is recreated; db is down for at least 2 s, no other downtime',
+    interrupts: [{ service: 'db', forMs: null }],
+    summary: '1 instance is recreated; db is down, no other downtime',
   });
-  // Another instance has started since, so the time of the host's last report no longer measures the start of db.
-  world.node.setInstances(home, [{ instance: 'agent-0', sinceMs: 60_000 }, db]);
-  expect((await plan(next)).interrupts[0]?.forMs).toBe(null);
 });
 
 test('stopping and starting a service recreates nothing', async () => {

@@ -48,7 +48,14 @@ const runOperation: Serve = async (context, socket, { path, body }) => {
     const data = await context.bus.run(
       { group, command, params: JSON.parse(body) as unknown },
       { via: 'socket', session: context.socketSession() },
-      { signal: gone.signal, progress: (text, plan) => send({ type: 'progress', text, plan }) },
+      {
+        signal: gone.signal,
+        progress: (text, plan, code) => send({ type: 'progress', text, plan, code }),
+        io: {
+          send: async (data) => send({ type: 'data', data }),
+          input: (async function* () {})(),
+        },
+      },
     );
     send({ type: 'result', data: data ?? null });
   } catch (error) {
