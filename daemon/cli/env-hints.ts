@@ -13,8 +13,9 @@ export function withEnvInHints(
   text: string,
   { command, commands, params: { env } }: Pick<Run, 'command' | 'commands' | 'params'>,
 ): string {
-  // A promotion involves two environments, so its hints name the right one themselves.
-  if (typeof env !== 'string' || [...unscoped, 'promote'].includes(command.words[0]!)) return text;
+  if (typeof env !== 'string' || unscoped.includes(command.words[0]!)) return text;
+  // These involve two environments, so a hint may be meant for the other one.
+  if (['promote', 'change publish'].includes(command.words.join(' '))) return text;
   return text.replaceAll(/`trellis ([^`\n]+)`/g, (whole, line: string) => {
     const words = line.split(' ');
     const found = findCommand(commands, words);
