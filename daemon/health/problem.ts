@@ -25,6 +25,10 @@ export interface Problem {
   readonly cause?: ObjectRef;
   /** How long the problem must last before it raises an alert. Defaults to the delay for its code. */
   readonly holdMs?: number;
+  /** How far the work is. The delay starts again whenever this changes. */
+  readonly stage?: string;
+  /** A service that no client can reach because of the problem. It counts as down while the alert lasts. */
+  readonly unreachable?: string;
   /** When the problem began, if all hosts can agree on that time. Defaults to the time its alert is raised. */
   readonly sinceWallMs?: number;
   /** The hosts that can observe the problem; all hosts if omitted. */

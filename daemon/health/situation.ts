@@ -40,23 +40,17 @@ import { isPlanStale, stepsWaiting } from '../operations/planning/planning.ts';
 import { quorumOf } from '../operations/environments/quorum.ts';
 import { roleRows } from '../operations/hosts/role.ts';
 import type { RowCache } from '../operations/row-cache.ts';
-import {
-  extraInstances,
-  serviceStatuses,
-  unheldStorage,
-} from '../operations/services/service-rows.ts';
+import { extraInstances, unheldStorage } from '../operations/services/service-rows.ts';
 import type { ServiceStatus } from '../operations/services/service-status.ts';
 import { problemsIn } from './alerts/service-problems.ts';
 import { daemonDownAlertKind, silentSince } from '../operations/hosts/unreachable-since.ts';
-import {
-  markUnknownWithoutQuorum,
-  withFailoverBlockers,
-} from '../operations/services/displayed-status.ts';
+import { serviceStates, withServiceState } from '../operations/services/service-states.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { backgroundWork, pluginChecks, problemsOf, hostNotes } from './checks.ts';
 import type { ObjectRef, Problem } from './problem.ts';
 import type { BackgroundWork } from '../operations/operation-hooks.ts';
 import { isHome } from '../operations/environments/access.ts';
+import { failoverRisks, type FailoverRisk } from './failover-risks.ts';
 
 /**
  * How long an alarm event affects the status. Unlike an alert, an event has no end, so it counts only while it is
@@ -95,8 +89,7 @@ export interface Situation {
   readonly lostOriginals: readonly LostPrimary[];
   /** The display name of each lease. */
   readonly titles: ReadonlyMap<string, string>;
-  /** The display names of frozen leases, which no host acquires automatically. */
-  readonly frozen: ReadonlySet<string>;
+  readonly risks: readonly FailoverRisk[];
   /** The instances on all hosts, including unreachable ones. */
   readonly everywhere: readonly InstanceRow[];
   /** Instances that are running on a host where they should not be. */
@@ -157,11 +150,7 @@ export function situationOf(
   // Compute the instance rows once, so that services and their instances are consistent with each other.
   const everywhere = instanceRows(node, { guarded, memory, all: true });
   const instances = everywhere.filter(hasKnownState(node, guarded));
-  const services = markUnknownWithoutQuorum(
-    withFailoverBlockers(serviceStatuses(node, guarded, instances, memory), world),
-    world,
-    around.quorum,
-  );
+  const services = serviceStates(world, instances, memory);
   const hosts = hostRows(node).map((row) => ({ ...row, ...hostNotes(node, row.id, nowWallMs) }));
   const alerts = alertsNow(node, leases, { nowWallMs, services: problemsIn(services) });
   return {
@@ -169,7 +158,7 @@ export function situationOf(
     removed,
     services,
     instances,
-    everywhere,
+    everywhere: withServiceState(everywhere, services),
     unplanned: unplannedIn(node),
     lost: lostWith(node),
     bound: boundIn(node),
@@ -178,7 +167,7 @@ export function situationOf(
     background: backgroundWork(node),
     lostOriginals: lostPrimaries(node),
     titles: new Map(world.subjects.map(({ name, title }) => [name, title])),
-    frozen: frozenIn(world),
+    risks: failoverRisks(world),
     extra: unwanted(node, guarded.size === 0 ? instances : instanceRows(node, {})),
     hosts,
     silentSince: silentSince(node, {
@@ -220,7 +209,7 @@ const nothing: Omit<
   background: [],
   lostOriginals: [],
   titles: new Map(),
-  frozen: new Set(),
+  risks: [],
   extra: [],
   hosts: [],
   silentSince: new Map(),
@@ -322,14 +311,6 @@ function checkedIn(node: NodeApi, alerts: readonly AlertRow[], nowMs: number): r
       ({ code, severity, isLocal }) => severity === 'notice' || (raised.has(code) && !isLocal),
     )
     .flatMap((check) => problemsOf(check, node, nowMs));
-}
-
-function frozenIn({ view, subjects }: LeaseWorld): ReadonlySet<string> {
-  return new Set(
-    subjects
-      .filter(({ settings }) => view.isFrozen || settings?.isFrozen === true)
-      .map(({ title }) => title),
-  );
 }
 
 function alarmsIn(

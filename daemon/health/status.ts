@@ -6,16 +6,18 @@ import type { StatusAnswer } from '../operations/overview/overview-answers.ts';
 import type { HostRow } from '../operations/hosts/host-answers.ts';
 import type { ServiceRow } from '../operations/services/service-answers.ts';
 import type { Operation } from '../operations/operation.ts';
-import { serviceAlertKind } from './alerts/service-problems.ts';
+import { serviceAlertKind } from './alerts/alert.ts';
 import { situationOf, type Situation } from './situation.ts';
 import { runText, isServiceHealthy } from '../operations/services/health-classes.ts';
 import { monitoringCommands as commands } from '../cli/commands/monitoring.ts';
 import { handle } from '../operations/handle.ts';
-import { keyOf, type Problem } from './problem.ts';
+import { keyOf, problemId, type Problem } from './problem.ts';
 import { isAdvisory } from './checks.ts';
 import { awaitsApproval } from '../operations/planning/planning.ts';
 import { firstLevel, networkLevel } from '../../crdt/levels.ts';
 import { sendsThroughTunnel } from '../../crdt/facts/tunnel-fact.ts';
+import { isSuspended, yieldNotes } from './failover-risks.ts';
+import { findingsIn } from './findings/findings.ts';
 
 export const statusOperations: readonly Operation[] = [
   // `all` and `redundancy` affect only the CLI's text output. The response is always complete.
@@ -44,6 +46,11 @@ export function statusIn(seen: Situation): StatusAnswer {
     ...noticesIn(seen, 'replication'),
     ...seen.background.map(({ summary, details }) => `${summary} (${details})`),
   ];
+  const failover = failoverNotes(seen);
+  const differing = new Set(differences.flatMap(({ objects }) => objects.map(keyOf)));
+  const findings = (differing.size === 0 ? [] : findingsIn(seen)).filter(({ objects }) =>
+    objects.some((one) => differing.has(keyOf(one))),
+  );
   return {
     ok: differences.length === 0,
     cluster: seen.cluster,
@@ -59,11 +66,22 @@ export function statusIn(seen: Situation): StatusAnswer {
     unplaceable: seen.unplaceable.map(({ service, slot }) => `${service}-${slot}`),
     planIsStale: seen.planIsStale,
     differences: differences.map(({ text }) => text),
+    ...(findings.length > 0 && { findings }),
+    ...(failover.length > 0 && { failover }),
     ...(setAside.length > 0 && { setAside }),
     ...(replication.length > 0 && { replication }),
     ...(seen.drains.length > 0 && { drains: seen.drains }),
     ...(placing.length > 0 && { placing }),
   };
+}
+
+function failoverNotes({ risks, world }: Situation): NonNullable<StatusAnswer['failover']> {
+  const notes = risks.map(({ subject, obstacle, text, todo }) => ({
+    summary: `${subject} ${obstacle === 'parked' ? 'is parked' : 'cannot fail over'}`,
+    text: obstacle === 'preparing' ? text : `${text}; ${todo}`,
+    subject,
+  }));
+  return [...notes, ...yieldNotes(world)];
 }
 
 function noticesIn({ checked }: Situation, field: Problem['statusField']): readonly string[] {
@@ -144,6 +162,9 @@ export function differencesIn(seen: Situation): readonly Difference[] {
       .filter(({ kind }) => !kind.startsWith('alert.'))
       .map(({ host, seq, text }) => about('event', `${host}/${seq}`, `alarm on ${host}: ${text}`)),
     ...holderDifferences(seen, services),
+    ...seen.risks
+      .filter((risk) => isSuspended(risk) && seen.alerts.every(({ id }) => id !== problemId(risk)))
+      .map(({ text, todo, objects }) => ({ text: `${text}; ${todo}`, objects })),
     ...(lacksQuorum ? [about('voters', env, `voters: ${quorum.ifOneMoreGoes}`)] : []),
     // Skip alerts about failing services. Those services are already listed above, whether or not their alerts are
     // acknowledged.

@@ -8,6 +8,7 @@ import type { HostState, LeftWork, HostNote } from '../operations/hosts/host-ans
 import type { ChangeAnswer } from '../operations/services/rollout-answers.ts';
 import type { InstanceRow, ServiceRow } from '../operations/services/service-answers.ts';
 import type { LeaseRow } from '../operations/leases/lease-answers.ts';
+import type { Finding } from '../health/findings/finding.ts';
 
 /** A summary of the cluster. The topic has a single row with the ID 'cluster'. */
 export interface LiveCluster {
@@ -40,30 +41,6 @@ export interface LiveCluster {
   readonly newestEdit: string | null;
   /** Why this host was removed from the cluster, or null if it is a member. */
   readonly removed: string | null;
-}
-
-export type Severity = 'bad' | 'warn';
-
-/**
- * A problem that needs an operator, grouped by root cause. For example, a dead host is one finding, not one for each of
- * its services.
- */
-export interface Finding {
-  /** An ID that stays the same while the problem lasts. */
-  readonly id: string;
-  readonly kind: string;
-  readonly severity: Severity;
-  /** The urgency; lower is more urgent. Findings of equal rank are sorted by `since`, newest first. */
-  readonly rank: number;
-  /** The name of the affected service, host or other object, such as 'mail' or 'h4'. */
-  readonly subject: string;
-  readonly objects: readonly { readonly kind: string; readonly name: string }[];
-  /** A one-line description, such as '1 of 2 running · exited with code 1'. */
-  readonly text: string;
-  readonly todo: string;
-  /** When the problem began (ISO 8601), or null if unknown. */
-  readonly since: string | null;
-  readonly acknowledged: { readonly at: string; readonly operator: string | null } | null;
 }
 
 export interface LiveMark {

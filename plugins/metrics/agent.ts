@@ -6,8 +6,8 @@ import { situationOf } from '../../daemon/health/situation.ts';
 import type { MetricsService } from '../../daemon/load/metrics-service.ts';
 import { findHost } from '../../daemon/operations/find-host.ts';
 import type { UsageHistory } from '../../daemon/operations/hosts/load-answers.ts';
-import { guardedServices, worldOf } from '../../daemon/operations/leases/lease-view.ts';
-import { serviceStatuses } from '../../daemon/operations/services/service-rows.ts';
+import { worldOf } from '../../daemon/operations/leases/lease-view.ts';
+import { serviceStates } from '../../daemon/operations/services/service-states.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { Timer } from '../../daemon/ports.ts';
 import { logsKey } from '../logs/service.ts';
@@ -123,9 +123,10 @@ export class MetricsAgent implements MetricsService {
       clock,
       leases,
     } = this.#context;
-    this.#serviceStates ??= serviceStatuses(node, guardedServices(worldOf(node, leases.link))).map(
-      (one) => [`service/${one.row.name}`, serviceAvailability(node, one)],
-    );
+    this.#serviceStates ??= serviceStates(worldOf(node, leases.link)).map((one) => [
+      `service/${one.row.name}`,
+      serviceAvailability(node, one),
+    ]);
     const nowMs = clock.wallMs();
     return new Map([
       ...node.hosts().map((one) => [`host/${one.id}`, hostAvailability(node, one, nowMs)] as const),

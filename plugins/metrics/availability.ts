@@ -24,11 +24,12 @@ export function hostAvailability(node: NodeApi, host: HostView, nowMs: number): 
 
 /** A service is up while one instance is healthy. Jobs and services that are meant not to run have no availability. */
 export function serviceAvailability(node: NodeApi, { row, judged }: ServiceStatus): Availability {
-  const { name, condition, healthy } = row;
+  const { name, condition, state } = row;
   if (node.envView().services.get(name)?.run !== undefined) return 'unknown';
-  if (healthy > 0 && condition !== 'done') return 'up';
-  if (condition === 'unknown' && judged.awaits !== undefined) return 'down';
-  return ['stopped', 'stopping', 'done', 'standby', 'unknown'].includes(condition)
+  if (condition === 'done' || row.desired === 0) return 'unknown';
+  if (state !== 'down') return 'up';
+  // Time without any evidence does not count against the availability.
+  return condition === 'unknown' && judged.awaits === undefined && judged.code !== 'quorum'
     ? 'unknown'
     : 'down';
 }

@@ -17,6 +17,8 @@ export interface Entry {
   readonly text: string;
   /** The main object of the finding, such as 'host h2'. */
   readonly object: string;
+  /** The first few services that were down. The entry is not resolved while one of them is. */
+  readonly down?: readonly string[];
   readonly sinceMs: number;
 }
 
@@ -48,6 +50,7 @@ function readEntry(value: unknown): Entry {
     subject: textOr(fields['subject']),
     text: textOr(fields['text']),
     object: textOr(fields['object']),
+    ...('down' in fields && { down: items(fields['down']).map((one) => textOr(one)) }),
     sinceMs: numberOr(fields['sinceMs']),
   };
 }

@@ -2,7 +2,7 @@
 import { count } from '../../crdt/listed.ts';
 import { ranks } from '../../daemon/health/findings/draft.ts';
 import { keyOf } from '../../daemon/health/problem.ts';
-import type { Finding } from '../../daemon/live/topics.ts';
+import type { Finding } from '../../daemon/health/findings/finding.ts';
 import type { Entry } from './ledger.ts';
 import type { Channel } from './schema.ts';
 
@@ -13,6 +13,8 @@ const groupMs = 20_000;
 /** The most time before its detection that counts toward a finding's age. */
 const detectionMs = 15_000;
 const keepMissedMs = 86_400_000;
+/** As many services as a message names. More would not fit into the published ledger. */
+const downMax = 3;
 const overflowId = 'more-findings';
 
 export interface Item extends Entry {
@@ -24,7 +26,7 @@ export interface Item extends Entry {
 export interface QueueInput {
   readonly channel: Pick<Channel, 'severity' | 'afterMs' | 'repeatMs'>;
   readonly findings: readonly Finding[];
-  /** Findings whose main object is one of these are not sent. */
+  /** Findings whose main object is one of these are not sent, unless a service is down. */
   readonly muted: ReadonlySet<string>;
   /** The merged entries of all senders. */
   readonly entries: readonly Entry[];
@@ -129,7 +131,7 @@ function wantedFindings(
       !/^event:(lease|failover)\./.test(one.id) &&
       one.acknowledged === null &&
       (channel.severity === 'warn' || one.severity === 'bad') &&
-      !muted.has(mainObject(one)),
+      (one.down !== undefined || !muted.has(mainObject(one))),
   );
   const fresh = all.filter(({ id }) => !open.has(id));
   const rest = new Set(fresh.slice(Math.max(0, openMax - open.size)));
@@ -137,10 +139,14 @@ function wantedFindings(
   if (worst === undefined) return all;
   const text = `${count(rest.size, 'more problem')}, such as ${worst.subject}: ${worst.text}`;
   const more = { id: overflowId, subject: 'findings', text, todo: 'run `trellis findings`' };
-  return [...all.filter((one) => !rest.has(one)), { ...worst, ...more, objects: [] }];
+  const { down: _down, outage: _outage, ...common } = worst;
+  return [...all.filter((one) => !rest.has(one)), { ...common, ...more, objects: [] }];
 }
 
-/** A finding still exists if another one has absorbed it, or if its object is on a host that does not report. */
+/**
+ * A finding still exists if one of its services is still down for any reason, if another finding has absorbed it, or
+ * if its object is on a host that does not report.
+ */
 function existence(findings: readonly Finding[]): (entry: Entry) => boolean {
   const ids = new Set(findings.map(({ id }) => id));
   const covered = new Set(
@@ -150,7 +156,12 @@ function existence(findings: readonly Finding[]): (entry: Entry) => boolean {
         .map(keyOf),
     ),
   );
-  return ({ id, object }) => ids.has(id) || covered.has(`alert ${id}`) || covered.has(object);
+  for (const name of findings.flatMap(({ down = [] }) => down)) covered.add(`service ${name}`);
+  return ({ id, object, down = [] }) =>
+    ids.has(id) ||
+    [`alert ${id}`, object, ...down.map((name) => `service ${name}`)].some((key) =>
+      covered.has(key),
+    );
 }
 
 function firing(
@@ -158,14 +169,15 @@ function firing(
   last: Entry | undefined,
   { channel, wallMs }: QueueInput,
 ): Item | null {
-  const { id, rank, subject, text, todo, since } = finding;
+  const { id, rank, todo, since, down } = finding;
   const severity = finding.severity === 'bad' ? 'bad' : 'warn';
   const item = {
     id,
     rank,
     severity,
-    subject,
-    text,
+    subject: down?.[0] ?? finding.subject,
+    text: finding.outage ?? finding.text,
+    ...(down && { down: down.slice(0, downMax) }),
     todo,
     object: mainObject(finding),
     isResolved: false,

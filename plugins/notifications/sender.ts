@@ -1,7 +1,7 @@
 /** Sends findings to the channels for which this host is a sender, and publishes what it has delivered. */
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import { reasonOf } from '../../daemon/errors.ts';
-import type { Finding } from '../../daemon/live/topics.ts';
+import type { Finding } from '../../daemon/health/findings/finding.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import type { Clock, Log, Timer } from '../../daemon/ports.ts';
 import type { PluginKey } from '../api.ts';
@@ -245,7 +245,12 @@ export class Sender {
   }
 }
 
-function entryOf({ reason: _reason, todo: _todo, ...entry }: Item): Entry {
+function entryOf({ reason: _reason, todo: _todo, down, ...entry }: Item): Entry {
   if (entry.isResolved) return { ...entry, subject: '', text: '', object: '' };
-  return { ...entry, subject: shorten(entry.subject, 80), text: shorten(entry.text, 120) };
+  return {
+    ...entry,
+    ...(down && { down }),
+    subject: shorten(entry.subject, 80),
+    text: shorten(entry.text, 120),
+  };
 }

@@ -13,6 +13,8 @@ export class Client {
   violation: Violation | null = null;
   /** The last time at which the database did not respond, or had moved. */
   interruptedMs = 0;
+  /** The last time at which the database responded. */
+  servedMs = 0;
   isServed = false;
   readonly #cluster: Cluster;
   readonly #state: State;
@@ -60,6 +62,7 @@ export class Client {
     this.#hadTwoWriters = hosts.length > 1;
     const [host] = hosts;
     this.isServed = host !== undefined;
+    if (this.isServed) this.servedMs = this.#cluster.nowMs();
     if (host === undefined || host !== this.#state.primaries.get(this.project))
       this.interruptedMs = this.#cluster.nowMs();
     if (host !== undefined) this.#state.primaries.set(this.project, host);

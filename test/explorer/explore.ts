@@ -16,6 +16,7 @@ import {
   type Step,
   type StepSource,
 } from './steps.ts';
+import { checkStatus } from './truth.ts';
 
 export interface Exploration {
   /** The steps that ran. A step that did not apply, such as a command on a host that is off, is left out. */
@@ -102,6 +103,7 @@ async function runStep(run: Run, step: Step): Promise<boolean> {
     await findQuarantined(run);
     return true;
   }
+  if (step.kind === 'check status') return await checkStatus(run).then(() => true);
   if (step.kind === 'slow down') {
     state.writeEveryMs = slowWriteEveryMs;
     cluster.slowDown?.();

@@ -41,6 +41,7 @@ export class Generator {
   readonly #round: Kind[] = [];
   readonly #queue: Step[] = [];
   readonly #down = new Set<Project>();
+  readonly #checksStatus: boolean;
   #left: number;
   #previous: HostState | null = null;
 
@@ -60,6 +61,8 @@ export class Generator {
     this.setup = { layout: random.pick(layouts), hasStaging, projects };
     // Slow seeds widen the races between hosts, and take a third less time.
     if (seed % 5 !== 0) this.#queue.push({ kind: 'slow down' });
+    // The other seeds heal their faults while the cluster is still reacting to them.
+    this.#checksStatus = seed % 2 === 0;
     this.#left = stepsMin + random.index(stepsMax - stepsMin + 1);
     const [faults, hosts] = [this.#faults(), this.#commands(hostCommands)];
     const always = [faults, hosts, this.#commands(serviceCommands)];
@@ -83,6 +86,7 @@ export class Generator {
       this.#queue.push(...steps);
       if (random.chance(0.5))
         this.#queue.push({ kind: 'wait', seconds: random.pick(pauseSeconds) });
+      if (this.#left === 0 && this.#checksStatus) this.#queue.push({ kind: 'check status' });
     }
     return this.#queue.shift() ?? null;
   }

@@ -68,7 +68,7 @@ export class State {
 
 /** Thrown when a check fails. */
 export class Violation extends Error {
-  readonly check: 'Setup' | 'Writes' | 'Preview' | 'Recovery' | 'Crash';
+  readonly check: 'Setup' | 'Writes' | 'Truth' | 'Advice' | 'Preview' | 'Recovery' | 'Crash';
 
   constructor(check: Violation['check'], message: string) {
     super(message);

@@ -34,6 +34,8 @@ export type Step =
   | { readonly kind: 'jump'; readonly hours: number }
   /** From then on, the client writes less often, and simulated daemons react later. */
   | { readonly kind: 'slow down' }
+  /** Leaves the cluster alone for a minute, and then runs the Truth and Advice checks. */
+  | { readonly kind: 'check status' }
   | { readonly kind: 'pause writes' | 'resume writes' | 'power off all' | 'power on all' };
 
 export interface Sequence {
@@ -64,6 +66,7 @@ export function formatStep(step: Step): string {
     case 'jump':
       return `jump ${step.hours}h`;
     case 'slow down':
+    case 'check status':
     case 'pause writes':
     case 'resume writes':
     case 'power off all':
@@ -96,6 +99,7 @@ function parseStep(text: string): Step {
   if (/^jump \d+h$/.test(text)) return { kind: 'jump', hours: Number.parseFloat(values[0]!) };
   const plain = [
     'slow down',
+    'check status',
     'pause writes',
     'resume writes',
     'power off all',

@@ -70,6 +70,11 @@ export class Writes {
     return this.#missingFrom(writes).length === 0;
   }
 
+  /** Returns the age of the oldest acknowledged write that a copy lacks, or 0. */
+  lagMs(writes: readonly string[], nowMs: number): number {
+    return nowMs - (this.#missingFrom(writes)[0]?.atMs ?? nowMs);
+  }
+
   /** Checks the writes on the members' disks. */
   checkDisks(writes: readonly string[]): void {
     this.#excuse(this.#missingFrom(writes), "no member's disk has");

@@ -1,7 +1,8 @@
 /** Commands for monitoring the cluster, and helper commands such as `dev`, `completion` and `help`. */
 import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
 import { isOpen } from '../../health/findings/kinds.ts';
-import type { Finding, LiveMessage } from '../../live/topics.ts';
+import type { LiveMessage } from '../../live/topics.ts';
+import type { Finding } from '../../health/findings/finding.ts';
 import type { MapAnswer, MapFile } from '../../map/response.ts';
 import type { SeenHead } from '../../operations/audit/audit-line.ts';
 import type {

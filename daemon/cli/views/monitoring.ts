@@ -1,24 +1,19 @@
 /** Formats the output of `status`, `findings`, `alert`, `info`, `doctor` and `audit`. */
-import type { Finding } from '../../live/topics.ts';
+import { sentenceOf, type Finding } from '../../health/findings/finding.ts';
 import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
 import type { StatusAnswer, AlertRow } from '../../operations/overview/overview-answers.ts';
 import type { AuditRow, StrangerRow } from '../../operations/cluster/cluster-answers.ts';
-import {
-  totalsText,
-  workClass,
-  hasWarning,
-  isServiceHealthy,
-} from '../../operations/services/health-classes.ts';
+import { serviceTotals, hasWarning } from '../../operations/services/health-classes.ts';
 import { ago, pairs, state, table, when, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import { shellQuote } from './parts.ts';
 import type { ViewContext } from '../view.ts';
 import { serviceTable } from './services.ts';
-import { count } from '../../../crdt/listed.ts';
-import { isOpen } from '../../health/findings/kinds.ts';
+import { count, firstOf } from '../../../crdt/listed.ts';
+import { isInformational, isOpen } from '../../health/findings/kinds.ts';
 
 export function statusReport(data: StatusAnswer, { style, params }: ViewContext): string {
-  const shown = data.services.filter((row) => params['all'] === true || !isServiceHealthy(row));
+  const shown = params['all'] === true ? data.services : [];
   const lines = [headline(data, style)];
   if (shown.length > 0) lines.push('', serviceTable(shown, { style, params }).trimEnd());
   if (params['all'] === true && data.hosts.length > 0) {
@@ -26,9 +21,16 @@ export function statusReport(data: StatusAnswer, { style, params }: ViewContext)
     lines.push('', table(['HOST', 'STATE'], rows, style).trimEnd());
   }
   if (params['redundancy'] === true) lines.push('', redundancyTable(data, style));
-  if (data.differences.length > 0)
-    lines.push('', ...data.differences.map((line) => style.bad(line)));
+  const { findings = [], differences, failover = [] } = data;
+  // Older daemons do not group the differences by cause.
+  const problems =
+    params['all'] === true || findings.length === 0
+      ? differences.map((line) => style.bad(line))
+      : findings.map((one) => findingText(one, style));
+  if (problems.length > 0) lines.push('', ...problems);
+  const named = new Set(findings.flatMap(({ objects }) => objects.map(({ name }) => name)));
   const remarks = [
+    ...failover.flatMap(({ subject, text }) => (named.has(subject) ? [] : text)),
     ...data.services.filter(hasWarning).map(({ cause }) => cause ?? ''),
     ...(data.replication ?? []),
     ...(data.setAside ?? []),
@@ -44,13 +46,10 @@ export function statusReport(data: StatusAnswer, { style, params }: ViewContext)
 
 export function findingsTable(rows: readonly Finding[], { style }: ViewContext): string {
   if (rows.length === 0) return 'nothing needs attention';
-  const lines = rows.map((row) => findingCells(row, style));
+  const lines = rows.map((row) => findingText(row, style));
   const first = rows.find(isOpen)?.id;
   const hint = `to acknowledge a finding, run \`trellis alert ack ${shellQuote(first ?? '')}\`, or use \`--all\``;
-  return [
-    table(['SUBJECT', 'PROBLEM', 'SINCE', ''], lines, style).trimEnd(),
-    ...(first === undefined ? [] : ['', style.dim(hint)]),
-  ].join('\n');
+  return [...lines, ...(first === undefined ? [] : ['', style.dim(hint)])].join('\n');
 }
 
 export function alertList(rows: readonly AlertRow[], { style }: ViewContext): string {
@@ -90,14 +89,14 @@ export function auditReport(
     : auditTable(rows as readonly AuditRow[], context);
 }
 
-function findingCells(row: Finding, style: Style): readonly string[] {
-  const { subject, severity, text, since, todo, acknowledged } = row;
-  const age = since === null ? '' : `${ago(Math.max(0, Date.now() - Date.parse(since)))} ago`;
+/** Formats a finding as two lines: what happened, and what to do next. */
+function findingText(row: Finding, style: Style): string {
+  const { severity, since, todo, acknowledged } = row;
+  const text = row.outage ?? (isInformational(row) ? row.text : sentenceOf(row));
+  const age = since === null ? '' : ` (for ${ago(Math.max(0, Date.now() - Date.parse(since)))})`;
   if (acknowledged !== null)
-    return [subject, text, age, `acknowledged by ${acknowledged.operator ?? 'an operator'}`].map(
-      (cell) => style.dim(cell),
-    );
-  return [severity === 'bad' ? style.bad(subject) : style.warn(subject), text, age, todo];
+    return style.dim(`${text}${age}\n  acknowledged by ${acknowledged.operator ?? 'an operator'}`);
+  return `${severity === 'bad' ? style.bad(text) : style.warn(text)}${age}\n  ${todo}`;
 }
 
 const auditTable = listView<AuditRow>('no commands were recorded', (row) => ({
@@ -144,6 +143,7 @@ function headline(data: StatusAnswer, style: Style): string {
     `${live}/${count(data.hosts.length, 'host')} online`,
     servicesText(data),
     data.conflicts === 0 ? 'no conflicts' : count(data.conflicts, 'conflict'),
+    ...(data.failover === undefined ? [] : [firstOf(data.failover.map(({ summary }) => summary))]),
   ];
   const verdict = data.ok ? style.good('OK') : style.bad('needs attention');
   // Omit the host and service counts if no hosts are known, which happens after this host has been removed from the
@@ -154,7 +154,7 @@ function headline(data: StatusAnswer, style: Style): string {
 
 /** Summarizes the services by status, such as '3 services: 2 healthy, 1 stopped'. */
 function servicesText({ services }: StatusAnswer): string {
-  const totals = totalsText(services.map(({ condition }) => workClass(condition)));
+  const totals = serviceTotals(services);
   return `${count(services.length, 'service')}${totals === '' ? '' : `: ${totals}`}`;
 }
 

@@ -7,9 +7,9 @@ import type { NodeApi } from '../../node-api.ts';
 import { envDoc } from '../../operations/member-access.ts';
 import { isoOf } from '../../operations/format-time.ts';
 import { selfHost } from '../../operations/find-host.ts';
-import { serviceAlertKind, watchedServices, type ServiceProblem } from './service-problems.ts';
+import { watchedServices, type ServiceProblem } from './service-problems.ts';
 import type { AlertRow } from '../../operations/overview/overview-answers.ts';
-import { alertsOfAll, objectsOf, type Alert, type AlertReport } from './alert.ts';
+import { alertsOfAll, objectsOf, serviceAlertKind, type AlertReport } from './alert.ts';
 import type { ObjectRef } from '../problem.ts';
 import type { Job } from '../../exclusive/periodic-tasks.ts';
 
@@ -38,14 +38,11 @@ export function alertsNow(
   const reports = alertsOfAll(node).filter(
     ({ host, alert }) =>
       (alert.kind !== serviceAlertKind || problems.has(alert.id)) &&
-      !isForced(alert, problems.get(alert.id)) &&
       (host.id === node.self.host || !over.has(alert.id)),
   );
   const reported = new Set(reports.map(({ alert }) => alert.id));
-  // An alert that no host can acquire a service's lease already reports that service's failure.
-  const hushed = (service: string): boolean => reported.has(`all-failed:service ${service}`);
   const fresh = [...problems]
-    .filter(([id, { isLasting, service }]) => isLasting && !reported.has(id) && !hushed(service))
+    .filter(([id, { isLasting }]) => isLasting && !reported.has(id))
     .map(([id, { service, text, todo }]): AlertReport => ({
       host: selfHost(node.at(node.homeEnv)),
       alert: {
@@ -64,6 +61,7 @@ export function alertsNow(
     .map(([id, group]) => {
       const now = problems.get(id);
       const row = rowOf(id, group, reader);
+      if (row.kind === 'all-failed') return { ...row, todo: remedyFor(row, node, services) };
       const isReported = now === undefined || now.isTrying === true;
       return isReported ? row : { ...row, text: now.text, todo: now.todo };
     })
@@ -72,12 +70,17 @@ export function alertsNow(
   return { rows, objects, unraised: new Set(fresh.map(({ alert }) => alert.id)) };
 }
 
-/**
- * Whether the alert recommends `lease force-active` although the service is already being restarted, which means that
- * the advice is out of date. Such an alert is hidden.
- */
-function isForced({ todo }: Alert, now: ServiceProblem | undefined): boolean {
-  return now?.isTrying === true && todo.includes('trellis lease force-active');
+/** A lease that no host can acquire has the remedy of the service that fails under it. */
+function remedyFor(
+  { subject, todo }: AlertRow,
+  node: NodeApi,
+  problems: readonly ServiceProblem[],
+): string {
+  const isUnder = ({ service }: ServiceProblem): boolean =>
+    [`service ${service}`, `storage ${node.envView().services.get(service)?.follows}`].includes(
+      subject,
+    );
+  return problems.find((one) => one.isTrying !== true && isUnder(one))?.todo ?? todo;
 }
 
 /** Returns the IDs of alerts that this host knows to be resolved, although other hosts may still report them. */

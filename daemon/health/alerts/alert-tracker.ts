@@ -3,7 +3,7 @@
  * condition ends.
  */
 import { alertChecks } from '../checks.ts';
-import type { Alert, RaisedAlert } from './alert.ts';
+import { alertsMax, type Alert, type RaisedAlert } from './alert.ts';
 
 interface AlertRules {
   /** How long a condition must last before its alert is raised. Shorter problems usually resolve without an operator. */
@@ -30,9 +30,8 @@ const coreRules: Readonly<Record<string, AlertRules>> = {
   'stale-guard-version': { holdMs: 60_000, isLocal: true },
   // A daemon that has just started has not received the versions of the other hosts yet.
   'old-release': { holdMs: 10_000 },
-  // Leaves time for another host to take over the service after a host failure. A service that fails to start is
-  // retried, and it looks healthy until the retry fails.
-  'service-down': { holdMs: 20_000, clearMs: 30_000, isLocal: true },
+  'no-failover': { holdMs: 600_000, isLocal: true },
+  stalled: { isLocal: true },
   // A rollout counts as stalled only after a delay that is longer than replacing one instance or rebooting a host
   // takes.
   'slow-change': { holdMs: 600_000, isLocal: true },
@@ -47,7 +46,10 @@ export function rulesOf(kind: string): AlertRules {
 /** Decides when alerts are raised and cleared, from repeated results of `findAlerts`. Uses no timers and no I/O. */
 export class AlertTracker {
   /** When each condition was first seen. `holdSinceMs` is the time at which its current delay took effect. */
-  readonly #first = new Map<string, { atMs: number; holdMs: number; holdSinceMs: number }>();
+  readonly #first = new Map<
+    string,
+    { atMs: number; holdMs: number; holdSinceMs: number; stage: string }
+  >();
   readonly #lastMs = new Map<string, number>();
   #raised = new Map<string, RaisedAlert>();
 
@@ -68,8 +70,9 @@ export class AlertTracker {
       else this.#lastMs.delete(one.id);
     }
     for (const one of found) {
-      const known = this.#raised.get(one.id);
       const isDue = this.#isDue(one, now.nowMs);
+      const known = isDue || one.stage === undefined ? this.#raised.get(one.id) : undefined;
+      if (next.size >= alertsMax) continue;
       if (known !== undefined) next.set(one.id, { ...one, sinceWallMs: known.sinceWallMs });
       else if (isDue) {
         const fresh = { ...one, sinceWallMs: Math.round(one.sinceWallMs ?? now.wallMs) };
@@ -89,11 +92,11 @@ export class AlertTracker {
    */
   #isDue(alert: Alert, nowMs: number): boolean {
     const defaultMs = rulesOf(alert.kind).holdMs ?? 0;
-    const { id, holdMs = defaultMs } = alert;
-    const before = this.#first.get(id);
+    const { id, holdMs = defaultMs, stage = '' } = alert;
+    const before = this.#first.get(id)?.stage === stage ? this.#first.get(id) : undefined;
     const atMs = before?.atMs ?? nowMs;
     const holdSinceMs = before?.holdMs === holdMs ? before.holdSinceMs : nowMs;
-    this.#first.set(id, { atMs, holdMs, holdSinceMs });
+    this.#first.set(id, { atMs, holdMs, holdSinceMs, stage });
     return nowMs >= Math.min(holdSinceMs + holdMs, atMs + Math.max(holdMs, defaultMs));
   }
 

@@ -22,8 +22,9 @@ interface AlertsFact {
 }
 
 export const alertsTopic = 'alerts';
+export const serviceAlertKind = 'service-down';
 
-/** The maximum number of active alerts per host. Beyond it, only the first alerts in ID order are kept. */
+/** The maximum number of active alerts per host. Beyond it, alerts about services are left out first. */
 export const alertsMax = 64;
 
 export function alertOf({ code, severity, ...problem }: Problem): Alert {
@@ -34,9 +35,22 @@ export function alertOf({ code, severity, ...problem }: Problem): Alert {
 export function alertsFact(raised: readonly RaisedAlert[]): AlertsFact {
   const alerts = raised.map((alert) => {
     const { id, kind, severity, subject, text, todo, holdsUp, sinceWallMs, objects = [] } = alert;
-    const more = objects.length > 0 && objectsInSubject(alert).length === 0 && { objects };
+    const more = objects.length > 0 &&
+      (kind === 'host-fault' || objectsInSubject(alert).length === 0) && { objects };
     const blocking = holdsUp === true && { holdsUp };
-    return { id, kind, severity, subject, text, todo, ...blocking, sinceWallMs, ...more };
+    const outage = alert.unreachable !== undefined && { unreachable: alert.unreachable };
+    return {
+      id,
+      kind,
+      severity,
+      subject,
+      text,
+      todo,
+      ...blocking,
+      sinceWallMs,
+      ...more,
+      ...outage,
+    };
   });
   return { v: 1, alerts };
 }

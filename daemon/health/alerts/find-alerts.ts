@@ -7,16 +7,17 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
-import type { Symptom, Problem } from '../problem.ts';
+import { objectRefs, type Symptom, type Problem } from '../problem.ts';
 import { startGuardAdvice } from './log-location.ts';
 import { movesPerHourMax, movesWithinHour } from '../../exclusive/moves.ts';
 import type { LeaseStatus } from '../../lease/guard-api.ts';
 import { majorityOf } from '../../lease/model.ts';
 import { runsWithoutLease, holdersOf, isHeld, isHolderCurrent } from '../../plan/leases/holders.ts';
 import type { Holder } from '../../plan/leases/leases.ts';
-import { alertsMax, alertOf, type Alert } from './alert.ts';
+import { alertOf, type Alert } from './alert.ts';
 import type { AlertHost, AlertSnapshot, AlertWork } from './snapshot.ts';
 import { alertChecks } from '../checks.ts';
+import { olderUnfitCode } from '../../../crdt/older-reasons.ts';
 
 /** A daemon counts as down when no message has arrived from it for this long. */
 const daemonDownMs = 5_000;
@@ -29,7 +30,7 @@ export function findAlerts(seen: AlertSnapshot): readonly Alert[] {
     ...quorumAlerts(seen),
     ...voterAlerts(seen),
     ...ofLeases,
-    ...serviceAlerts(seen, ofLeases),
+    ...slowRollouts(seen),
     ...seen.hosts.flatMap((host) => hostAlerts(seen, host)),
     ...faultAlerts(seen),
     ...seen.work.flatMap((work) => zombieAlerts(seen, work, holders)),
@@ -40,8 +41,7 @@ export function findAlerts(seen: AlertSnapshot): readonly Alert[] {
     ...seen.access,
   ]
     .map(alertOf)
-    .toSorted((a, b) => (a.id < b.id ? -1 : 1))
-    .slice(0, alertsMax);
+    .toSorted((a, b) => (a.id < b.id ? -1 : 1));
 }
 
 function alert(code: string, subject: string, words: Omit<Symptom, 'subject'>): Problem {
@@ -51,7 +51,8 @@ function alert(code: string, subject: string, words: Omit<Symptom, 'subject'>): 
 /** Adds this host's name to one of its problems, so that it differs from the same problem on another host. */
 function onThisHost(seen: AlertSnapshot, { subject, text, ...more }: Problem): Problem {
   const name = nameOf(seen, seen.self);
-  const named = text.startsWith(`${name} `) ? text : `${name}: ${text}`;
+  const isNamed = more.objects[0]?.kind === 'site' || text.startsWith(`${name} `);
+  const named = isNamed ? text : `${name}: ${text}`;
   return { ...more, subject: `${subject} on ${name}`, text: named };
 }
 
@@ -60,7 +61,7 @@ function quorumAlerts({ status, env }: AlertSnapshot): Problem[] {
   const silent = status.voters.filter((voter) => !voter.isReachable || voter.isSilent).length;
   return [
     alert('no-quorum', env, {
-      text: `no quorum in ${env}: ${silent} of ${status.voters.length} voters are unreachable, so exclusive services cannot fail over`,
+      text: `no quorum in ${env}: ${silent} of ${status.voters.length} voting hosts are unreachable, so services cannot fail over`,
       todo: 'bring the hosts back online; if a majority of the voters is permanently lost, see `trellis help env force-voters`',
     }),
   ];
@@ -128,9 +129,12 @@ function failedAlerts(seen: AlertSnapshot, lease: LeaseStatus): Problem[] {
   const able = lease.candidates.length === 0 ? [seen.self] : lease.candidates;
   const live = seen.hosts.filter((host) => isAlive(host) && able.includes(host.host));
   const whys = live.flatMap((host) => {
-    const own = host.isSelf && !lease.mayAcquire ? lease.why : undefined;
-    const why = host.unfit.find(({ name }) => name === lease.name)?.why ?? own;
-    return why === undefined ? [] : [`${host.name}: ${why}`];
+    const own =
+      host.isSelf && !lease.mayAcquire ? { why: lease.why, code: lease.whyCode } : undefined;
+    const unfit = host.unfit.find(({ name }) => name === lease.name) ?? own;
+    // A host that is creating containers or pulling images has not failed. The services have their own deadline.
+    if (unfit === undefined || (unfit.code ?? olderUnfitCode(unfit.why)) === 'preparing') return [];
+    return `${host.name}: ${unfit.why}`;
   });
   if (live.length === 0 || whys.length < live.length) return [];
   // The alerts about secrets name the cause and the next step.
@@ -141,7 +145,7 @@ function failedAlerts(seen: AlertSnapshot, lease: LeaseStatus): Problem[] {
   return [
     alert('all-failed', lease.title, {
       text: `no host can acquire ${lease.title} (${whys.join('; ')})`,
-      todo: 'fix the reported errors; Trellis retries immediately after a configuration change, and periodically otherwise',
+      todo: `check \`trellis lease show ${lease.title}\``,
       observers: able,
     }),
   ];
@@ -184,7 +188,7 @@ function hostAlerts(seen: AlertSnapshot, host: AlertHost): Problem[] {
       moving.length === 0 ? 'no service will move' : `${titlesOf(moving)} will move soon`;
     found.push(
       alert('daemon-down', host.name, {
-        text: `the daemon on ${host.name} is not responding, but its guard process still holds ${titlesOf(held)}; ${outlook}`,
+        text: `the daemon on ${host.name} is not responding, but the host still runs ${titlesOf(held)}; ${outlook}`,
         todo: `start the daemon on ${host.name} (with systemd: \`systemctl start trellis\`)`,
         observers: [
           ...(seen.status?.chosen?.config.voters ?? []),
@@ -258,38 +262,17 @@ function zombieAlerts(
     );
 }
 
-/**
- * Raises alerts for failing services and slow rollouts. Skips a service if another alert already reports that no host
- * can acquire its lease.
- */
-function serviceAlerts(
-  { problems = [], work, status }: AlertSnapshot,
-  ofLeases: Problem[],
-): Problem[] {
-  const titles = new Set(
-    ofLeases.flatMap((one) => (one.code === 'all-failed' ? [one.subject] : [])),
-  );
-  const failed = new Set(
-    status?.leases.flatMap(({ name, title }) => (titles.has(title) ? [name] : [])),
-  );
-  const slow = problems.flatMap(({ awaits, text }) =>
+function slowRollouts({ problems = [] }: AlertSnapshot): Problem[] {
+  return problems.flatMap(({ service, awaits, text }) =>
     awaits === undefined
       ? []
-      : [
-          alert('slow-change', awaits, {
-            severity: 'warn',
-            text,
-            todo: 'check `trellis service rollout`, or roll back with `trellis service rollback`',
-          }),
-        ],
+      : alert('slow-change', awaits, {
+          severity: 'warn',
+          objects: objectRefs('service', [service]),
+          text,
+          todo: `check \`trellis service rollout\`, or roll back with \`trellis service rollback ${service}\``,
+        }),
   );
-  const failing = problems
-    .filter(({ isTrying }) => isTrying !== true)
-    .filter(({ service }) => !work.some((one) => one.service === service && failed.has(one.lease)))
-    .map(({ service, text, todo, isLasting }) =>
-      alert('service-down', service, { text, todo, ...(isLasting ? { holdMs: 0 } : {}) }),
-    );
-  return [...failing, ...slow];
 }
 
 function versionAlerts({ status, version, hosts }: AlertSnapshot): Problem[] {

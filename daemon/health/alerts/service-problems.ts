@@ -1,67 +1,106 @@
 /** Describes unhealthy services for alerts, in the same words as `status` and `apply --wait`. */
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { NodeApi } from '../../node-api.ts';
+import { instanceRows } from '../../operations/hosts/host-rows.ts';
 import { guardedServices, worldOf } from '../../operations/leases/lease-view.ts';
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
-import { serviceStatuses } from '../../operations/services/service-rows.ts';
+import { formatCauses, serviceStates } from '../../operations/services/service-states.ts';
 import { isPausedOnPurpose, type ServiceStatus } from '../../operations/services/service-status.ts';
 import type { Problem } from '../problem.ts';
+import { progressOf, type Progress } from './service-progress.ts';
 
 export interface ServiceProblem extends Pick<Problem, 'text' | 'todo'> {
   readonly service: string;
   /** Whether the problem will not resolve without help, so that the alert is raised immediately. */
   readonly isLasting: boolean;
-  /**
-   * Set while the service is starting and has not failed since its last start. Such an entry raises no alert, but keeps
-   * an existing one active.
-   */
+  /** Whether an attempt has failed, and the host will try again. */
+  readonly isRetried: boolean;
+  /** Whether all instances are ready. */
+  readonly isReady: boolean;
+  /** Whether the service is being changed while clients can use it. If that stalls, it is no outage. */
+  readonly isUpdating: boolean;
+  /** Set while the service is starting and has not failed since. It raises an alert when it stops making progress. */
   readonly isTrying?: true;
-  /** The instance or service that a running rollout is waiting for, used to detect slow rollouts. */
+  /** The instance or service that an update is waiting for, used to detect slow rollouts. */
   readonly awaits?: string;
 }
 
-export const serviceAlertKind = 'service-down';
+/** How long a failure may last that can end without help, for example when another host takes over. */
+const failureDeadlineMs = 20_000;
 
+/** Returns the problems of the services that are failing or have stalled. */
 export function serviceProblems(node: NodeApi, leases: LeaseApi | null): ServiceProblem[] {
-  return watchedServices(node, leases).filter(({ isTrying }) => isTrying !== true);
+  return problemsIn(serviceStates(worldOf(node, leases)).filter((one) => !isInProgress(one)));
 }
 
-/** Returns the problems of all services, including services that are starting, whose earlier alert may still apply. */
-export function watchedServices(node: NodeApi, leases: LeaseApi | null): ServiceProblem[] {
-  return problemsIn(serviceStatuses(node, guardedServices(worldOf(node, leases))));
+/** Returns the problems of all services that are not in their desired state, with their progress. */
+export function watchedServices(
+  node: NodeApi,
+  leases: LeaseApi | null,
+): (ServiceProblem & Progress)[] {
+  const world = worldOf(node, leases);
+  const instances = instanceRows(node, { guarded: guardedServices(world) });
+  const byService = Map.groupBy(instances, ({ service }) => service);
+  return serviceStates(world, instances).flatMap((status) =>
+    problemsIn([status]).map((problem) => ({
+      ...problem,
+      ...progressOf(status, world, byService),
+      ...(!problem.isTrying && { deadlineMs: problem.isLasting ? 0 : failureDeadlineMs }),
+    })),
+  );
 }
 
-/** Whether the service is running or is meant not to run. */
-export function isSettled({ condition }: ServiceStatus['row']): boolean {
-  return ['running', 'done', 'standby', 'stopped', 'stopping'].includes(condition);
+/** Whether the service is on its way to its desired state, and within its deadline. */
+export function isInProgress(status: ServiceStatus): boolean {
+  return ['starting', 'stopping'].includes(status.row.condition) || isPausedOnPurpose(status);
 }
 
 export function problemsIn(statuses: readonly ServiceStatus[]): ServiceProblem[] {
-  return statuses.flatMap(({ row, judged, change, slots }) => {
-    if (isSettled(row) || judged.reportedBy !== undefined) return [];
+  return statuses.flatMap((status) => {
+    const { row, judged, change, slots } = status;
+    if (row.causes === undefined || judged.reportedBy !== undefined) return [];
+    const isReady = row.healthy >= row.desired;
     const problem = {
       service: row.name,
-      text: row.cause ?? `${row.name} is not running`,
-      todo: row.todo ?? 'it should recover automatically; check `trellis status`',
+      text: formatCauses(row),
+      todo: judged.todo ?? nextStep(status),
+      isRetried:
+        judged.state === 'failing' || (judged.state === 'outdated' && judged.code === 'image'),
+      isReady,
+      isUpdating: isReady || (change !== undefined && row.healthy > 0),
     };
     // Leave time for the alert about the secrets, which covers all services that wait for them.
-    if (row.condition === 'waiting-secrets') return [{ ...problem, isLasting: false }];
+    if (row.condition === 'waiting-secrets') return { ...problem, isLasting: false };
+    if (judged.state !== 'starting' && !isInProgress(status))
+      return { ...problem, isLasting: judged.isLasting !== false };
     // A rollout is not stalled while a new container starts, because the container has its own time limit.
     const isStarting = slots.some(({ instances }) =>
       instances.some(({ state, health }) => state === 'running' && health === 'starting'),
     );
-    return row.condition === 'starting' || isPausedOnPurpose({ row, change })
-      ? [{ ...problem, isLasting: false, isTrying: true, ...(!isStarting && awaitedBy(change)) }]
-      : [{ ...problem, isLasting: judged.isLasting !== false }];
+    const isTimed = !isStarting && (change !== undefined || isReady) && change?.isHeld !== true;
+    return {
+      ...problem,
+      isLasting: false,
+      isTrying: true,
+      ...(isTimed && { awaits: awaitedBy(change) ?? row.name }),
+    };
   });
 }
 
-/**
- * Names what a rollout is waiting for: the instance being replaced or, if there is none, the service. The slow-rollout
- * alert is keyed by this name, so each instance is timed separately.
- */
-function awaitedBy(change: ChangeAnswer | undefined): { readonly awaits?: string } {
-  if (change === undefined || change.isHeld === true) return {};
-  const next = change.slots.find(({ state }) => state === 'replacing');
-  return { awaits: next === undefined ? change.service : `${next.instance} on ${next.host}` };
+/** Returns where to look if a wait does not end. */
+function nextStep({ row, judged, waitsFor = row.name }: ServiceStatus): string {
+  const { code, details } = row.causes?.at(-1) ?? {};
+  const host = details?.['host'] ?? judged.host;
+  if (code === 'stop' && row.enabled) return `run \`trellis service start ${waitsFor}\``;
+  if (code === 'rollout') return `check \`trellis service rollout ${waitsFor}\``;
+  if (code === 'health' || code === 'start' || code === 'exit')
+    return `check \`trellis logs ${waitsFor}\``;
+  const doctor = host === null ? '' : ` and \`trellis doctor --host ${host}\``;
+  return `check \`trellis ps ${waitsFor} --all\`${doctor}`;
+}
+
+/** Names the instance that a rollout is replacing. The slow-rollout alert times each instance separately. */
+function awaitedBy(change: ChangeAnswer | undefined): string | undefined {
+  const next = change?.slots.find(({ state }) => state === 'replacing');
+  return next && `${next.instance} on ${next.host}`;
 }

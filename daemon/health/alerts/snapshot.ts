@@ -30,7 +30,11 @@ export interface AlertHost {
     readonly state: string;
   }[];
   /** Leases that the host is configured to take over but currently cannot acquire, each with the reason. */
-  readonly unfit: readonly { readonly name: string; readonly why: string }[];
+  readonly unfit: readonly {
+    readonly name: string;
+    readonly why: string;
+    readonly code?: string;
+  }[];
   /** The feature level of the host's release (see `crdt/levels.ts`), if the host has reported it. */
   readonly level?: number;
 }

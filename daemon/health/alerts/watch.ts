@@ -3,19 +3,33 @@
  * host's active alerts so that any host can list them all.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { Symptom } from '../problem.ts';
+import type { Problem, Symptom } from '../problem.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
-import { alertsFact, alertsTopic, type RaisedAlert, type Alert } from './alert.ts';
+import {
+  alertOf,
+  alertsFact,
+  alertsOfAll,
+  alertsTopic,
+  serviceAlertKind,
+  type RaisedAlert,
+  type Alert,
+} from './alert.ts';
 import { AlertTracker, rulesOf } from './alert-tracker.ts';
 import { findAlerts, resolvedAlertIds } from './find-alerts.ts';
 import { knownRuns, failuresIn, type KnownRuns } from '../../jobs/runs.ts';
 import { alertSnapshot, type AlertSnapshot } from './snapshot.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { serviceAlertKind, watchedServices, type ServiceProblem } from './service-problems.ts';
+import { watchedServices } from './service-problems.ts';
 import type { Clock, Timer } from '../../ports.ts';
 import type { Service } from '../../../crdt/objects.ts';
+import { worldOf } from '../../operations/leases/lease-view.ts';
+import { ServiceAlerts } from './service-alerts.ts';
+import { slowProblems } from './slow-problems.ts';
 
 const checkIntervalMs = 1_000;
+const slowIntervalMs = 5_000;
+/** Several hosts raise the alert of a service, so that it outlasts the failure or restart of one. */
+const reportersMax = 3;
 
 export interface AlertWatchOptions {
   readonly node: NodeApi;
@@ -31,7 +45,10 @@ export class AlertWatch {
   readonly #options: AlertWatchOptions;
   readonly #tracker = new AlertTracker();
   readonly #startedMs: number;
-  #problems: readonly ServiceProblem[] = [];
+  readonly #services = new ServiceAlerts();
+  #problems: ReturnType<typeof watchedServices> = [];
+  #slow: readonly Problem[] = [];
+  #slowDueMs = 0;
   #hasChanged = true;
   #stopListening = (): void => {};
   #timer: Timer | null = null;
@@ -68,62 +85,66 @@ export class AlertWatch {
     const wallMs = clock.wallMs();
     const nowMs = clock.monotonicMs();
     const upMs = nowMs - this.#startedMs;
-    const problems = this.#checkServices();
+    if (this.#hasChanged || this.#problems.length > 0)
+      this.#problems = watchedServices(node, leases);
+    this.#hasChanged = false;
+    if (nowMs >= this.#slowDueMs) {
+      this.#slow = slowProblems(worldOf(node, leases));
+      this.#slowDueMs = nowMs + slowIntervalMs;
+    }
+    const problems = this.#problems.filter(
+      ({ service, awaits }) =>
+        awaits !== undefined && reportersOf(node, service)[0] === node.self.host,
+    );
     const seen = alertSnapshot(node, leases, { version, wallMs, upMs });
     const snapshot = { ...seen, problems, faults: this.#options.faults() };
-    const now = { nowMs, wallMs };
-    const over = new Set([...resolvedAlertIds(snapshot), ...this.#resolvedServiceAlerts()]);
-    const { services } = node.envView();
-    const found = findAlerts(snapshot).map((one) =>
-      datedByRuns(one, services, () => knownRuns(node)),
+    const found = [
+      ...findAlerts(snapshot),
+      ...this.#slow.map(alertOf),
+      ...this.#serviceAlerts(nowMs),
+    ];
+    const { raised, cleared } = this.#tracker.look(
+      found,
+      { nowMs, wallMs },
+      resolvedAlertIds(snapshot),
     );
-    const { raised, cleared } = this.#tracker.look(found, now, over);
     this.#publish();
     for (const one of raised) this.#emitEvent(snapshot, one, 'raised');
     for (const one of cleared) this.#emitEvent(snapshot, one, 'cleared');
   }
 
-  /**
-   * Returns the service problems that this host reports. Skips the check if nothing has changed and no service had a
-   * problem.
-   */
-  #checkServices(): readonly ServiceProblem[] {
-    if (!this.#hasChanged && this.#problems.length === 0) return this.#problems;
-    this.#hasChanged = false;
-    const { node, leases } = this.#options;
-    const tellers = serviceReporters(node);
-    this.#problems = watchedServices(node, leases).filter(
-      ({ service }) => tellers(service) === node.self.host,
-    );
-    return this.#problems;
-  }
-
-  /**
-   * Returns the IDs of service alerts that can be cleared without the usual delay once their problem is gone. Services
-   * that are being retried are excluded, because they may fail again.
-   */
-  #resolvedServiceAlerts(): readonly string[] {
-    const tried = new Set(
-      this.#problems.flatMap(({ service, isTrying }) => (isTrying === true ? [service] : [])),
-    );
-    return this.#tracker
-      .current()
-      .filter(({ kind, subject }) => kind === serviceAlertKind && !tried.has(subject))
-      .map(({ id }) => id);
+  /** Every host keeps the deadlines of all services, so that it can take over as their reporter without a gap. */
+  #serviceAlerts(nowMs: number): readonly Alert[] {
+    const { node } = this.#options;
+    const all = this.#problems.length === 0 ? [] : alertsOfAll(node);
+    const own = new Set(this.#tracker.current().map(({ id }) => id));
+    return this.#services
+      .look(this.#problems, new Map(all.map(({ alert }) => [alert.id, alert])), nowMs)
+      .filter(
+        ({ id, subject }) => own.has(id) || reportersOf(node, subject).includes(node.self.host),
+      )
+      .map((one) => datedByRuns(one, node.envView().services, () => knownRuns(node)));
   }
 
   #publish(): void {
     const fact = alertsFact(this.#tracker.current());
     const text = JSON.stringify(fact);
-    // Publish only changes, and nothing at all until the first alert.
-    if (text === this.#published || (this.#published === '' && fact.alerts.length === 0)) return;
+    const { node } = this.#options;
+    // Publish only changes, and nothing until the first alert, unless an earlier daemon has left alerts behind.
+    const isUnused = fact.alerts.length === 0 && node.fact(alertsTopic, node.self.node) === null;
+    if (text === this.#published || isUnused) return;
     this.#published = text;
-    this.#options.node.publishFact(alertsTopic, fact);
+    node.publishFact(alertsTopic, fact);
   }
 
   #emitEvent(snapshot: AlertSnapshot, one: RaisedAlert, what: 'raised' | 'cleared'): void {
-    if (!isReporter(snapshot, one)) return;
-    this.#options.node.emit({
+    const { node } = this.#options;
+    const isOwn =
+      one.kind === serviceAlertKind
+        ? reportersOf(node, one.subject)[0] === node.self.host
+        : isReporter(snapshot, one);
+    if (!isOwn) return;
+    node.emit({
       kind: `alert.${one.kind}`,
       severity: what === 'raised' ? one.severity : 'info',
       text: what === 'raised' ? one.text : `resolved: ${one.text}`,
@@ -132,21 +153,16 @@ export class AlertWatch {
   }
 }
 
-/**
- * Chooses the host that reports each service's problems: the first live host it is placed on, or else the first live
- * host.
- */
-function serviceReporters(node: NodeApi): (service: string) => HostId | undefined {
+/** Chooses the live hosts that report a service's problems, starting with those on which it is placed. */
+function reportersOf(node: NodeApi, service: string): readonly HostId[] {
   const live = node
     .hosts()
     .filter((host) => host.liveness === 'alive')
     .map(({ id }) => id)
     .toSorted();
-  const placed = Map.groupBy(node.committedPlan()?.plan.placements ?? [], (one) => one.serviceName);
-  return (service) => {
-    const own = new Set(placed.get(service)?.map(({ host }) => host));
-    return live.find((id) => own.has(id)) ?? live[0];
-  };
+  const placements = node.committedPlan()?.plan.placements ?? [];
+  const own = new Set(placements.flatMap((one) => (one.serviceName === service ? one.host : [])));
+  return live.toSorted((a, b) => Number(own.has(b)) - Number(own.has(a))).slice(0, reportersMax);
 }
 
 /**

@@ -1,8 +1,9 @@
 /** Groups unhealthy services by root cause, so that users see one finding per cause. Each service has exactly one cause. */
-import { isPausedOnPurpose, type ServiceStatus } from '../../operations/services/service-status.ts';
+import type { ServiceStatus } from '../../operations/services/service-status.ts';
 import type { AlertRow } from '../../operations/overview/overview-answers.ts';
 import type { ExclusiveRow } from '../../operations/leases/lease-answers.ts';
-import { serviceAlertKind, isSettled } from '../alerts/service-problems.ts';
+import { serviceAlertKind } from '../alerts/alert.ts';
+import { isInProgress } from '../alerts/service-problems.ts';
 import type { Situation } from '../situation.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { isServiceHealthy } from '../../operations/services/health-classes.ts';
@@ -66,23 +67,15 @@ export class Causes {
       const unhealthy: UnhealthyService = { ...status, ...own };
       found.set(name, { service: unhealthy, cause: causeOf(unhealthy, seen, dead) });
     }
-    const { services } = seen.world.node.envView();
-    const waitsFor = (name: string): readonly string[] =>
-      Object.keys(services.get(name)?.waitFor ?? {});
-    const isBroken = (name: string): boolean => found.get(name)?.cause.kind === 'itself';
-    const byLease = Map.groupBy(found.keys(), (name) => exclusive.get(name)?.lease);
     for (const { service: unhealthy, cause: own } of found.values()) {
-      const { name, row } = unhealthy;
-      const mayWait = own.kind === 'time' && row.condition === 'starting' && row.running === 0;
-      const needed = mayWait ? awaited(name, waitsFor) : [];
-      const waited = needed.find(isBroken);
-      // Services that share a lease start together.
-      const blockers = own.kind === 'lease' ? (byLease.get(own.name) ?? []) : needed;
-      const reported = blockers
-        .map((one) => found.get(one)?.cause)
-        .find((one) => one?.kind === 'alert');
+      const root = found.get(unhealthy.waitsFor ?? '');
+      // A service has the cause of the one that it waits for, unless it has waited for too long.
       const cause: Cause =
-        waited === undefined ? (reported ?? own) : { kind: 'service', name: waited };
+        root === undefined || root.cause.kind === 'time' || root.service.waitsFor !== undefined
+          ? own
+          : root.cause.kind === 'itself'
+            ? { kind: 'service', name: root.service.name }
+            : root.cause;
       const key = `${cause.kind} ${cause.name}`;
       const group = this.#groups.get(key);
       if (group === undefined) this.#groups.set(key, { ...cause, services: [unhealthy] });
@@ -101,13 +94,6 @@ export class Causes {
   }
 }
 
-/** Returns the direct and indirect dependencies of a service. */
-function awaited(name: string, waitsFor: (name: string) => readonly string[]): readonly string[] {
-  const all = new Set([name]);
-  for (const one of all) for (const next of waitsFor(one)) all.add(next);
-  return [...all].slice(1);
-}
-
 /**
  * Returns, for each service, the slots (instance positions) whose instance is running or has completed, and is not in a
  * crash loop.
@@ -120,11 +106,8 @@ function lastingIn({ instances }: Situation): ReadonlyMap<string, ReadonlySet<st
   return new Map(services.map(([name, rows]) => [name, new Set(rows.map(({ slot }) => slot))]));
 }
 
-function causeOf(
-  { name, row, judged, exclusive, alert, change }: UnhealthyService,
-  seen: Situation,
-  dead: ReadonlySet<string>,
-): Cause {
+function causeOf(service: UnhealthyService, seen: Situation, dead: ReadonlySet<string>): Cause {
+  const { name, row, judged, exclusive } = service;
   if (seen.unplanned.has(name) && seen.planIsStale) return { kind: 'plan', name: '' };
   const isUnheld = exclusive?.holder === null;
   const { mode, hasQuorum } = seen.quorum;
@@ -137,12 +120,10 @@ function causeOf(
   if (host !== undefined && dead.has(host)) return { kind: 'host', name: host };
   if (seen.alerts.some(({ id }) => id === judged.reportedBy))
     return { kind: 'alert', name: judged.reportedBy ?? '' };
+  if (isInProgress(service) || isServiceHealthy(row)) return { kind: 'time', name: '' };
   if (isUnheld) return { kind: 'lease', name: exclusive.lease };
   // A host reports all of its instances as unknown when its container engine is not responding.
   if (row.condition === 'unknown' && judged.host !== null)
     return { kind: 'engine', name: judged.host };
-  if (isPausedOnPurpose({ row, change })) return { kind: 'time', name: '' };
-  // A service that has an alert and is restarting has not recovered yet.
-  const isPassing = row.condition === 'starting' ? alert === null : isSettled(row);
-  return { kind: isPassing ? 'time' : 'itself', name: '' };
+  return { kind: 'itself', name: '' };
 }

@@ -28,6 +28,9 @@ export const ranks = Object.freeze({
 export interface Draft extends Pick<Problem, 'subject' | 'objects' | 'text' | 'todo'> {
   readonly id: string;
   readonly kind: string;
+  /** The services that have no ready instance. */
+  readonly down?: readonly string[];
+  readonly outage?: string;
   /** Defaults to 'warn'. */
   readonly severity?: Problem['severity'];
   /** Defaults to the rank of warnings. */

@@ -14,6 +14,7 @@ import { holderOf } from '../../operations/leases/lease-view.ts';
 import { noteKind } from './kinds.ts';
 import { isoOf } from '../../operations/format-time.ts';
 import { awaitsApproval } from '../../operations/planning/planning.ts';
+import { isSuspended } from '../failover-risks.ts';
 
 export function voterFindings(seen: Situation, causes: Causes): Draft[] {
   const { quorum, exclusive, env, unheldStorage } = seen;
@@ -138,6 +139,13 @@ export function problemFindings({ problems }: Situation): Draft[] {
   }));
 }
 
+/** Findings for services whose failover an operator has suspended, until an alert reports them. */
+export function suspendedFailoverFindings({ risks, alerts }: Situation): Draft[] {
+  return risks
+    .filter((risk) => isSuspended(risk) && alerts.every(({ id }) => id !== problemId(risk)))
+    .map((risk) => ({ ...risk, id: problemId(risk), kind: risk.code }));
+}
+
 /** Findings for the plugins' notices. They are only warnings, because the operator has time to decide what to do. */
 export function noticeFindings({ checked }: Situation): Draft[] {
   return checked
@@ -204,7 +212,7 @@ export function twoHostFindings({ world, env }: Situation): Draft[] {
   const addHost = 'to survive the failure of any host, add a third host with `trellis invite`';
   const [first] = exposed;
   if (first === undefined) {
-    const text = `exclusive services and Compose projects survive a failure of ${other.name}, but not of ${voter.name}, the only voter`;
+    const text = `exclusive services and Compose projects survive a failure of ${other.name}, but not of ${voter.name}, which decides failovers`;
     return [{ ...common, kind: noteKind, rank: ranks.inProgress, text, todo: addHost }];
   }
   const canSwitch = first.role === null || voter.roles.includes(first.role);
@@ -215,7 +223,7 @@ export function twoHostFindings({ world, env }: Situation): Draft[] {
     {
       ...common,
       kind: 'two-hosts',
-      text: `${listed(exposed.map(({ title }) => title))} on ${other.name} will also stop if ${voter.name} fails, because ${voter.name} is the only voter`,
+      text: `${listed(exposed.map(({ title }) => title))} on ${other.name} will also stop if ${voter.name} fails, because ${voter.name} decides failovers`,
       todo: `${orSwitch}move the vote with \`trellis env set voters ${other.name}\`; ${addHost}`,
     },
   ];

@@ -14,7 +14,7 @@ import { moveFindings } from './moves.ts';
 import type { Acknowledgement } from '../alerts/alert-rows.ts';
 import type { Situation } from '../situation.ts';
 import { alertFindings, withEvents } from './alerts.ts';
-import { Causes } from './causes.ts';
+import { Causes, type UnhealthyService } from './causes.ts';
 import { instanceName, line, ranks, statement, sinceOf, type Draft } from './draft.ts';
 import { hostFindings } from './hosts.ts';
 import {
@@ -27,12 +27,14 @@ import {
   privilegeFindings,
   twoHostFindings,
   noticeFindings,
+  suspendedFailoverFindings,
 } from './environment.ts';
 import { idleFindings, serviceFindings, boundFindings, lostFindings } from './services.ts';
 import { awaitedDataFindings } from './services.ts';
-import type { Finding } from '../../live/topics.ts';
+import type { Finding } from './finding.ts';
 import { keyOf, objectRefs } from '../problem.ts';
 import { compareText } from '../../../crdt/codec.ts';
+import { withOutages } from './outages.ts';
 
 /** The maximum number of objects listed in one finding. */
 const objectsMax = 200;
@@ -66,7 +68,7 @@ function draftsOf(seen: Situation): readonly Draft[] {
     ...planFindings(seen, causes),
     ...problemFindings(seen),
     ...privilegeFindings(seen),
-  ]);
+  ]).map((draft) => withOutages(seen, draft));
   const announced = new Set(named.flatMap(({ objects }) => objects.map(keyOf)));
   const alerts = alertFindings(seen, announced);
   for (const { objects } of alerts) for (const one of objects) announced.add(keyOf(one));
@@ -75,7 +77,8 @@ function draftsOf(seen: Situation): readonly Draft[] {
   return [
     ...named,
     ...alerts,
-    ...passing,
+    ...passing.map((draft) => withOutages(seen, draft)),
+    ...suspendedFailoverFindings(seen),
     ...placeFindings(seen, announced),
     ...noticeFindings(seen),
     ...twoHostFindings(seen),
@@ -97,6 +100,11 @@ function removedFinding({ self, env }: Situation, { details }: ClusterError): Dr
 
 const heldNamedMax = 3;
 
+function waitOf({ row }: UnhealthyService): readonly string[] {
+  const root = row.causes?.at(-1);
+  return root === undefined || root.code === 'unknown' ? [] : [root.text];
+}
+
 /** Creates a single informational finding for all operations in progress. */
 function inProgressFindings(
   seen: Situation,
@@ -107,6 +115,7 @@ function inProgressFindings(
   const stopping = services.filter(({ row }) => row.condition === 'stopping');
   const held = services.filter(({ change }) => change?.isHeld === true);
   const starting = services.filter((one) => !stopping.includes(one) && !held.includes(one));
+  const down = starting.filter(({ row }) => row.state === 'down');
   const extra = seen.extra.map(instanceName).filter((name) => !announced.has(`instance ${name}`));
   const hosts = seen.hosts.filter(
     ({ name, state }) => !['ready', 'drained'].includes(state) && !announced.has(`host ${name}`),
@@ -127,7 +136,13 @@ function inProgressFindings(
       subject: 'in progress',
       objects,
       text: line(
-        statement(starting, 'is starting', 'are starting'),
+        statement(down, 'is not ready yet', 'are not ready yet'),
+        statement(
+          starting.filter((one) => !down.includes(one)),
+          'is updating',
+          'are updating',
+        ),
+        ...[...new Set(starting.flatMap(waitOf))].slice(0, heldNamedMax),
         statement(stopping, 'is stopping', 'are stopping'),
         ...held.slice(0, heldNamedMax).map(({ row }) => row.cause),
         held.length > heldNamedMax
@@ -140,9 +155,11 @@ function inProgressFindings(
         ),
       ),
       todo:
-        held.length === 0
-          ? 'no action is needed'
-          : 'no action is needed unless you want a waiting rollout to start now',
+        down.length > 0
+          ? `follow it with \`trellis ps ${down[0]?.name}\`; an alert is raised if it stops making progress`
+          : held.length === 0
+            ? 'no action is needed'
+            : 'no action is needed unless you want a waiting rollout to start now',
     },
   ];
 }
@@ -154,7 +171,7 @@ function inProgressFindings(
  */
 function withAcknowledgement(seen: Situation, draft: Draft): Finding {
   const { id, kind, subject, todo, rank = ranks.warnings, alerts = [], isMore = false } = draft;
-  const text = draft.text.replaceAll(/\s+/g, ' ');
+  const { down = [], outage = '' } = draft;
   const shown: Omit<Finding, 'acknowledged'> = {
     id,
     kind,
@@ -162,8 +179,9 @@ function withAcknowledgement(seen: Situation, draft: Draft): Finding {
     rank,
     subject,
     objects: draft.objects.slice(0, objectsMax),
-    text: text.length > textCharsMax ? `${text.slice(0, textCharsMax - 1)}…` : text,
+    text: shortened(draft.text),
     todo,
+    ...(down.length > 0 && { down: down.slice(0, objectsMax), outage: shortened(outage) }),
     since: draft.since === undefined ? sinceOf(seen, alerts) : draft.since,
   };
   const own = seen.acknowledgement(id);
@@ -184,6 +202,11 @@ function withAcknowledgement(seen: Situation, draft: Draft): Finding {
     .toSorted((a, b) => compareText(b.at, a.at));
   const isByAlerts = !isMore && alerts.every(({ acknowledged }) => acknowledged !== null);
   return { ...shown, acknowledged: isByAlerts ? (last ?? null) : null };
+}
+
+function shortened(whole: string): string {
+  const text = whole.replaceAll(/\s+/g, ' ');
+  return text.length > textCharsMax ? `${text.slice(0, textCharsMax - 1)}…` : text;
 }
 
 /** The hash of a finding's text, which older releases use to match an acknowledgement to the finding. */

@@ -51,7 +51,7 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
     alert !== null ||
     seen.bound.has(service) ||
     host.alerts.has(`${leaseAlertKind}:${exclusive?.lease ?? ''}`);
-  const still = services.filter((one) => isReported(one) && one.row.running === 0);
+  const still = services.filter((one) => isReported(one) && one.row.state === 'down');
   const caused = seen.checked.filter(({ cause }) => cause?.kind === 'host' && cause.name === name);
   const alerts = [
     ...(own === undefined ? [] : [own]),
@@ -59,11 +59,11 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
     ...services.flatMap(({ alert }) => alert ?? []),
     ...leaseAlerts(services, host.alerts),
   ];
-  const [first] = still;
+  const first = still.find(({ judged }) => judged.awaits === name && judged.todo !== null);
   const isManual = seen.world.view.failover === 'manual' && services.length > 0;
   const todo = isManual
     ? `failover is manual: bring the host back, or move its services with \`trellis host drain ${name}\``
-    : still.length === 1 && first?.row.todo != null
+    : (still.length === 1 || first?.exclusive != null) && first?.row.todo != null
       ? first.row.todo
       : (own?.todo ??
         `check its power and network; its services recover when it is back. If it is permanently lost: ${hostRemovalAdvice(seen.world, name)}`);
@@ -132,8 +132,10 @@ function describeImpact(
 
 /** Whether all of the host's instances have been replaced on other hosts. */
 function isReplaced({ services }: Situation, host: string): boolean {
-  return services.every(({ slots }) =>
-    slots.every((slot) => slot.host?.name !== host || slot.instances.length > 0),
+  return services.every(({ row, slots }) =>
+    slots.every(
+      (slot) => slot.host?.name !== host || (slot.instances.length > 0 && row.state !== 'down'),
+    ),
   );
 }
 

@@ -1,6 +1,6 @@
 /** Findings for failing services, leases without a holder, and storage whose primary data is missing. */
 import type { ServiceRow } from '../../operations/services/service-answers.ts';
-import { serviceAlertKind } from '../alerts/service-problems.ts';
+import { serviceAlertKind } from '../alerts/alert.ts';
 import type { Situation } from '../situation.ts';
 import { missingHostResource } from '../../operations/services/conditions.ts';
 import type { Causes, UnhealthyService } from './causes.ts';
@@ -15,6 +15,7 @@ import { formatReplicaAge, type LostPrimary } from '../../operations/data/storag
 import type { AlertRow } from '../../operations/overview/overview-answers.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { hasWarning } from '../../operations/services/health-classes.ts';
+import { formatCauses } from '../../operations/services/service-states.ts';
 
 export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
   const leases = new Map(causes.all('lease'));
@@ -41,19 +42,20 @@ function blockedFinding(
 ): Draft[] {
   if (services.length === 0) return [];
   const { id, subject, text, todo } = alert;
+  const unreachable = services.find(({ judged }) => judged.code === 'site');
   const isDown = services.some(({ row }) => row.healthy === 0);
   return [
     {
       id,
       kind: 'alert',
       ...(isDown && { severity: 'alarm', rank: ranks.down }),
-      subject,
+      subject: unreachable?.name ?? subject,
       objects: [
         ...(seen.alertObjects.get(id) ?? []),
         ...objectRefs('service', services),
         ...alertRefs([alert]),
       ],
-      text: line(text, statement(services, 'is waiting', 'are waiting')),
+      text: unreachable ? text : line(text, statement(services, 'is waiting', 'are waiting')),
       todo,
       alerts: [alert],
     },
@@ -109,8 +111,6 @@ function serviceFinding(
   const isTrying = service.judged.isTrying === true;
   const counts = countsOf({ running, healthy, desired: row.desired }, isTrying);
   const alerts = alert === null ? [] : [alert];
-  // While a failed service is being retried, its status only says "starting", so take the last failure from the alert.
-  const reported = row.condition === 'starting' && alert !== null ? alert : null;
   return {
     id: `${serviceAlertKind}:${name}`,
     kind: 'service',
@@ -121,10 +121,10 @@ function serviceFinding(
     text: line(
       // A job is not meant to keep running, so instance counts say nothing about it.
       isJob(seen, name) ? null : counts,
-      reported?.text ?? row.cause,
+      service.waitsFor === undefined ? row.cause : formatCauses(row),
       statement(waiting, 'is waiting for it', 'are waiting for it'),
     ),
-    todo: reported?.todo ?? row.todo ?? `run \`trellis service show ${name}\``,
+    todo: row.todo ?? `run \`trellis service show ${name}\``,
     alerts,
   };
 }
@@ -153,17 +153,15 @@ function leaseFinding(
   const [kind = '', name = title] = title.split(' ');
   const lead =
     services.find(({ judged }) => judged.state === 'failing') ??
-    services.find(({ row }) => row.cause !== null);
+    services.find(({ row, waitsFor }) => row.cause !== null && waitsFor === undefined);
   const alerts = [
     ...(alert === null ? [] : [alert]),
     ...services.flatMap((one) => one.alert ?? []),
   ];
-  const isFrozen = seen.frozen.has(title);
-  const isLasting = isFrozen || alerts.length > 0;
   return {
     id: kind === 'service' ? `${serviceAlertKind}:${name}` : `${leaseAlertKind}:${title}`,
     kind: 'lease',
-    severity: isLasting ? 'alarm' : 'warn',
+    severity: alerts.length > 0 ? 'alarm' : 'warn',
     rank: ranks.undone,
     subject: lead?.name ?? name,
     objects: [
@@ -171,14 +169,8 @@ function leaseFinding(
       ...(kind === 'storage' ? objectRefs('storage', [name]) : []),
       ...alertRefs(alerts),
     ],
-    text: isFrozen
-      ? 'its lease is frozen and has no holder'
-      : line('is down', lead?.row.cause ?? alert?.text ?? null),
-    todo: isFrozen
-      ? `unfreeze it with \`trellis lease unfreeze ${name}\` or \`trellis env set frozen off\``
-      : (lead?.row.todo ??
-        alert?.todo ??
-        `another host should take over shortly; \`trellis lease show ${name}\` lists the candidates`),
+    text: line('is down', lead?.row.cause ?? alert?.text ?? null),
+    todo: lead?.row.todo ?? alert?.todo ?? `check \`trellis lease show ${name}\``,
     alerts,
   };
 }

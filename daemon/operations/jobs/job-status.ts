@@ -20,7 +20,7 @@ const ofRuns: readonly Evaluation['state'][] = [
 ];
 
 type Job = Pick<Service, 'name' | 'run' | 'runSince'>;
-type Verdict = Pick<Evaluation, 'state' | 'cause' | 'todo' | 'isLasting' | 'isOfPast'>;
+type Verdict = Pick<Evaluation, 'state' | 'code' | 'cause' | 'todo' | 'isLasting' | 'isOfPast'>;
 
 const fine: Verdict = { state: 'done', cause: null, todo: null, isLasting: false };
 
@@ -61,7 +61,7 @@ function verdictOn(
   const wanted = runs.find(({ number }) => number === runNumber(runSince, false));
   if (isOnce && (wanted === undefined || wanted.state === 'running')) {
     const cause = `${name} has not ${wanted === undefined ? 'started' : 'finished'} yet`;
-    return { ...fine, state: 'starting', cause };
+    return { ...fine, state: 'starting', code: 'start', cause };
   }
   // For a one-time job, ignore failures from before its latest deployment.
   const [last] = failuresIn(
@@ -71,6 +71,7 @@ function verdictOn(
   if (last === undefined) return { ...withoutFailure(name, runs), ...overrun };
   return {
     state: 'failing',
+    code: 'exit',
     cause: `${name} failed on ${hosts.get(last.host) ?? 'a host'}: ${last.why ?? 'the reason is unknown'}`,
     todo: `check \`trellis logs ${name}\`, then run it again with \`trellis job run ${name}\``,
     isLasting: true,

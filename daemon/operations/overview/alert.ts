@@ -4,7 +4,7 @@ import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError } from '../../errors.ts';
 import { findingsIn, fingerprintOf, textHash } from '../../health/findings/findings.ts';
 import { isInformational } from '../../health/findings/kinds.ts';
-import type { Finding } from '../../live/topics.ts';
+import type { Finding } from '../../health/findings/finding.ts';
 import { alertRows } from '../../health/alerts/alert-rows.ts';
 import { editDocument } from '../edit-document.ts';
 import { memberOf, sessionOf, nodeOf } from '../member-access.ts';

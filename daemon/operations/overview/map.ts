@@ -32,7 +32,7 @@ import {
   worldOf,
   type LeaseWorld,
 } from '../leases/lease-view.ts';
-import { displayedServiceRows } from '../services/displayed-status.ts';
+import { displayedServiceRows } from '../services/service-states.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 
 /** The maximum number of hosts, services and storage volumes that are drawn individually. */

@@ -8,6 +8,7 @@ import type { HostState } from '../hosts/host-answers.ts';
 import type { UnheardHost } from '../unreachable-host.ts';
 import type { ServiceRow } from '../services/service-answers.ts';
 import type { EditAnswer } from '../edit-answers.ts';
+import type { Finding } from '../../health/findings/finding.ts';
 
 export interface AlertAckAnswer extends EditAnswer {
   /** The IDs of the acknowledged alerts and findings. */
@@ -41,6 +42,14 @@ export interface StatusAnswer {
   readonly encryption?: 'off';
   /** One line for each difference between the desired and the actual state. */
   readonly differences: readonly string[];
+  /** The same differences, grouped by cause. Omitted if there is none, and by older releases. */
+  readonly findings?: readonly Finding[];
+  /** What could not fail over now, and the hosts that have yielded. Omitted if there is none, and by older releases. */
+  readonly failover?: readonly {
+    readonly subject: string;
+    readonly summary: string;
+    readonly text: string;
+  }[];
   /**
    * One line for each storage with files that Trellis moved aside instead of deleting. This does not affect `ok`.
    * Omitted if there is none, and by older releases.

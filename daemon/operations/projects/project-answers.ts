@@ -1,7 +1,7 @@
 /** Response types for projects, shared by the daemon and its clients. */
 import type { UnmanagedVolume } from '../../../plugins/container-runtime.ts';
 import type { FormerProject } from '../desired/apply-answers.ts';
-import type { WorkState } from '../services/service-answers.ts';
+import type { ServiceState, WorkState } from '../services/service-answers.ts';
 
 /** The cluster details that a client needs to turn a Compose project of a given name into desired state. */
 export interface ProjectGround {
@@ -110,6 +110,8 @@ export interface ProjectResources {
 export interface ProjectRow {
   /** The name of a Compose project, or the path of another file. `project stop` accepts both. */
   readonly name: string;
+  /** The worst state of its services. Older releases omit it. */
+  readonly state?: ServiceState;
   /** The host where the project's storage is active, followed by all other hosts that run its instances. */
   readonly hosts: readonly string[];
   readonly services: readonly { readonly name: string; readonly condition: WorkState }[];

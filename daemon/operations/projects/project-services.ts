@@ -15,8 +15,8 @@ import {
   type LeaseWorld,
 } from '../leases/lease-view.ts';
 import type { Operation } from '../operation.ts';
-import { serviceStatuses } from '../services/service-rows.ts';
-import { markUnknownWithoutQuorum } from '../services/displayed-status.ts';
+import { projectState } from '../services/health-classes.ts';
+import { serviceStates } from '../services/service-states.ts';
 import type { ProjectRow } from './project-answers.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { changeServices, workPuts } from '../services/service-change.ts';
@@ -46,8 +46,7 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
     instances.filter(({ state }) => state === 'running'),
     ({ service }) => service,
   );
-  const statuses = markUnknownWithoutQuorum(serviceStatuses(node, guarded, instances), world);
-  const conditions = new Map(statuses.map(({ row }) => [row.name, row.condition]));
+  const rows = new Map(serviceStates(world, instances).map(({ row }) => [row.name, row]));
   // Services created by individual commands have no file, so they belong to no project.
   const services = [...node.envView().services.values()].filter(
     ({ source }) => source !== '' && source !== commandSource,
@@ -61,10 +60,11 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
       const hosts = new Set([...homeOf(world, name), ...others.toSorted(compareText)]);
       return {
         name,
+        state: projectState(names.map((service) => rows.get(service)?.state)),
         hosts: [...hosts],
         services: names.map((service) => ({
           name: service,
-          condition: conditions.get(service) ?? 'unknown',
+          condition: rows.get(service)?.condition ?? 'unknown',
         })),
       };
     })

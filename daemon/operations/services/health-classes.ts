@@ -2,7 +2,7 @@
  * Groups service conditions into four health classes for `status`, the map and the web UI. Keep it free of imports,
  * because the browser loads it.
  */
-import type { ServiceRow, WorkState } from './service-answers.ts';
+import type { ServiceRow, ServiceState, WorkState } from './service-answers.ts';
 
 export type WorkClass = 'healthy' | 'updating' | 'stopped' | 'failing';
 
@@ -27,9 +27,24 @@ export function workClass(condition: string): WorkClass {
   return classes[condition as WorkState] ?? 'failing';
 }
 
-/** Formats totals such as '6 healthy, 2 updating, 1 stopped, 4 failing', leaving out zero counts. */
-export function totalsText(all: readonly WorkClass[]): string {
-  return (['healthy', 'updating', 'stopped', 'failing'] as const)
+/** Counts services by state. Older releases report only a condition. */
+export function serviceTotals(rows: readonly Pick<ServiceRow, 'condition' | 'state'>[]): string {
+  return totalsText(
+    rows.map(({ state, condition }) =>
+      state === 'up' ? 'healthy' : (state ?? workClass(condition)),
+    ),
+  );
+}
+
+/** A project has the worst state of its services. */
+export function projectState(states: readonly (ServiceState | undefined)[]): ServiceState {
+  const order = ['down', 'degraded', 'updating', 'up'] as const;
+  return order.find((state) => states.includes(state)) ?? 'stopped';
+}
+
+/** Formats totals such as '6 healthy, 2 updating, 1 stopped, 4 down', leaving out zero counts. */
+export function totalsText(all: readonly (WorkClass | ServiceState)[]): string {
+  return (['healthy', 'updating', 'stopped', 'degraded', 'down', 'failing'] as const)
     .map((word) => [all.filter((one) => one === word).length, word] as const)
     .filter(([count]) => count > 0)
     .map(([count, word]) => `${count} ${word}`)

@@ -12,23 +12,22 @@ import { unplaceableEntry } from '../../plan/explain/unplaced-services.ts';
 import { leaseOf, leaseSubjects } from '../../plan/leases/leases.ts';
 import { awaitedFiles } from './awaited-files.ts';
 import type { RowCache } from '../row-cache.ts';
-import { exclusiveServices, instanceRows, type GuardedServices } from '../hosts/host-rows.ts';
+import { exclusiveServices, instanceRows } from '../hosts/host-rows.ts';
 import { jobStatus } from '../jobs/job-status.ts';
 import { notPlanned, slotsOf, tried } from './service-slots.ts';
 import { isAllUp, isUpNow, evaluateService, type Evaluation, type SeenSlot } from './conditions.ts';
-import type { ServiceStatus } from './service-status.ts';
+import { explained, stateOf, type ServiceStatus } from './service-status.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { reportedServices } from './reported-services.ts';
 import { isServiceHealthy } from './health-classes.ts';
 
 /**
- * Returns the status of every service. Callers that already have the instance rows can pass them. If a cache (`memory`)
- * is passed, the reported uptimes may be stale.
+ * Returns the status of every service from the reports of its instances alone; `serviceStates` adds what leases and
+ * alerts know. If a cache (`memory`) is passed, the reported uptimes may be stale.
  */
 export function serviceStatuses(
   node: NodeApi,
-  guarded: GuardedServices = new Map(),
-  rows: readonly InstanceRow[] = instanceRows(node, { guarded }),
+  rows: readonly InstanceRow[] = instanceRows(node, {}),
   memory?: RowCache,
 ): ServiceStatus[] {
   const committed = node.committedPlan();
@@ -72,8 +71,9 @@ export function serviceStatuses(
         const judged = isPlanned ? evaluateService(slots) : notPlanned(service, wanted);
         const counts = { ...serviceRow(service, wanted, placed, own), image };
         const status = statusOf(counts, judged, slots);
-        if (service.run === undefined) return status;
-        return jobStatus(service, status, { runs: runs.get(service.id) ?? [], hosts: names });
+        const past = { runs: runs.get(service.id) ?? [], hosts: names };
+        const found = service.run === undefined ? status : jobStatus(service, status, past);
+        return { ...found, row: { ...found.row, state: stateOf(found.row) } };
       };
       if (memory === undefined || !isPlanned || held !== undefined) return make();
       const homes = placed.flatMap(({ host }) => [
@@ -88,8 +88,8 @@ export function serviceStatuses(
       );
     })
     .toSorted((a, b) => compareText(a.row.name, b.row.name));
-  const explained = withBlockers(statuses, node.envView().services, exclusive);
-  return withChanges(explained, activeRollouts(node));
+  const changed = withChanges(statuses, activeRollouts(node));
+  return withDependencies(changed, node.envView().services, exclusive);
 }
 
 /**
@@ -112,57 +112,55 @@ function withChanges(
   return statuses.map((status) => {
     const change = changes.get(status.row.name);
     if (change === undefined || change.state === 'done') return status;
-    const { row, judged } = status;
+    const { row } = status;
     if (row.condition !== 'running' && row.condition !== 'starting') {
       if (change.dataWarning === undefined) return { ...status, change };
       // The old version may be failing because of the migrated data.
       const cause = `${row.cause ?? `${row.name} is ${row.condition}`}; ${change.dataWarning}`;
-      return { ...status, change, row: { ...row, cause }, judged: { ...judged, cause } };
+      return explained({ ...status, change }, { cause });
     }
     const hasFailed = change.state === 'back' || change.state === 'halted';
     const state = hasFailed || change.isHeld === true ? 'outdated' : 'starting';
-    const reported = { cause: change.cause, todo: change.todo };
-    return {
-      ...status,
-      change,
-      row: { ...row, condition: state, ...reported },
-      judged: { ...judged, state, ...reported, host: null, isLasting: hasFailed },
-    };
+    const { cause, todo } = change;
+    return explained(
+      { ...status, change },
+      { state, code: 'rollout', cause, todo, host: null, isLasting: hasFailed },
+    );
   });
 }
 
-/**
- * Explains why a service is still starting, if no other cause is known: a service with the same lease is failing, and
- * they start together, or it is waiting for a dependency.
- */
-function withBlockers(
+/** Names the service that a starting service waits for: a dependency, or a failing one that shares its lease. */
+function withDependencies(
   statuses: readonly ServiceStatus[],
   services: ReadonlyMap<string, Service>,
   exclusive: ReturnType<typeof exclusiveServices>,
 ): ServiceStatus[] {
   /** A failing service for each lease that has no holder. */
   const failing = new Map<string, string>();
-  const missing = new Set<string>();
+  const byName = new Map(statuses.map((one) => [one.row.name, one]));
   for (const { row } of statuses) {
     const held = exclusive.get(row.name);
     const isBlocked = row.condition === 'failing' || row.condition === 'waiting-secrets';
     if (held?.holder === null && isBlocked) failing.set(held.lease, row.name);
-    if (row.enabled && !isServiceHealthy(row)) missing.add(row.name);
   }
-  const causeOf = ({ name, running }: ServiceRow): string | null => {
+  return statuses.map((status) => {
+    const { name, condition, running, desired } = status.row;
+    if (condition !== 'starting' || status.judged.code === 'image') return status;
+    const waiting = (service: string, cause: string): ServiceStatus =>
+      explained(status, { code: 'dependency', details: { service }, cause });
     const held = exclusive.get(name);
     const partner = held?.holder === null ? failing.get(held.lease) : undefined;
     if (partner !== undefined)
-      return `${name} must start together with ${partner}, which cannot start`;
-    const awaited = Object.keys(services.get(name)?.waitFor ?? {}).find((one) => missing.has(one));
-    return running > 0 || awaited === undefined ? null : `${name} is waiting for ${awaited}`;
-  };
-  return statuses.map((status) => {
-    const { row, judged } = status;
-    const cause = row.condition === 'starting' && row.cause === null ? causeOf(row) : null;
-    return cause === null
-      ? status
-      : { ...status, row: { ...row, cause }, judged: { ...judged, cause } };
+      return waiting(partner, `${name} must start together with ${partner}, which cannot start`);
+    const pending = Object.entries(services.get(name)?.waitFor ?? {}).flatMap(([other, until]) => {
+      const one = byName.get(other);
+      if (one === undefined) return [];
+      const isMet = until === 'done' ? one.row.condition === 'done' : one.row.healthy > 0;
+      return isMet ? [] : one;
+    });
+    const failed = pending.find(({ judged }) => judged.isLasting !== false);
+    const awaited = (failed ?? (running < desired ? pending[0] : undefined))?.row.name;
+    return awaited === undefined ? status : waiting(awaited, `${name} is waiting for ${awaited}`);
   });
 }
 

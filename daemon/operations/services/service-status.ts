@@ -1,7 +1,8 @@
 /** The status of a service, as shared by API responses, alerts and `--wait`. */
 import type { ChangeAnswer } from './rollout-answers.ts';
-import type { ServiceRow } from './service-answers.ts';
+import type { ServiceRow, ServiceState } from './service-answers.ts';
 import type { Evaluation, SeenSlot } from './conditions.ts';
+import { isServiceHealthy } from './health-classes.ts';
 
 export interface ServiceStatus {
   readonly row: ServiceRow;
@@ -12,6 +13,24 @@ export interface ServiceStatus {
   readonly slots: readonly SeenSlot[];
   /** The service's latest rollout, if it is in progress or was rolled back. */
   readonly change?: ChangeAnswer;
+  /** The last service in the chain of those that this one is waiting for. */
+  readonly waitsFor?: string;
+}
+
+/** Compares the desired and the ready instances. The cause plays no part in whether a service is down. */
+export function stateOf(row: ServiceRow): ServiceState {
+  if (!row.enabled) return row.condition === 'stopping' ? 'updating' : 'stopped';
+  if (row.desired > 0 && row.healthy === 0) return 'down';
+  if (isServiceHealthy(row)) return 'up';
+  return row.condition === 'starting' ? 'updating' : 'degraded';
+}
+
+/** Returns the status with a better explanation. */
+export function explained(status: ServiceStatus, changes: Partial<Evaluation>): ServiceStatus {
+  const judged = { ...status.judged, ...changes };
+  const { state: condition = status.row.condition } = changes;
+  const row = { ...status.row, condition, cause: judged.cause, todo: judged.todo };
+  return { ...status, judged, row: { ...row, state: stateOf(row) } };
 }
 
 /**

@@ -21,7 +21,7 @@ import { findService, serviceName, serviceNamed, servicesOfProject } from './nam
 import type { Operation, OperationContext } from '../operation.ts';
 import { changeServices, workPuts, type Change } from './service-change.ts';
 import { scalingOf } from './scale.ts';
-import { displayedServiceRows } from './displayed-status.ts';
+import { displayedServiceRows, serviceStates, withServiceState } from './service-states.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { findHost } from '../find-host.ts';
 import { allAwaitedFiles } from './awaited-files.ts';
@@ -73,11 +73,15 @@ export const serviceOperations: readonly Operation[] = [
     const awaited = allAwaitedFiles(node);
     const { all } = given;
     const service = given.service === undefined ? undefined : serviceNamed(node, given.service);
-    const rows = instanceRows(node, { service, host, all, guarded, awaited });
+    const states = serviceStates(world);
+    const rows = withServiceState(
+      instanceRows(node, { service, host, all, guarded, awaited }),
+      states,
+    );
     // A deleted service may still have instances, so an unknown name is an error only if none was found.
     if (service !== undefined && rows.length === 0) {
       const { name } = findService(node, service);
-      const row = displayedServiceRows(world).find((one) => one.name === name);
+      const row = states.find((one) => one.row.name === name)?.row;
       if (typeof row?.cause === 'string') context.progress(row.cause);
       // Include unreachable hosts, since the service has no instances anywhere else.
       return instanceRows(node, { service, host, all: true, guarded, awaited });

@@ -22,7 +22,7 @@ import { failsAsBefore } from './rollout-progress.ts';
 import { ongoingWork, type ServiceStatus } from './service-status.ts';
 import { UnreportedExits } from './unreported-exits.ts';
 import { backgroundWork } from '../../health/checks.ts';
-import { alertsOfAll } from '../../health/alerts/alert.ts';
+import { alertsOfAll, serviceAlertKind } from '../../health/alerts/alert.ts';
 import { hasWarning, isServiceHealthy } from './health-classes.ts';
 
 /** How long services must stay up after they start, unless `--watch` says otherwise. */
@@ -210,12 +210,6 @@ class Waiting {
 }
 
 /**
- * Matches an alert in which every host gives a container that is still being created as its reason for not acquiring a
- * lease. That is part of a normal start, and hosts report the reason only as text.
- */
-const stillCreating = /\((?:\S+: \S+ (?:has not been created yet|is being recreated)(?:; )?)+\)$/;
-
-/**
  * Describes an alert that blocks the awaited services or their hosts, or returns null. Alerts about other services are
  * ignored.
  */
@@ -230,11 +224,16 @@ function describeBlocker(
         subject === `${instance} on ${host.name}` && services?.includes(service) === false,
     );
   const all = alertsOfAll(node);
-  const untaken = untakenWork(node, missing);
-  const ofWork = all.find(
-    ({ alert: { kind, subject, text } }) =>
-      kind === 'all-failed' && untaken.has(subject) && !stillCreating.test(text),
+  if (all.length === 0) return null;
+  const pending = serviceStatuses(node).flatMap(({ row: { name, state } }) =>
+    state !== 'up' && services?.includes(name) !== false ? name : [],
   );
+  const ids = pending.flatMap((name) => [
+    `${serviceAlertKind}:${name}`,
+    `all-failed:service ${name}`,
+    `all-failed:storage ${node.envView().services.get(name)?.follows}`,
+  ]);
+  const ofWork = all.find(({ alert }) => ids.includes(alert.id));
   if (ofWork !== undefined) return ofWork.alert.text;
   const found = all.find(
     ({ host, alert }) =>
@@ -244,11 +243,7 @@ function describeBlocker(
       !isOfOther(host, alert.subject) &&
       !isElsewhere(node, host, alert.subject),
   );
-  if (found === undefined) return null;
-  const { host, alert } = found;
-  const isNamed = [' ', ': '].some((end) => alert.text.startsWith(`${host.name}${end}`));
-  const text = isNamed ? alert.text : `${host.name}: ${alert.text}`;
-  return `${text}; ${alert.todo}`;
+  return found === undefined ? null : `${found.alert.text}; ${found.alert.todo}`;
 }
 
 /**
@@ -260,18 +255,6 @@ function isElsewhere(node: NodeApi, host: HostView, subject: string): boolean {
     ({ instance }) => subject === `${instance} on ${host.name}`,
   )?.lease;
   return lease != null && node.leaseHolders().get(lease)?.host !== host.id;
-}
-
-/** Returns the display names of the leases that the pending services need. */
-function untakenWork(node: NodeApi, missing: readonly string[]): ReadonlySet<string> {
-  const services = [...node.envView().services.values()].filter(({ name }) =>
-    missing.some((one) => one.startsWith(`${name} (`)),
-  );
-  return new Set(
-    services.map(({ name, follows }) =>
-      follows === undefined ? `service ${name}` : `storage ${follows}`,
-    ),
-  );
 }
 
 interface WaitState {

@@ -3,7 +3,7 @@
  * state is shown by color alone.
  */
 import type { HostState } from '../../operations/hosts/host-answers.ts';
-import type { WorkState } from '../../operations/services/service-answers.ts';
+import type { ServiceRow, WorkState } from '../../operations/services/service-answers.ts';
 import { capitalize } from './sentence.ts';
 
 /**
@@ -69,4 +69,13 @@ const labels = new Map([
 /** Returns the badge label for the state of a host, service, instance, job run, site or certificate. */
 export function statusLabel(state: string): string {
   return labels.get(state) ?? capitalize(state);
+}
+
+/** Returns the condition to show for a service. One without a ready instance never looks merely slow or doubtful. */
+export function shownCondition({
+  condition,
+  state,
+}: Pick<ServiceRow, 'condition' | 'state'>): WorkState {
+  const isMild = ['unhealthy', 'waiting-secrets', 'outdated', 'degraded'].includes(condition);
+  return state === 'down' && isMild ? 'down' : condition;
 }

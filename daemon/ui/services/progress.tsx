@@ -94,9 +94,11 @@ export function CompletedRollout({ change, image }: ProgressProps & { readonly i
   const { service, from, back } = change;
   return (
     <p class="changed">
-      <span>
-        <StatusIcon tone="ok" /> {describeCompletedRollout(change, image)}
-      </span>
+      {isUp && (
+        <span>
+          <StatusIcon tone="ok" /> {describeCompletedRollout(change, image)}
+        </span>
+      )}
       {back !== null && <ActionButton of={rollback(service, from)} />}
     </p>
   );

@@ -12,7 +12,7 @@ import { Marks } from '../parts/marks.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
 import { Reason } from '../parts/reason.tsx';
 import { StatusIcon } from '../parts/status-icon.tsx';
-import { toneOfWork } from '../parts/tone.ts';
+import { shownCondition, toneOfWork } from '../parts/tone.ts';
 import { at, go } from '../route.ts';
 import { composeProjectOf, projectName, projectSummary, projectOf } from './list-order.ts';
 import { askToRemoveAll } from './removal.ts';
@@ -183,7 +183,7 @@ function ServiceRow({ name, isApart }: ServiceRowProps) {
         cells={[<span class="name">{name}</span>, <Badge tone="idle" label="Removed" />]}
       />
     );
-  const { condition, marks, image, role, todo } = service;
+  const { marks, image, role, todo } = service;
   const counts = countsOf(service);
   const cause = causeOf(service);
   return (
@@ -196,7 +196,7 @@ function ServiceRow({ name, isApart }: ServiceRowProps) {
           </a>
           {isApart && projectOf(service) !== '' && <small>{projectName(projectOf(service))}</small>}
         </>,
-        <WorkBadge condition={condition} />,
+        <WorkBadge condition={shownCondition(service)} />,
         counts !== '' && (
           <>
             <Marks

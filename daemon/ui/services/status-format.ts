@@ -1,6 +1,6 @@
 /** Formats short status summaries for one service and for a list of services. */
 import type { LiveService } from '../../live/topics.ts';
-import { runText, totalsText, workClass } from '../../operations/services/health-classes.ts';
+import { runText } from '../../operations/services/health-classes.ts';
 import { rolloutSummary } from './rollout-format.ts';
 
 type Counted = Pick<LiveService, 'condition' | 'desired' | 'running' | 'healthy'>;
@@ -22,11 +22,6 @@ export function causeOf({
 }: Pick<LiveService, 'condition' | 'cause' | 'change'>): string | null {
   if (condition === 'stopping') return null;
   return change !== undefined && cause === change.cause ? rolloutSummary(change) : cause;
-}
-
-/** Counts services by status, such as '6 healthy, 2 updating, 1 stopped, 4 failing'. */
-export function totalsOf(services: readonly Pick<LiveService, 'condition'>[]): string {
-  return totalsText(services.map(({ condition }) => workClass(condition)));
 }
 
 /** Joins counts with their labels, and omits those that are zero. */

@@ -1,6 +1,6 @@
 /** One row of the "Needs attention" table: a problem, its age, the last log line and the suggested fix. */
 import { useSignal } from '@preact/signals';
-import type { Finding } from '../../live/topics.ts';
+import type { Finding } from '../../health/findings/finding.ts';
 import { ApiError, call } from '../data/api.ts';
 import { useRequest, useAbortable } from '../data/requests.ts';
 import { store } from '../data/store.ts';

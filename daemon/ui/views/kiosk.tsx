@@ -12,7 +12,7 @@ import { Connection } from '../frame/connection.tsx';
 import { Login } from '../frame/login.tsx';
 import { Age, timeOfDay } from '../parts/age.tsx';
 import { StatusIcon } from '../parts/status-icon.tsx';
-import { statusLabel, toneOfHost, toneOfWork, type Tone } from '../parts/tone.ts';
+import { statusLabel, toneOfHost, shownCondition, toneOfWork, type Tone } from '../parts/tone.ts';
 
 /** The maximum number of problems to show, so that the hosts and services still fit on the screen. */
 const findingsShown = 5;
@@ -69,7 +69,7 @@ function Everything() {
   }));
   const services = store.services.all().map((service) => ({
     id: service.name,
-    tone: toneOfWork(service.condition),
+    tone: toneOfWork(shownCondition(service)),
     name: service.name,
     state: <span>{shortState(service)}</span>,
   }));

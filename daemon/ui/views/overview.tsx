@@ -3,7 +3,7 @@
  * activity.
  */
 import { useSignal } from '@preact/signals';
-import type { Finding } from '../../live/topics.ts';
+import type { Finding } from '../../health/findings/finding.ts';
 import { keyOf } from '../activity/entry.ts';
 import { recentActivity } from '../activity/minutes.ts';
 import { cluster, store } from '../data/store.ts';
@@ -15,11 +15,13 @@ import { Problem } from '../parts/problem.tsx';
 import { QuorumStatus } from '../parts/quorum-status.tsx';
 import { capitalizeMessage } from '../parts/sentence.ts';
 import { StatusIcon } from '../parts/status-icon.tsx';
-import { statusLabel, toneOfHost, toneOfWork } from '../parts/tone.ts';
+import { statusLabel, toneOfHost, shownCondition, toneOfWork } from '../parts/tone.ts';
 import { at } from '../route.ts';
-import { counts, totalsOf } from '../services/status-format.ts';
+import { counts } from '../services/status-format.ts';
 import { findingColumns, FindingRow } from './finding-row.tsx';
 import { byHealth, HostTable } from './host-table.tsx';
+import { serviceTotals } from '../../operations/services/health-classes.ts';
+import { count } from '../../../crdt/listed.ts';
 
 const findingsShown = 7;
 const hostsShown = 8;
@@ -42,15 +44,18 @@ function NeedsAttention() {
   const all = store.findings.all().toSorted(byUrgency);
   const open = all.filter(({ acknowledged }) => acknowledged === null);
   const seen = all.filter(({ acknowledged }) => acknowledged !== null);
+  const down = store.services.all().filter(({ state }) => state === 'down').length;
+  const calm =
+    down === 0
+      ? 'Nothing needs attention'
+      : `${count(down, 'service is', 'services are')} not ready`;
   const shown = [
     ...(isAll.value ? open : open.slice(0, findingsShown)),
     ...seen.slice(0, findingsShown),
   ];
   return (
     <section class="card" aria-labelledby="needs-attention">
-      <h2 id="needs-attention">
-        {open.length === 0 ? 'Nothing needs attention' : `Needs attention (${open.length})`}
-      </h2>
+      <h2 id="needs-attention">{open.length === 0 ? calm : `Needs attention (${open.length})`}</h2>
       {all.length > 0 && (
         <DataTable label="Findings" columns={findingColumns} class="findings">
           {shown.map((finding) => (
@@ -78,7 +83,7 @@ function Totals() {
   const hosts = store.hosts.all();
   const { quorum } = cluster() ?? {};
   const offline = hosts.filter(({ state }) => toneOfHost(state) === 'warn').length;
-  const serviceTotals = services.length === 0 ? 'No services yet' : totalsOf(services);
+  const serviceTotals = services.length === 0 ? 'No services yet' : serviceTotals(services);
   const hostTotals = counts([hosts.length - offline, 'online'], [offline, 'offline']);
   return (
     <section class="totals" aria-label="Summary">
@@ -86,10 +91,10 @@ function Totals() {
         <h2>Services</h2>
         <Marks
           label={serviceTotals}
-          marks={services.map(({ name, condition, cause }) => ({
-            id: name,
-            tone: toneOfWork(condition),
-            text: `${name}: ${cause ?? condition}`,
+          marks={services.map((row) => ({
+            id: row.name,
+            tone: toneOfWork(shownCondition(row)),
+            text: `${row.name}: ${row.cause ?? row.condition}`,
           }))}
         />
         <span>{serviceTotals}</span>

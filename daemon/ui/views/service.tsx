@@ -21,13 +21,14 @@ import { Runs } from '../services/runs.tsx';
 import { ServiceButtons } from '../services/service-buttons.tsx';
 import { countsOf } from '../services/status-format.ts';
 import { ServiceLog } from './service-log.tsx';
+import { shownCondition } from '../parts/tone.ts';
 
 export function Service({ name }: { readonly name: string }) {
   const row = store.services.row(name);
   const details = useDetails(name, row).value;
   useInstancesOf({ service: name });
   if (row === undefined) return <ServiceNotFound name={name} />;
-  const { condition, todo, image, role, change } = row;
+  const { todo, image, role, change } = row;
   // If a rollout explains the service's status, the explanation is shown in the rollout section and not repeated here.
   const cause = row.cause === change?.cause ? null : row.cause;
   const last = change === undefined ? details?.change : undefined;
@@ -38,7 +39,7 @@ export function Service({ name }: { readonly name: string }) {
           <a href={at(['services'])}>Services</a> / {name}
         </h1>
         <span class="state">
-          <WorkBadge condition={condition} /> {countsOf(row)}
+          <WorkBadge condition={shownCondition(row)} /> {countsOf(row)}
         </span>
         <ServiceButtons row={row} details={details} />
       </div>
@@ -80,7 +81,9 @@ export function Service({ name }: { readonly name: string }) {
         <div>
           <h2>Last change</h2>
           <Edits object={`service ${name}`} max={1} />
-          {last?.state === 'done' && <CompletedRollout change={last} image={image} />}
+          {last?.state === 'done' && (
+            <CompletedRollout change={last} image={image} isUp={row.state === 'up'} />
+          )}
         </div>
       </section>
       <LogSection service={name} />

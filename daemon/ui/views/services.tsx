@@ -22,8 +22,8 @@ import {
 } from '../services/filter.ts';
 import { arrange, keepOrder, projectName, projectOf } from '../services/list-order.ts';
 import { ServiceGroup } from '../services/service-group.tsx';
-import { totalsOf } from '../services/status-format.ts';
 import { Service } from './service.tsx';
+import { serviceTotals } from '../../operations/services/health-classes.ts';
 
 const ServiceNew = lazy(() => import('./service-new.tsx'));
 const ServiceEdit = lazy(() => import('./service-edit.tsx'));
@@ -46,7 +46,7 @@ function List() {
       <div class="over-list">
         <h1>Services</h1>
         <span class="muted">
-          {all.length} total: {totalsOf(all)}
+          {all.length} total: {serviceTotals(all)}
         </span>
         <a class="button main" href={at(['services', 'new'])}>
           <Icon shapes={plus} />

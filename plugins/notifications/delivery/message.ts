@@ -2,6 +2,7 @@
 import { count, listed } from '../../../crdt/listed.ts';
 import { plainText } from '../../../daemon/cli/plain-text.ts';
 import type { Item } from '../queue.ts';
+import { sentenceOf } from '../../../daemon/health/findings/finding.ts';
 
 export interface Origin {
   readonly channel: string;
@@ -61,10 +62,8 @@ const prefixes: Readonly<Record<Item['reason'], string>> = {
   missed: 'Resolved before it could be reported: ',
 };
 
-export function summaryOf({ subject, text }: Item): string {
-  const separator = /^(is|has|cannot) /.test(text) ? ' ' : ': ';
-  const whole = text.startsWith(`${subject} `) ? text : subject + separator + text;
-  return plainText(whole).replaceAll(/\s+/g, ' ');
+export function summaryOf(item: Item): string {
+  return plainText(sentenceOf(item)).replaceAll(/\s+/g, ' ');
 }
 
 export function titleOf({ cluster, env, items: [first, ...rest] }: Message): string {

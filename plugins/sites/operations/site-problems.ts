@@ -1,5 +1,5 @@
-/** Finds sites that are down for a reason that no other alert covers. Only one host reports them. */
-import type { Symptom } from '../../../daemon/health/problem.ts';
+/** Finds sites that are down although their service may look healthy. Only one host reports them. */
+import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { siteStatuses } from './site-rows.ts';
 
@@ -10,16 +10,30 @@ export function siteProblems(node: NodeApi, nowMs: number): readonly Symptom[] {
   if (node.committedPlan()?.inputs.sites === undefined) return [];
   const alive = node.hosts().filter(({ liveness }) => liveness === 'alive');
   if (alive.some(({ id }) => id < node.self.host)) return [];
-  return siteStatuses(node, nowMs).flatMap(({ one, hosts, row, balancers }) => {
+  const all = siteStatuses(node, nowMs);
+  const served = new Set(
+    all.flatMap(({ hosts, row }) =>
+      hosts.some(({ state }) => state === 'serving') ? row.service : [],
+    ),
+  );
+  return all.flatMap(({ one, hosts, row, balancers }) => {
     const isFailing = balancers.some(({ fact }) =>
       fact?.down.some(({ pool }) => pool.startsWith(`${row.service}/`)),
     );
     const unchecked = hosts.find(
       ({ cause }) => cause === 'errors' || (isFailing && cause === 'service'),
     );
+    const hasNoBalancer = hosts.every(({ cause }) => cause === 'balancer' || cause === 'daemon');
+    if (!hasNoBalancer && one.fault === null && unchecked === undefined) return [];
     const { reason, todo } = unchecked ?? row;
-    if (hosts.length > 0 && one.fault === null && unchecked === undefined) return [];
-    const text = `site ${row.name} is unavailable${unchecked === undefined ? '' : ` on ${unchecked.host}`}: ${reason}`;
-    return [{ subject: `site ${row.name}`, text, todo: todo ?? '', holdMs }];
+    const where = unchecked !== undefined && row.state === 'partly' ? ` on ${unchecked.host}` : '';
+    return {
+      subject: `site ${row.name}`,
+      objects: objectRefs('site', [row.name]),
+      text: `site ${row.name} is unavailable${where}: ${reason}`,
+      todo: todo ?? '',
+      holdMs,
+      ...(hosts.length > 0 && !served.has(row.service) && { unreachable: row.service }),
+    };
   });
 }

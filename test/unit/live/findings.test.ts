@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { findingsIn } from '../../../daemon/health/findings/findings.ts';
-import type { Finding } from '../../../daemon/live/topics.ts';
+import type { Finding } from '../../../daemon/health/findings/finding.ts';
 import { alertOperations } from '../../../daemon/operations/overview/alert.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';

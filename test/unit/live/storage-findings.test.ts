@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { AlertWatch } from '../../../daemon/health/alerts/watch.ts';
 import { findingsIn } from '../../../daemon/health/findings/findings.ts';
-import type { Finding } from '../../../daemon/live/topics.ts';
+import type { Finding } from '../../../daemon/health/findings/finding.ts';
 import { statusIn } from '../../../daemon/health/status.ts';
 import { FakeCluster } from './fake-cluster.ts';
 

@@ -1,7 +1,7 @@
 /** Tests what commands report about secrets and the services that wait for them, in a simulated cluster. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { readInstancesFact } from '../../../crdt/facts/instances-fact.ts';
-import type { Finding } from '../../../daemon/live/topics.ts';
+import type { Finding } from '../../../daemon/health/findings/finding.ts';
 import type { ConflictRow } from '../../../daemon/operations/history/history-answers.ts';
 import type { AlertRow } from '../../../daemon/operations/overview/overview-answers.ts';
 import type { SecretChange } from '../../../plugins/secrets/operations/answers.ts';

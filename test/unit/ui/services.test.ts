@@ -2,8 +2,9 @@ import { describe, expect, test } from 'vitest';
 import type { LiveService } from '../../../daemon/live/topics.ts';
 import { filterOf, matchesFilter } from '../../../daemon/ui/services/filter.ts';
 import { arrange, keepOrder, projectSummary } from '../../../daemon/ui/services/list-order.ts';
-import { causeOf, countsOf, totalsOf } from '../../../daemon/ui/services/status-format.ts';
+import { causeOf, countsOf } from '../../../daemon/ui/services/status-format.ts';
 import { describeProjectRemoval } from '../../../daemon/ui/services/removal-notes.ts';
+import { serviceTotals } from '../../../daemon/operations/services/health-classes.ts';
 
 function service(name: string, more: Partial<LiveService> = {}): LiveService {
   return {
@@ -173,8 +174,8 @@ test('does not count a starting service as a problem in the totals, the order or
     service('d', { condition: 'stopped' }),
     service('e', { condition: 'unknown' }),
   ];
-  expect(totalsOf(rows)).toBe('1 healthy, 1 updating, 1 stopped, 2 failing');
-  expect(totalsOf([service('a')])).toBe('1 healthy');
+  expect(serviceTotals(rows)).toBe('1 healthy, 1 updating, 1 stopped, 2 failing');
+  expect(serviceTotals([service('a')])).toBe('1 healthy');
   expect(arrange(rows)[0]).toEqual({ source: null, services: ['c', 'e'] });
   const wrong = filterOf(new URLSearchParams('state=wrong'));
   expect(rows.filter((row) => matchesFilter(row, wrong)).map(({ name }) => name)).toEqual([
