@@ -6,7 +6,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import { andMore } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { isImmediateDrain } from '../../plan/moves/deferred-moves.ts';
 import {
@@ -19,28 +19,19 @@ import { formatNextWindow, type WallTime } from '../../plan/schedule/windows.ts'
 import type { LeftWork } from './host-answers.ts';
 import { exclusiveServices, hostState, instancesOf } from './host-rows.ts';
 import { liveInstances, isInstanceReady } from './live-instances.ts';
+import { whyItStays } from '../../../crdt/older-reasons.ts';
+import { instanceReason } from '../../../crdt/facts/instance-reason.ts';
 
 /** After this long, `status` reminds the operator that the host is still drained. */
 const forgottenMs = 24 * 3_600_000;
 const namedMax = 3;
 
-const noOtherHost = 'no other host can take it';
-const noTargetReason = `stays: ${noOtherHost}`;
-const frozen = 'stays while';
-const windowSuffix = '(--now)';
-const finishing = 'runs until the job finishes (--now stops it)';
-const ending = 'is draining its connections';
-/** States in which a replacement instance can stay for minutes: pulling a large image, or starting slowly. */
-const slowStates = ['(pulling)', '(starting)'] as const;
-
 /**
  * Whether an instance on a draining host is expected to stop without operator action, even if its status does not
  * change for a long time.
  */
-export function isProgressing({ reason }: LeftWork): boolean {
-  return (
-    reason === ending || reason === finishing || slowStates.some((words) => reason.endsWith(words))
-  );
+export function isProgressing({ code }: LeftWork): boolean {
+  return code === 'draining' || code === 'job' || code === 'replacement-starting';
 }
 
 /** Returns the instances on the host that have not exited, sorted by name. */
@@ -85,23 +76,24 @@ function reasonOf(
   // whether no other host can take it.
   const why =
     place?.host === host.id
-      ? whyItStays(plan, `${title ?? fact.service} stays on ${host.name}`)
-      : isHeld && whyItStays(plan, `${title} stays on`) === noOtherHost
-        ? noOtherHost
+      ? whyItStays(plan?.warnings ?? [], title ?? fact.service, host.name)
+      : isHeld
+        ? whyItStays(plan?.warnings ?? [], `${title}`)
         : null;
-  if (why === noOtherHost) {
+  if (why?.code === 'no-target') {
     const todo = `add another eligible host, or cancel the drain with \`trellis host undrain ${host.name}\``;
-    return { stays: true, reason: noTargetReason, todo };
+    return { stays: true, code: why.code, reason: `stays: ${why.text}`, todo };
   }
   if (place?.host === host.id)
-    return { stays: true, reason: `stays: ${why ?? unplanned(inputs, host)}` };
+    return { stays: true, reason: `stays: ${why?.text ?? unplanned(inputs, host)}` };
   const hold = move !== null && (isHeld || title === undefined) ? holdOf(move, time) : null;
   if (hold !== null && isHeld) return hold;
   const isRunning = fact.run !== undefined && fact.state === 'running';
   if (isHeld && isRunning && !isImmediateDrain(node.envView(), host.id))
-    return { stays: false, reason: finishing };
+    return { stays: false, code: 'job', reason: 'runs until the job finishes (--now stops it)' };
   if (isHeld) return { stays: false, reason: 'is being handed over' };
-  if (fact.isLeaving === true || place === undefined) return { stays: false, reason: ending };
+  if (fact.isLeaving === true || place === undefined)
+    return { stays: false, code: 'draining', reason: 'is draining its connections' };
   const target = node.hosts().find(({ id }) => id === place.host);
   const next =
     target === undefined
@@ -110,7 +102,15 @@ function reasonOf(
   const todo = replacementAdvice(next, host);
   if (hold !== null && todo === null) return hold;
   const reason = `keeps running until its replacement on ${target?.name ?? place.host} is ready${formatReplacementState(next)}`;
-  return { stays: false, reason, ...(todo === null ? {} : { todo }) };
+  // Pulling a large image or starting slowly can take minutes.
+  const isStarting =
+    next?.state === 'pulling' || (next?.state === 'running' && next.health === 'starting');
+  return {
+    stays: false,
+    reason,
+    ...(isStarting && { code: 'replacement-starting' }),
+    ...(todo === null ? {} : { todo }),
+  };
 }
 
 /**
@@ -122,7 +122,8 @@ function holdOf(move: Move, time: WallTime): Omit<LeftWork, 'instance'> | null {
   if (freeze !== null)
     return {
       stays: true,
-      reason: `${frozen} ${freeze.why}`,
+      code: 'frozen',
+      reason: `stays while ${freeze.why}`,
       todo: `unfreeze it with \`${freeze.command}\``,
     };
   const [opens] = servicesNeedingWindow(move).flatMap(
@@ -130,18 +131,7 @@ function holdOf(move: Move, time: WallTime): Omit<LeftWork, 'instance'> | null {
   );
   return opens === undefined
     ? null
-    : { stays: true, reason: `is waiting for ${opens} ${windowSuffix}` };
-}
-
-/**
- * Extracts the reason from a plan warning of the form 'db stays on h1 ...: REASON'. Plans from older releases use the
- * same form.
- */
-function whyItStays(plan: Plan | undefined, begin: string): string | null {
-  const warning = plan?.warnings.find(
-    (text) => text.startsWith(`${begin}:`) || text.startsWith(`${begin} `),
-  );
-  return warning === undefined ? null : warning.slice(warning.indexOf(': ') + 2);
+    : { stays: true, code: 'window', reason: `is waiting for ${opens} (--now)` };
 }
 
 /** Explains why an instance stays on a drained host when the plan has no warning that gives the reason. */
@@ -152,17 +142,17 @@ function unplanned(inputs: PlanInputs | undefined, { id }: HostView): string {
 }
 
 /** Whether the instance should move but no other host can run it. */
-export function hasNoTarget({ reason }: LeftWork): boolean {
-  return reason === noTargetReason;
+export function hasNoTarget({ code }: LeftWork): boolean {
+  return code === 'no-target';
 }
 
 /** Whether the instance's move is delayed by a maintenance window, a frozen lease or a running job. */
 export function isHeldUp(one: LeftWork): boolean {
-  return waitsForWindow(one) || one.reason === finishing || one.reason.startsWith(frozen);
+  return waitsForWindow(one) || one.code === 'job' || one.code === 'frozen';
 }
 
-export function waitsForWindow({ reason }: LeftWork): boolean {
-  return reason.endsWith(windowSuffix);
+export function waitsForWindow({ code }: LeftWork): boolean {
+  return code === 'window';
 }
 
 /** Returns the suggested operator actions for the instances that remain on a drained host, without duplicates. */
@@ -242,11 +232,11 @@ function formatReplacementState(next: InstanceFact | undefined): string {
 /** Returns the operator's next step if the replacement instance is failing, and null otherwise. */
 function replacementAdvice(next: InstanceFact | undefined, from: HostView): string | null {
   if (next === undefined) return null;
-  const { state, health, reason = '', service } = next;
+  const { state, health, service } = next;
   const isFailing =
     state === 'running'
       ? health === 'unhealthy'
-      : state === 'failed' || reason.startsWith('CRASH_LOOP');
+      : state === 'failed' || instanceReason(next)?.code === 'CRASH_LOOP';
   if (!isFailing) return null;
   const back = from.isDrained ? `; \`trellis host undrain ${from.name}\` cancels the move` : '';
   return `check \`trellis logs ${service}\`${back}`;

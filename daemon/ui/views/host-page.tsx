@@ -141,7 +141,7 @@ function Note({ name, note }: { readonly name: string; readonly note: HostNote }
 /** Shows the status of a drain and the instances that remain on the host. */
 function Drained({ name, drain }: { readonly name: string; readonly drain: LiveDrain }) {
   const { since, endsWithBoot, left } = drain;
-  const isHeld = left.some(({ reason }) => reason.endsWith(nowSuffix));
+  const isHeld = left.some(({ code }) => code === 'window');
   return (
     <section class="card about" aria-labelledby="drained">
       <h2 id="drained">{left.some(({ stays }) => !stays) ? 'Draining' : 'Drained'}</h2>
@@ -157,15 +157,13 @@ function Drained({ name, drain }: { readonly name: string; readonly drain: LiveD
       </p>
       {left.length > 0 && (
         <DataTable label="Remaining instances" columns={drainColumns}>
-          {left.map(({ instance, reason, stays }) => (
+          {left.map(({ instance, reason, stays, code }) => (
             <Row
               key={instance}
               cells={[
                 <b>{instance}</b>,
                 <Badge tone={stays ? 'warn' : 'busy'} label={stays ? 'Not moving' : 'Draining'} />,
-                <Reason
-                  text={reason.endsWith(nowSuffix) ? reason.slice(0, -nowSuffix.length) : reason}
-                />,
+                <Reason text={code === 'window' ? reason.slice(0, -nowSuffix.length) : reason} />,
               ]}
             />
           ))}

@@ -233,7 +233,14 @@ test('shows the instances left on a drained host and when the drain ends', async
     {
       since: expect.any(String) as string,
       endsWithBoot: true,
-      left: [{ instance: 'site-1', stays: false, reason: 'is draining its connections' }],
+      left: [
+        {
+          instance: 'site-1',
+          stays: false,
+          code: 'draining',
+          reason: 'is draining its connections',
+        },
+      ],
     },
   ]);
 });

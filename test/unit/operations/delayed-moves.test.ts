@@ -155,7 +155,7 @@ describe('an exclusive service', () => {
     const { left } = await run<DrainAnswer>('host/drain', { host, follow: true });
     const reason = 'stays while the environment is frozen';
     const todo = 'unfreeze it with `trellis env set frozen off`';
-    expect(left).toEqual([{ instance: 'ex-0', stays: true, reason, todo }]);
+    expect(left).toEqual([{ instance: 'ex-0', stays: true, code: 'frozen', reason, todo }]);
     expect(status().drains).toEqual([`remaining on ${host}: ex-0 ${reason}; ${todo}`]);
     expect(findings()).toMatchObject([{ subject: host, todo }]);
     await expect(run('host/drain', { host, wait: true })).rejects.toThrow(todo);

@@ -136,7 +136,7 @@ describe('draining a host', () => {
     await run('env/set', { key: 'window', value: 'Sun 02:00-05:00' });
     const { left } = await drain({ follow: true });
     expect(left).toEqual([
-      { instance, stays: true, reason: 'is waiting for Sun 02:00 UTC (--now)' },
+      { instance, stays: true, code: 'window', reason: 'is waiting for Sun 02:00 UTC (--now)' },
     ]);
     await drain({ now: true });
     expect(drainSettings()?.drain?.isNow).toBe(true);
