@@ -12,7 +12,7 @@ import type { DesiredInput } from '../compose/file-input.ts';
 import { ClusterError } from '../errors.ts';
 import type { Params } from './client.ts';
 import type { Run } from './spec.ts';
-import { unreadable } from './unreadable.ts';
+import { readLimited } from './read-file.ts';
 import { shellQuote } from './views/parts.ts';
 
 /** Maximum input file size. It allows for 8 MB of text even in UTF-16, which takes twice as much space. */
@@ -115,7 +115,8 @@ export async function readFileText(run: Run, found: string): Promise<FileText> {
   // file in later applies.
   const isPipe = found === '-' || /^\/(dev|proc\/(self|\d+))\/fd\/\d+$/.test(found);
   const fileName = isPipe ? 'stdin' : path.basename(found);
-  const bytes = found === '-' ? await run.terminal.readInput(fileBytesMax) : readBytes(found);
+  const bytes =
+    found === '-' ? await run.terminal.readInput(fileBytesMax) : readLimited(found, fileBytesMax);
   const decoded = decodeFile(bytes);
   if ('text' in decoded)
     return { text: decoded.text, fileName, isPipe, path: isPipe ? '' : path.resolve(found) };
@@ -212,14 +213,6 @@ function sourceNameOf(file: string): string {
   if (file.length <= sourceCharsMax) return file;
   const hash = createHash('sha256').update(file).digest('hex').slice(0, 12);
   return `${hash}…${file.slice(sourceCharsMax / -2)}`;
-}
-
-function readBytes(file: string): Buffer {
-  try {
-    return readFileSync(file);
-  } catch (error) {
-    throw unreadable(file, error);
-  }
 }
 
 function plain(params: Params): DesiredInput {

@@ -1,8 +1,11 @@
 /** Reads passphrases from a file, a prompt or standard input, but never from the command line. */
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { ClusterError } from '../errors.ts';
 import type { Run } from './spec.ts';
-import { unreadable } from './unreadable.ts';
+import { readLimited } from './read-file.ts';
+
+/** Far more than any passphrase, key or certificate needs. */
+const textBytesMax = 1 << 20;
 
 /** Returns the first line of a file, by default that of `--passphrase-file`, or null if no file was given. */
 export function passphraseFromFile(run: Run, file = run.params['passphraseFile']): string | null {
@@ -50,11 +53,7 @@ export async function knownPassphrase(run: Run): Promise<string> {
 
 /** Reads a UTF-8 file. Throws INVALID with the underlying reason if it cannot be read. */
 export function readTextFile(file: string): string {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch (error) {
-    throw unreadable(file, error);
-  }
+  return readLimited(file, textBytesMax).toString('utf8');
 }
 
 export function firstLine(text: string): string {
