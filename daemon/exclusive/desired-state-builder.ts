@@ -5,7 +5,7 @@
 import type { HostId } from '../../crdt/ids.ts';
 import { timeoutFactor } from '../../plugins/shared/timeout-factor.ts';
 import { nextWanted, type VoterHost } from '../lease/chain/voters.ts';
-import type { LeaseName } from '../lease/model.ts';
+import { isServiceOrStorageLease, type LeaseName } from '../lease/model.ts';
 import type { LocalMember } from '../member/local-member.ts';
 import { holdersOf } from '../plan/leases/holders.ts';
 import type { Clock } from '../ports.ts';
@@ -217,6 +217,8 @@ export class DesiredStateBuilder {
     const lostState = new Set(
       facts.flatMap(({ host, fact }) => (fact.hasForgotten === true ? [host] : [])),
     );
+    const work = [...holdersOf(facts)].filter(([lease]) => isServiceOrStorageLease(lease));
+    const heldBy = Map.groupBy(work, ([, { host }]) => host);
     const members = envMembers(node);
     const known = new Set(members.map(({ id }) => id));
     for (const host of this.#deadSinceMs.keys())
@@ -234,6 +236,7 @@ export class DesiredStateBuilder {
         uptimeMs: 0,
         location: meta['location'] ?? '',
         isWitness: meta['witness'] === 'true',
+        heldCount: heldBy.get(id)?.length ?? 0,
         isNever: meta['voter'] === 'never',
         isMute: !isSelf && !guarded.has(id) && !current.includes(id),
         hasForgotten: lostState.has(id),

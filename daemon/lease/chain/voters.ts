@@ -24,6 +24,8 @@ export interface VoterHost {
   /** The location that an operator assigned to the host, such as a room or data center. Empty if not set. */
   readonly location: string;
   readonly isWitness: boolean;
+  /** The number of service and storage leases that the host holds. */
+  readonly heldCount: number;
   /** Whether the host is set to `voter: never`. It then votes only if an operator selects it explicitly. */
   readonly isNever: boolean;
   /** True if the host is not a voter and cannot become one, because no guard process is known to run on it. */
@@ -130,12 +132,19 @@ function selectAutomatically(members: readonly VoterHost[], current: readonly Ho
   const isVoter = ({ host }: VoterHost) => current.includes(host);
   const kept = able.filter((host) => isVoter(host) && !isLost(host));
   const fresh = able.filter((host) => !isVoter(host) && host.deadForMs === null);
-  const picked = pick([], kept, count);
+  const picked = pick([], count === 1 ? busiest(kept) : kept, count);
   const withFresh = pick(picked, fresh, count);
   // Keep dead voters if no host can replace them, because they may come back and vote again.
   const gone = able.filter((host) => isVoter(host) && isLost(host));
   const all = pick(withFresh, gone, count).map(({ host }) => host);
   return all.length % 2 === 1 ? all : all.slice(0, -1);
+}
+
+/** A sole voter should be the host that runs the services, or a failure of either host would stop them. */
+function busiest(hosts: readonly VoterHost[]): readonly VoterHost[] {
+  const heldBy = (host: VoterHost): number => (isAlive(host) ? host.heldCount : 0);
+  const most = Math.max(...hosts.map(heldBy));
+  return hosts.filter((host) => heldBy(host) === most);
 }
 
 function isLost(host: VoterHost): boolean {

@@ -263,3 +263,15 @@ describe('voter selection by number of hosts', () => {
     expect(chooseVoters(gone)).toEqual(founder);
   });
 });
+
+test.each([0, 1])(
+  'when the third host leaves, host %i keeps the only vote if it runs the services',
+  (holder) => {
+    const hosts = [0, 1, 2].map((index) =>
+      member(index, { heldCount: Number(index === holder), isLeaving: index === 2 }),
+    );
+    const next = (current: readonly HostId[]) =>
+      nextWanted({ hosts, current, operatorChoice: null });
+    expect(next(next([0, 1, 2].map(hostOf)))).toEqual([hostOf(holder)]);
+  },
+);

@@ -9,6 +9,7 @@ export function voterHost(host: HostId, changes: Partial<VoterHost> = {}): Voter
     uptimeMs: 0,
     location: '',
     isWitness: false,
+    heldCount: 0,
     isNever: false,
     isMute: false,
     hasForgotten: false,
