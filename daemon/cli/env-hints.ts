@@ -16,6 +16,10 @@ export function withEnvInHints(
   if (typeof env !== 'string' || unscoped.includes(command.words[0]!)) return text;
   // These involve two environments, so a hint may be meant for the other one.
   if (['promote', 'change publish'].includes(command.words.join(' '))) return text;
+  return withEnv(text, env, commands);
+}
+
+export function withEnv(text: string, env: string, commands: Run['commands']): string {
   return text.replaceAll(/`trellis ([^`\n]+)`/g, (whole, line: string) => {
     const words = line.split(' ');
     const found = findCommand(commands, words);
@@ -34,7 +38,18 @@ export function withEnvInHints(
 /** Whether a command's result is a report. Other results can be the user's own content, which must not be altered. */
 export function printsReport({ command }: Run): boolean {
   const [group = '', action] = command.words;
-  const groups = ['plan', 'diff', 'down', 'doctor', 'ps', 'project', 'service', 'host', 'storage'];
+  const groups = [
+    'status',
+    'plan',
+    'diff',
+    'down',
+    'doctor',
+    'ps',
+    'project',
+    'service',
+    'host',
+    'storage',
+  ];
   const isMutation = 'isMutation' in command && command.isMutation === true;
   return isMutation || groups.includes(group) || (action === 'ls' && group !== 'config');
 }

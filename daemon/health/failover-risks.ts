@@ -1,5 +1,4 @@
 /** Finds running services that are meant to survive their host, but that no other host could take over now. */
-import { isoOf } from '../operations/format-time.ts';
 import { candidateRows, isFrozen } from '../operations/leases/lease-rows.ts';
 import type { CandidateRow } from '../operations/leases/lease-answers.ts';
 import {
@@ -104,15 +103,4 @@ function standbysOf(world: LeaseWorld, subject: LeaseSubject): readonly Candidat
       (placement === undefined || !isPinnedAway(placement, host)) &&
       (place !== null || reasons.some(({ code }) => code !== 'unfit')),
   );
-}
-
-/** Describes each host that has yielded, with the time at which that ends and the command that ends it. */
-export function yieldNotes(
-  world: LeaseWorld,
-): readonly { subject: string; summary: string; text: string }[] {
-  return [...yieldedHosts(world)].map(([host, untilMs]) => ({
-    subject: host,
-    summary: `${host} has yielded`,
-    text: `${host} has yielded its services until ${isoOf(untilMs).slice(11, 19)} UTC; to end that now, run \`trellis lease yield --undo --host ${host}\``,
-  }));
 }

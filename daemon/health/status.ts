@@ -16,8 +16,9 @@ import { isAdvisory } from './checks.ts';
 import { awaitsApproval } from '../operations/planning/planning.ts';
 import { firstLevel, networkLevel } from '../../crdt/levels.ts';
 import { sendsThroughTunnel } from '../../crdt/facts/tunnel-fact.ts';
-import { isSuspended, yieldNotes } from './failover-risks.ts';
+import { isSuspended } from './failover-risks.ts';
 import { findingsIn } from './findings/findings.ts';
+import { formatYield } from '../operations/leases/yielded-hosts.ts';
 
 export const statusOperations: readonly Operation[] = [
   // `all` and `redundancy` affect only the CLI's text output. The response is always complete.
@@ -81,7 +82,11 @@ function failoverNotes({ risks, world }: Situation): NonNullable<StatusAnswer['f
     text: obstacle === 'preparing' ? text : `${text}; ${todo}`,
     subject,
   }));
-  return [...notes, ...yieldNotes(world)];
+  const yields = [...world.hosts.values()].flatMap((host) => {
+    const text = formatYield(world.node, host);
+    return text === null ? [] : { subject: host.name, summary: `${host.name} has yielded`, text };
+  });
+  return [...notes, ...yields];
 }
 
 function noticesIn({ checked }: Situation, field: Problem['statusField']): readonly string[] {

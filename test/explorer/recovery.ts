@@ -7,7 +7,7 @@ import type { LeaseRow } from '../../daemon/operations/leases/lease-answers.ts';
 import { suggestedCommands } from './advice.ts';
 import type { Client } from './client.ts';
 import { undoOf } from './commands.ts';
-import { healAll, restartDaemon } from './faults.ts';
+import { healAll } from './faults.ts';
 import { outputOf } from './operator.ts';
 import { isDestructive, mayRun, runCommand } from './run-command.ts';
 import type { Run } from './run.ts';
@@ -32,10 +32,6 @@ export async function checkRecovery(run: Run, commands: readonly CommandStep[]):
   await healAll(run);
   run.unsettledUntilMs = Number.POSITIVE_INFINITY;
   await run.wait(reconnectMs);
-  // A host that has yielded its leases expects to be restarted.
-  for (const host of run.state.members())
-    if (commands.some((step) => step.host === host.name && step.line.startsWith('lease yield')))
-      await restartDaemon(run, host);
   for (const step of commands) if (step.line.startsWith('leave')) await finishLeave(run, step);
   for (const client of run.clients) await recover(run, client, commands);
 }

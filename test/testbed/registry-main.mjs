@@ -1,5 +1,6 @@
 // A registry that serves one image under any tag. Usage: registry-main.mjs PORT NAME DIRECTORY [LOGIN], where DIRECTORY
 // is an unpacked `docker save` archive. With LOGIN, which is 'user:password', it requires basic authentication.
+// The variable BYTES_PER_SECOND slows downloads.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -27,6 +28,15 @@ const manifest = Buffer.from(
   }),
 );
 
+function send(response, body) {
+  const size = Number(process.env.BYTES_PER_SECOND ?? Infinity);
+  if (body.length <= size) response.end(body);
+  else
+    response.write(body.subarray(0, size), () =>
+      setTimeout(send, 1_000, response, body.subarray(size)),
+    );
+}
+
 const server = createServer((request, response) => {
   if (login !== undefined && request.headers.authorization !== `Basic ${btoa(login)}`) {
     response.writeHead(401, {
@@ -46,6 +56,7 @@ const server = createServer((request, response) => {
   if (body && kind !== undefined) response.setHeader('Docker-Content-Digest', digestOf(body));
   response.setHeader('Content-Type', kind === 'manifests' ? type : 'application/octet-stream');
   response.setHeader('Content-Length', body ? body.length : 0);
-  response.end(request.method === 'HEAD' || !body ? undefined : body);
+  if (request.method === 'HEAD' || !body) response.end();
+  else send(response, body);
 });
 server.listen(Number(port), '127.0.0.1', () => console.log('listening'));

@@ -1,6 +1,5 @@
 /** Formats the output of `status`, `findings`, `alert`, `info`, `doctor` and `audit`. */
 import { sentenceOf, type Finding } from '../../health/findings/finding.ts';
-import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
 import type { StatusAnswer, AlertRow } from '../../operations/overview/overview-answers.ts';
 import type { AuditRow, StrangerRow } from '../../operations/cluster/cluster-answers.ts';
 import { serviceTotals, hasWarning } from '../../operations/services/health-classes.ts';
@@ -71,15 +70,6 @@ export function infoReport(data: object, { style }: ViewContext): string {
   return pairs(flat(Object.fromEntries(shown), ''), style);
 }
 
-export function doctorReport(data: DoctorAnswer, { style }: ViewContext): string {
-  const rows = data.checks.map((check) => [state(check.result, style), check.name, check.detail]);
-  const todo = data.checks.filter((check) => check.todo !== '');
-  const hints = todo.map((check) => `${check.name}: ${check.todo}`);
-  return [table(['', `CHECK (${data.host})`, 'DETAILS'], rows, style).trimEnd(), ...hints].join(
-    '\n',
-  );
-}
-
 export function auditReport(
   rows: readonly (AuditRow | StrangerRow)[],
   context: ViewContext,
@@ -96,7 +86,10 @@ function findingText(row: Finding, style: Style): string {
   const age = since === null ? '' : ` (for ${ago(Math.max(0, Date.now() - Date.parse(since)))})`;
   if (acknowledged !== null)
     return style.dim(`${text}${age}\n  acknowledged by ${acknowledged.operator ?? 'an operator'}`);
-  return `${severity === 'bad' ? style.bad(text) : style.warn(text)}${age}\n  ${todo}`;
+  const hasAlert =
+    row.outage === undefined &&
+    row.objects.some(({ kind, name }) => kind === 'alert' && name === row.id);
+  return `${severity === 'bad' ? style.bad(text) : style.warn(text)}${age}\n  ${todo}${hasAlert ? style.dim(` (alert ${row.id})`) : ''}`;
 }
 
 const auditTable = listView<AuditRow>('no commands were recorded', (row) => ({

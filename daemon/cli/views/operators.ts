@@ -19,6 +19,7 @@ import { loginLinkLines } from '../../operations/operators/format-login-link.ts'
 import { table, when, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
+import { wasNotAsked } from '../../../crdt/older-reasons.ts';
 
 const noOperators = 'no operators; create one with `trellis operator recover`';
 
@@ -39,7 +40,7 @@ export function loginTable({ logins, unheard }: LoginsAnswer, { style }: ViewCon
   ]);
   const lines = table(['ID', 'OPERATOR', 'HOST', 'EXPIRES'], rows, style).trimEnd();
   if (unheard.length === 0) return lines || 'no operators are logged in';
-  const isHereOnly = unheard.every(({ reason }) => reason === 'was not asked');
+  const isHereOnly = unheard.every(wasNotAsked);
   const missing = isHereOnly
     ? 'Only this host was checked; run `trellis login` to include the other hosts.'
     : `The list may be incomplete: ${unheard.map(({ host, reason }) => `${host} ${reason}`).join(', ')}.`;

@@ -33,7 +33,7 @@ export function slowProblems(world: LeaseWorld): readonly Problem[] {
       const name = `${instance} on ${host.name}`;
       return stalled({ kind: 'instance', name }, `${name} is being removed`);
     }),
-    ...(hostState(node, host) === 'joining'
+    ...(['joining', 'starting'].includes(hostState(node, host))
       ? [stalled({ kind: 'host', name: host.name }, `${host.name} is not ready`)]
       : []),
   ];

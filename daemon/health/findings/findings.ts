@@ -35,6 +35,9 @@ import type { Finding } from './finding.ts';
 import { keyOf, objectRefs } from '../problem.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { withOutages } from './outages.ts';
+import { withEnv } from '../../cli/env-hints.ts';
+import { commands } from '../../cli/table.ts';
+import { isBefore } from '../../../crdt/environments.ts';
 
 /** The maximum number of objects listed in one finding. */
 const objectsMax = 200;
@@ -180,7 +183,8 @@ function withAcknowledgement(seen: Situation, draft: Draft): Finding {
     subject,
     objects: draft.objects.slice(0, objectsMax),
     text: shortened(draft.text),
-    todo,
+    // A notification or the web UI may be read far from the host that wrote the advice.
+    todo: isEarlier(seen) ? withEnv(todo, seen.env, commands) : todo,
     ...(down.length > 0 && { down: down.slice(0, objectsMax), outage: shortened(outage) }),
     since: draft.since === undefined ? sinceOf(seen, alerts) : draft.since,
   };
@@ -202,6 +206,11 @@ function withAcknowledgement(seen: Situation, draft: Draft): Finding {
     .toSorted((a, b) => compareText(b.at, a.at));
   const isByAlerts = !isMore && alerts.every(({ acknowledged }) => acknowledged !== null);
   return { ...shown, acknowledged: isByAlerts ? (last ?? null) : null };
+}
+
+/** Whether operators also manage this environment from the hosts of a later one. */
+function isEarlier({ env, world: { node } }: Situation): boolean {
+  return node.environments().some((other) => other !== env && isBefore(node.chain(), env, other));
 }
 
 function shortened(whole: string): string {

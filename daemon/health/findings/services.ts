@@ -222,9 +222,7 @@ function lackedOn(
   services: readonly string[],
 ): readonly string[] {
   return everywhere.flatMap((row) =>
-    row.host === host && services.includes(row.service)
-      ? (missingHostResource(row.reason) ?? [])
-      : [],
+    row.host === host && services.includes(row.service) ? (missingHostResource(row) ?? []) : [],
   );
 }
 

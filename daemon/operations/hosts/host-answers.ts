@@ -116,6 +116,8 @@ export interface LeftWork {
   readonly instance: string;
   /** Why the instance is still there, as a phrase that follows its name, such as 'stays: no other host can take it'. */
   readonly reason: string;
+  /** The code of `reason`, for the reasons that commands act on. */
+  readonly code?: 'no-target' | 'frozen' | 'window' | 'job' | 'draining' | 'replacement-starting';
   /** Whether the instance will remain on the host. False if it is being moved. */
   readonly stays: boolean;
   /** What the operator must do for the instance to move. Omitted if no action is needed, and by older releases. */

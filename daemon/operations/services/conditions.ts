@@ -276,8 +276,7 @@ function isTrying({ lastEnd, isOnce }: SeenInstance): boolean {
 }
 
 /** Returns the host directory or device that an instance lacks, or null if that is not why it cannot start. */
-export function missingHostResource(seen: Reported | string | null): string | null {
-  const reported = typeof seen === 'string' || seen === null ? { reason: seen } : seen;
+export function missingHostResource(reported: Reported): string | null {
   return instanceReason(reported)?.details?.['resource'] ?? null;
 }
 

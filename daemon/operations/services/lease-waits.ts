@@ -8,6 +8,7 @@ import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from '../lease
 import type { Evaluation } from './conditions.ts';
 import type { InstanceRow } from './service-answers.ts';
 import { explained, type ServiceStatus } from './service-status.ts';
+import { yieldNote } from '../leases/yielded-hosts.ts';
 
 /** The conditions that follow from the absence of an instance, and not from the report of one. */
 const inferredConditions: ReadonlySet<string> = new Set(['starting', 'unknown', 'down']);
@@ -127,17 +128,12 @@ export function refusalAdvice(world: LeaseWorld, rows: readonly CandidateRow[]):
     if (yielded.has(host)) return `run \`trellis lease yield --undo --host ${host}\``;
     for (const { code } of reasons) {
       if (code === 'drained') return `run \`trellis host undrain ${host}\``;
-      if (code === 'host-frozen') return `run \`trellis host unfreeze ${host}\``;
+      if (code === 'host-frozen') return `run \`trellis host set ${host} --frozen off\``;
     }
   }
   return null;
 }
 
-/** Returns the online hosts that have yielded their leases, each with the time at which that ends. */
-export function yieldedHosts({ facts }: LeaseWorld): ReadonlyMap<string, number> {
-  return new Map(
-    facts.flatMap(({ host, fact: { yieldsUntilWallMs: untilMs } }) =>
-      host.liveness === 'alive' && typeof untilMs === 'number' ? [[host.name, untilMs]] : [],
-    ),
-  );
+export function yieldedHosts({ node }: LeaseWorld): ReadonlySet<string> {
+  return new Set(node.hosts().flatMap((host) => (yieldNote(node, host) === null ? [] : host.name)));
 }

@@ -44,6 +44,8 @@ export interface ChangeAnswer {
    * environment.
    */
   readonly isHeld?: true;
+  /** Set when `service update --now` would end the pause. */
+  readonly canSkip?: true;
   /** When an operator started the rollout (ISO 8601), or null if that is no longer known. */
   readonly since: string | null;
   /** The host that coordinates the rollout, or null if there is none or none is needed. */

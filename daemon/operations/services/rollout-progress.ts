@@ -271,18 +271,23 @@ function slotOf(
   };
 }
 
-/** Explains why a rollout is not replacing any instance. `isMeant` is set if the pause is intentional. */
+interface Pause extends Pick<ChangeAnswer, 'isHeld' | 'canSkip'> {
+  /** Null between two steps of a rollout that nothing holds up. */
+  readonly why: string | null;
+}
+
+/** Explains why a rollout is not replacing any instance. */
 function pauseReason(
   goal: Goal,
   slots: readonly ChangedSlot[],
   { node, inputs, coordinator, hosts }: RolloutContext,
-): { readonly why: string; readonly isMeant?: true } {
+): Pause {
   const { service } = goal.wanted;
   const view = node.envView();
   if (view.isFrozen)
     return {
       why: 'the environment is frozen; unfreeze it with `trellis env set frozen off`',
-      isMeant: true,
+      isHeld: true,
     };
   if (coordinator === null) {
     const former = deadHost(node, ({ gives }) => gives !== undefined);
@@ -298,7 +303,8 @@ function pauseReason(
     const now = `\`trellis service update ${service.name} --now\``;
     return {
       why: `it causes downtime, so it waits for the maintenance window ${window}; run ${now} to start now`,
-      isMeant: true,
+      canSkip: true,
+      isHeld: true,
     };
   }
   const first = blockingDependency(goal, inputs);
@@ -313,6 +319,7 @@ function pauseReason(
   if (silent !== undefined)
     return {
       why: `${silent.name} became unreachable while replacing an instance, and has up to five minutes to return; run \`trellis service update ${service.name} --now\` to continue without it`,
+      canSkip: true,
     };
   const isDead = [...hosts.values()].some(
     ({ name, liveness }) => name === missing?.host && liveness === 'dead',
@@ -321,8 +328,9 @@ function pauseReason(
   return {
     why:
       missing === undefined
-        ? 'waiting to replace the next instance'
+        ? null
         : `${missing.instance} on ${missing.host} is not ready${isDead ? waysOut : ''}`,
+    ...(isDead && { canSkip: true }),
   };
 }
 
@@ -395,8 +403,8 @@ interface Seen {
   readonly rollbackFailedOn: readonly string[];
   /** Hosts whose instances have not been replaced since the rollout began. */
   readonly untouched: readonly string[];
-  /** Explains why the rollout is paused. `isMeant` is set if the pause is intentional. */
-  pauseReason(): { readonly why: string; readonly isMeant?: true };
+  /** Explains why the rollout is paused. */
+  pauseReason(): Pause;
 }
 
 type Refused = Pick<ChangedSlot, 'host' | 'why'>;
@@ -411,7 +419,7 @@ function describeRollout(
     slots,
   }: Pick<ChangeAnswer, 'service' | 'what' | 'from' | 'to' | 'slots'>,
   seen: Seen,
-): Pick<ChangeAnswer, 'state' | 'cause' | 'todo' | 'isHeld'> {
+): Pick<ChangeAnswer, 'state' | 'cause' | 'todo' | 'isHeld' | 'canSkip'> {
   const { onFailure = updateDefaults.onFailure } = seen;
   const refused: readonly Refused[] =
     seen.refusal === null
@@ -452,9 +460,13 @@ function describeRollout(
     const cause = `${far}, replacing ${listed(next)}`;
     return { state: 'going', cause, todo: null };
   }
-  const { why, isMeant } = seen.pauseReason();
-  const cause = `${far}, paused: ${why}`;
-  return { state: 'waiting', cause, todo: null, ...(isMeant === true ? { isHeld: true } : {}) };
+  const { why, ...flags } = seen.pauseReason();
+  return {
+    state: 'waiting',
+    cause: why === null ? far : `${far}, paused: ${why}`,
+    todo: null,
+    ...flags,
+  };
 }
 
 function describeAction({ what, from, to }: Pick<ChangeAnswer, 'what' | 'from' | 'to'>): string {

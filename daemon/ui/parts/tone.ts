@@ -76,6 +76,7 @@ export function shownCondition({
   condition,
   state,
 }: Pick<ServiceRow, 'condition' | 'state'>): WorkState {
-  const isMild = ['unhealthy', 'waiting-secrets', 'outdated', 'degraded'].includes(condition);
-  return state === 'down' && isMild ? 'down' : condition;
+  return state === 'down' && condition !== 'starting' && condition !== 'failing'
+    ? 'down'
+    : condition;
 }

@@ -127,6 +127,6 @@ export function nextStep({ state, from }: Pick<ChangeAnswer, 'state' | 'from'>):
 }
 
 /** Whether the rollout is waiting for something that the user can skip, such as a maintenance window. */
-export function canSkipWait({ state, cause }: Pick<ChangeAnswer, 'state' | 'cause'>): boolean {
-  return state === 'waiting' && cause?.includes(' --now`') === true;
+export function canSkipWait({ state, canSkip }: Pick<ChangeAnswer, 'state' | 'canSkip'>): boolean {
+  return state === 'waiting' && canSkip === true;
 }

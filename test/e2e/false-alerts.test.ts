@@ -1,0 +1,108 @@
+/** Runs healthy deployments, moves and reboots, over 100 in the full run. None of them may raise an alert. */
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { AlertRow, EventRow } from '../../daemon/operations/overview/overview-answers.ts';
+import { eventually } from '../await.ts';
+import { testSize } from '../run/test-size.ts';
+import { TestCluster } from '../testbed/cluster.ts';
+import { makeImage, webImage } from '../testbed/image.ts';
+import { untilReplicated } from '../testbed/replicas.ts';
+
+const projects = ['one', 'two', 'three', 'four'];
+/** Each round has a deployment and a move of every project, and one reboot. */
+const rounds = testSize({ quick: 2, full: 11 });
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.create({ hosts: 3 });
+  await webImage(cluster.bed.host(0), 'demo/web:1', 'hello');
+  await cluster.waitVoters(3);
+}, 240_000);
+
+afterAll(() => cluster?.destroy());
+
+async function deploy(name: string, db: string): Promise<void> {
+  const common = 'restart: always, stop_grace_period: 2s';
+  const file = `services:
+  db: { ${db}, ${common}, volumes: ['data:/data'] }
+  web: { image: 'demo/web:1', ${common}, depends_on: [db] }
+volumes: { data: }`;
+  cluster.bed.host(0).writeFile(`/root/${name}/compose.yaml`, file);
+  await cluster.json(0, ['apply', '-f', `/root/${name}`, '--yes', '--wait'], 300_000);
+}
+
+/** Returns the alerts that were listed or recorded as events while `act` ran. */
+async function alertsDuring(act: () => Promise<void>): Promise<readonly string[]> {
+  const began = new Date().toISOString();
+  const found = new Set<string>();
+  let isOver = false;
+  const look = async (): Promise<boolean> => {
+    for (const { id, text } of await cluster.ask<AlertRow[]>(0, 'alert/ls'))
+      found.add(`${id}: ${text}`);
+    return isOver;
+  };
+  await Promise.all([
+    act().finally(() => (isOver = true)),
+    eventually(look, { withinMs: 400_000, everyMs: 1_000 }),
+  ]);
+  for (const { kind, at, text } of await cluster.ask<EventRow[]>(0, 'cluster/events'))
+    if (kind.startsWith('alert.') && at > began) found.add(`${kind}: ${text}`);
+  return [...found];
+}
+
+/** Takes the steps that the systemd units take at a shutdown. */
+async function reboot(index: number): Promise<void> {
+  const host = cluster.bed.host(index);
+  await cluster.json(index, ['lease', 'yield', '--keep-parked']);
+  await cluster.signalDaemon(index, 'TERM');
+  await host.mustExec('trellis daemon --stop-containers');
+  await host.powerCut();
+  await cluster.powerOn(index);
+  await cluster.waitReady(3);
+}
+
+it('raises no alert during a pull of 70 s and an initial copy of 1 GB', async () => {
+  for (const host of cluster.bed.hosts) {
+    await makeImage(host, 'slow:1', { files: { '/padding': new Uint8Array(40 << 20) } });
+    await host.mustExec(
+      'mkdir /run/slow && docker save slow:1 | tar -C /run/slow -x && docker rmi slow:1',
+    );
+    const program = join(import.meta.dirname, '../testbed/registry-main.mjs');
+    const env = { BYTES_PER_SECOND: '630000' };
+    const server = await host.spawn([process.execPath, program, '5000', 'slow', '/run/slow'], {
+      env,
+    });
+    await eventually(() => server.log().includes('listening'), { withinMs: 10_000 });
+  }
+  const fill = `sh -c 'head -c 1000000000 /dev/urandom > /data/file; exec serve'`;
+  const act = async (): Promise<void> => {
+    await Promise.all([
+      deploy('slow', 'image: 127.0.0.1:5000/slow:1'),
+      deploy('large', `image: demo/web:1, command: "${fill}"`),
+    ]);
+    await untilReplicated(cluster, 0);
+    for (const name of ['slow', 'large']) await cluster.json(0, ['down', name, '--yes']);
+  };
+  expect(await alertsDuring(act)).toEqual([]);
+}, 500_000);
+
+it.each(Array.from({ length: rounds }, (_, round) => round))(
+  'raises no alert in round %i',
+  async (round) => {
+    const index = 1 + (round % 2);
+    const act = async (): Promise<void> => {
+      await Promise.all(
+        projects.map((name) => deploy(name, `image: demo/web:1, environment: { ROUND: ${round} }`)),
+      );
+      await Promise.all(
+        projects.map((name) =>
+          cluster.json(0, ['project', 'move', name, `h${index + 1}`, '--yes']),
+        ),
+      );
+      await reboot(index);
+      await cluster.waitAsDesired(0, 90_000);
+    };
+    expect(await alertsDuring(act)).toEqual([]);
+  },
+  500_000,
+);
