@@ -101,6 +101,24 @@ test.each(['daemon', 'crdt', 'plugins', 'bootstrap', 'test'])(
   },
 );
 
+test('messages suggest only commands and flags that exist', () => {
+  const wrong = filesOf('{daemon,crdt,plugins}/**/*.{ts,tsx}').flatMap((file) =>
+    [...read(file).matchAll(/^(?!\s*(?:\/\/|\/?\*)).*`trellis .*/gm)]
+      .flatMap(([line]) => [...line.matchAll(/`trellis ([a-z][^`\\']*)/g)])
+      .flatMap(([, rest = '']) => {
+        const words = (rest.split(/ -- | \| /)[0] ?? '').trim().split(' ');
+        const command = findCommand(words);
+        const isGroup =
+          !/^[a-z]/.test(words[1] ?? '') && commands.some((one) => one.words[0] === words[0]);
+        const known = [...globalFlags, ...(command?.flags ?? []).map(({ name }) => name)];
+        const flags = words.flatMap((word) => /^--([a-z-]+)/.exec(word)?.[1] ?? []);
+        const isRight = command ? flags.every((flag) => known.includes(flag)) : isGroup;
+        return isRight ? [] : `${file}: ${rest}`;
+      }),
+  );
+  expect(wrong).toEqual([]);
+});
+
 test('the index of the manual links to every page', () => {
   const index = read('daemon/docs/README.md');
   const pages = filesOf('daemon/docs/**/*.md')
