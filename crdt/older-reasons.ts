@@ -78,6 +78,16 @@ export function wasNotAsked(host: { readonly reason: string; readonly isAsked?: 
   return host.isAsked === false || host.reason === 'was not asked';
 }
 
+/** Returns the plan that a STALE error is about. */
+export function olderSeenPlan(since: unknown): string | undefined {
+  return /^plan (\S+) was shown$/.exec(String(since))?.[1];
+}
+
+/** Splits the reason of an INVALID error into one problem for each parameter. */
+export function olderParamProblems(reason: string): readonly string[] {
+  return reason.split('; ');
+}
+
 // ---- Stored text ----
 // Plans, histories and firewall reports have no field for these codes, so this release writes the same text.
 

@@ -25,3 +25,9 @@ export type StartProblem =
 export function isLoginProblem(problem: unknown): boolean {
   return problem === 'needs-login' || problem === 'bad-secret' || problem === 'awaits-secret';
 }
+
+/** Returns the rest of a message that starts with the name of its subject, or null if it does not. */
+export function afterName(message: string, name: string): string | null {
+  // oxlint-disable-next-line trellis/no-message-matching -- A name is data, not wording.
+  return message.startsWith(name) ? message.slice(name.length) : null;
+}

@@ -479,8 +479,16 @@ export function reasonOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
+/** Returns what happened and what to do, by filling in each part of the error's template. */
+export function messageParts({ code, details }: ClusterError): readonly string[] {
+  const parts = messageTemplate(code, details).split('; ');
+  return parts.map((part) => fillIn(part, details));
+}
+
 /** Returns the message template for an error code, with variants for cases where the default advice would be wrong. */
 function messageTemplate(code: ErrorCode, details: ErrorDetails): string {
+  if (code === 'USAGE' && details['command'] === '') return '{reason}; see `trellis help`';
+  if (code === 'DAEMON_UNREACHABLE' && 'todo' in details) return '{reason}; {todo}';
   if (code === 'ENGINE_UNREACHABLE' && typeof details['todo'] === 'string')
     return 'cannot connect to the container engine at {endpoint}: {reason}; {todo}';
   if (code === 'FILE_INVALID' && details['isTaken'] === true)

@@ -11,7 +11,7 @@
  */
 import { FileErrors, errorsMax, type FileError } from '../file/file-tree.ts';
 import type { ComposeWarning } from './warnings.ts';
-import { replaceVariables, type Variables } from './variables.ts';
+import { replaceVariables, unsetVariableMessage, type Variables } from './variables.ts';
 
 export interface EnvLine {
   readonly name: string;
@@ -20,8 +20,8 @@ export interface EnvLine {
   readonly line: number;
   /** Unset variables that the value refers to. They expand to an empty string. */
   readonly unset: readonly string[];
-  /** A message for each of them. */
-  readonly unsetMessages?: readonly string[];
+  /** The same names, with null for each that may be part of a password. */
+  readonly unsetShown?: readonly (string | null)[];
   /** Whether the line has the form `NAME= # text`, where the text looks like a comment but is the value. */
   readonly isCommentLike?: boolean;
 }
@@ -77,11 +77,11 @@ export function readEnvText(
       continue;
     }
     const rest = line.slice(head.length);
-    const unset = new Map<string, string>();
+    const unset = new Map<string, string | null>();
     const replaced = (raw: string): string =>
       replaceVariables(raw, visible, {
         entry: name,
-        unset: (variable, words) => unset.set(variable, words),
+        unset: (variable, shown) => unset.set(variable, shown),
         error: (words) => {
           if (errors.count <= errorsMax) errors.add(place, name, `${name}: ${words}`);
         },
@@ -98,7 +98,7 @@ export function readEnvText(
     if (!Object.hasOwn(caller, name)) visible[name] = mark({ [name]: value })[name]!;
     chars += value.length;
     const isCommentLike = /\s$/.test(head) && rest.startsWith('#');
-    const missing = { unset: [...unset.keys()], unsetMessages: [...unset.values()] };
+    const missing = { unset: [...unset.keys()], unsetShown: [...unset.values()] };
     found.push({ name, value, line: place.line, ...missing, isCommentLike });
   }
   return found;
@@ -183,12 +183,12 @@ export function envWarnings(lines: readonly EnvLine[], file: string): ComposeWar
     'the text starting at # becomes the value, as in Docker Compose; for an empty value, write "" before the comment';
   const encoding =
     'the value is not valid UTF-8, so some characters are lost; save the file as UTF-8';
-  return lines.flatMap(({ name, value, line, unsetMessages = [], isCommentLike }) =>
+  return lines.flatMap(({ name, value, line, unsetShown = [], isCommentLike }) =>
     [
-      ...unsetMessages.map((words) => `${words}; ${todo}`),
-      ...(isCommentLike === true ? [comment] : []),
-      ...(value?.includes('\uFFFD') === true ? [encoding] : []),
-    ].map((words) => ({ file, line, path: name, message: `${name}: ${words}` })),
+      ...unsetShown.map((unset) => ({ message: `${unsetVariableMessage(unset)}; ${todo}`, unset })),
+      ...(isCommentLike === true ? [{ message: comment }] : []),
+      ...(value?.includes('\uFFFD') === true ? [{ message: encoding }] : []),
+    ].map((one) => ({ file, line, path: name, ...one, message: `${name}: ${one.message}` })),
   );
 }
 

@@ -83,7 +83,6 @@ const alternatives: Readonly<Record<string, string>> = {
   stop_grace_period: 'use 1h, and run longer work as a job',
   volumes: 'mount a common parent directory',
 };
-const exceeded = / (more|longer) than \d| must be between \d| (number|integer) from \d+ to /;
 
 /** Matches the fields of the desired-state file that messages quote and that have one Compose equivalent. */
 const quotedField = /`(\w+Mode|resources\.cpu|subnets)(?=[`:])/g;
@@ -133,7 +132,7 @@ export function mapErrorsToCompose(
         .replaceAll(quotedField, (whole, one: string) => `\`${origins[one]?.[0] ?? whole.slice(1)}`)
         .replace('.healthcheck.startPeriod', '.healthcheck.start_period')
         .replace('.deploy.watch', '.deploy.update_config.monitor');
-    const todo = exceeded.test(error.message) ? alternatives[origin] : undefined;
+    const todo = error.hasLimit === true ? alternatives[origin] : undefined;
     const message = [translate(error.message), ...(todo === undefined ? [] : [todo])].join('; ');
     return { ...error, ...at, path: translate(error.path), message };
   });

@@ -1,4 +1,5 @@
 /** Turns the warnings about ignored settings into differences, with one for all services that share a setting. */
+import { afterName } from '../reason.ts';
 import type { Difference } from './differences.ts';
 import type { ComposeMount, ComposeService } from './reading.ts';
 import type { ComposeWarning } from './warnings.ts';
@@ -43,7 +44,7 @@ export function ignoredDifferences(
     const service = names.find((name) => path.startsWith(`services.${name}.`));
     const prefix = service === undefined ? '' : `services.${service}.`;
     const kind = kinds.find(({ fields }) => fields.test(path.slice(prefix.length)));
-    if (kind === undefined || !message.startsWith(path)) {
+    if (kind === undefined || afterName(message, path) === null) {
       others.push(warning);
       continue;
     }

@@ -4,7 +4,7 @@ import type { FileNode, MapNode } from '../file/file-tree.ts';
 import { mergeTags } from './merge.ts';
 import type { ProjectFiles } from './project-files.ts';
 import { warnAt, type ComposeWarning } from './warnings.ts';
-import { replaceVariables, type Variables } from './variables.ts';
+import { replaceVariables, unsetVariableMessage, type Variables } from './variables.ts';
 import { mapEntries } from './nodes.ts';
 import { withoutPasswords } from './secrets/syntax-errors.ts';
 
@@ -82,13 +82,13 @@ export function withVariables(tree: FileNode, loading: Loading): FileNode {
     const entry = key || (/^[\w.-]+(?==)/.exec(written)?.[0] ?? '');
     const text = replaceVariables(written, variables, {
       entry,
-      unset: (name, words) => {
+      unset: (name, shown) => {
         unset.add(name);
-        const message = `${words}; write $$ for a literal $`;
+        const message = `${unsetVariableMessage(shown)}; write $$ for a literal $`;
         const warning = `${node.file}:${node.line} ${name}`;
         if (expansion.warned.has(warning)) return;
         expansion.warned.add(warning);
-        warnAt(warnings, node, '', message);
+        warnAt(warnings, node, '', message, { unset: shown });
       },
       error: (words) => errors.add(node, '', words),
     });

@@ -16,18 +16,16 @@ import { variablesInPasswords } from './secrets/guess.ts';
 export interface VariableReport {
   /** The name of the entry whose value is the text. Messages omit what may be part of a password. */
   readonly entry?: string;
-  /** Called for a variable that is not set and has no default. */
-  unset(name: string, words: string): void;
+  /** Called for a variable that is not set and has no default. `shown` is null if its name must be hidden. */
+  unset(name: string, shown: string | null): void;
   error(words: string): void;
 }
 
-export function unsetVariableMessage(variable: string): string {
-  return `variable ${variable} is not set and defaults to an empty string`;
+export function unsetVariableMessage(variable: string | null): string {
+  return variable === null
+    ? 'the text after a $ is read as a variable that is not set, and is dropped'
+    : `variable ${variable} is not set and defaults to an empty string`;
 }
-
-/** The message for an unset variable whose name may be part of a password. */
-export const unnamedVariableMessage =
-  'the text after a $ is read as a variable that is not set, and is dropped';
 
 export type Variables = Readonly<Record<string, string>>;
 
@@ -110,8 +108,7 @@ function expandBraced(inner: string, scope: Scope, depth: number): string {
 
 function valueOf(key: string, { values, report, hidden }: Scope): string {
   const value = Object.hasOwn(values, key) ? values[key] : undefined;
-  if (value === undefined)
-    report.unset(key, hidden.has(key) ? unnamedVariableMessage : unsetVariableMessage(key));
+  if (value === undefined) report.unset(key, hidden.has(key) ? null : key);
   return value ?? '';
 }
 

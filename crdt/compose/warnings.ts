@@ -7,6 +7,8 @@ export interface ComposeWarning {
   readonly line: number;
   readonly path: string;
   readonly message: string;
+  /** The unset variable that this is about, or null if its name may be part of a password. */
+  readonly unset?: string | null;
 }
 
 export function warnAt(
@@ -14,6 +16,7 @@ export function warnAt(
   { line, file }: Pick<Place, 'line' | 'file'>,
   path: string,
   message: string,
+  more: Pick<ComposeWarning, 'unset'> = {},
 ): void {
-  warnings.push({ ...(file === undefined ? {} : { file }), line, path, message });
+  warnings.push({ ...(file === undefined ? {} : { file }), line, path, message, ...more });
 }

@@ -2,6 +2,7 @@
  * Validates the values of container settings, whether they come from a file, the replicated configuration or another
  * host.
  */
+import type { Reason } from '../reason.ts';
 import { containerSettings, type SettingName } from './container-settings.ts';
 import type { Setting, SettingValues } from './settings/setting.ts';
 
@@ -16,46 +17,49 @@ const numberMax = 2 ** 50;
 export function settingExpectation(name: string, value: unknown): string | null {
   if (!isSetting(name)) return 'a known setting';
   const setting: Setting = containerSettings[name];
-  return isGood(setting, value) ? null : describeSetting(name);
+  return isGood(setting, value) ? null : describeSetting(name).join('');
 }
 
 /**
  * If a setting's value is invalid, returns an error such as 'has more than 256 entries', which the caller appends to
  * the field name. Returns null if the value is valid.
  */
-export function settingError(name: SettingName, value: unknown): string | null {
+export function settingError(name: SettingName, value: unknown): Reason<'limit' | 'form'> | null {
   const setting: Setting = containerSettings[name];
   if (isGood(setting, value)) return null;
-  const words = `must be ${describeSetting(name)}`;
+  const words = `must be ${describeSetting(name).join('')}`;
   if (typeof value === 'number' && setting.max !== undefined)
-    return `${words} from 0 to ${setting.max}`;
+    return { code: 'limit', text: `${words} from 0 to ${setting.max}` };
   const isCollection = typeof value === 'object' && value !== null;
   const entries = isCollection ? Object.entries(value) : [];
-  if (entries.length > itemsMax) return `has more than ${itemsMax} entries`;
+  if (entries.length > itemsMax)
+    return { code: 'limit', text: `has more than ${itemsMax} entries` };
   const texts = isCollection ? Object.values(value) : [value];
-  if (texts.some((text) => typeof text === 'string' && text.length > textMax))
-    return `has a value that is longer than ${textMax} characters`;
+  if (texts.some((one) => typeof one === 'string' && one.length > textMax))
+    return { code: 'limit', text: `has a value that is longer than ${textMax} characters` };
   // Quote only keys, because values may contain passwords.
   const isMap = setting.as === 'pairs' && !Array.isArray(value);
   const [key] = entries.find(([one, item]) => isMap && !isGood(setting, { [one]: item })) ?? [];
-  return key === undefined ? words : `${words}; check ${JSON.stringify(key.slice(0, 100))}`;
+  const text = key === undefined ? words : `${words}; check ${JSON.stringify(key.slice(0, 100))}`;
+  return { code: 'form', text };
 }
 
 /**
  * Describes the valid values of a setting with a phrase, such as 'a list of strings', that completes the error 'must be
  * …'.
  */
-export function describeSetting(name: SettingName): string {
+export function describeSetting(name: SettingName): readonly [type: string, example: string] {
   const setting: Setting = containerSettings[name];
-  return setting.words ?? typeDescriptions[setting.as];
+  const words = setting.words ?? typeDescriptions[setting.as];
+  return typeof words === 'string' ? [words, ''] : words;
 }
 
-const typeDescriptions: Readonly<Record<keyof SettingValues, string>> = {
+const typeDescriptions: Readonly<Record<keyof SettingValues, NonNullable<Setting['words']>>> = {
   text: 'a string',
   texts: 'a list of strings',
   flag: 'true or false',
   count: 'an integer',
-  bytes: "a size such as '64Mi'",
+  bytes: ['a size', " such as '64Mi'"],
   pairs: 'a map of strings',
   lists: 'a map of lists',
 };

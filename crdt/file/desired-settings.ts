@@ -1,7 +1,7 @@
 /** Reads the container settings of `container-settings.ts` from a desired-state file. */
 import { containerSettings, type SettingName } from '../containers/container-settings.ts';
 import { parseSize } from '../durations.ts';
-import { countOf, flagOf, valueOf, reportInvalid } from './field-reader.ts';
+import { countOf, flagOf, valueOf, reportInvalid, reportLimit } from './field-reader.ts';
 import type { FileErrors, FileNode } from './file-tree.ts';
 import { settingError } from '../containers/setting-values.ts';
 import { commandWords, longPairs } from './short-forms.ts';
@@ -15,7 +15,8 @@ export function readSetting(
 ): unknown {
   const value = plainValue(asWritten(name, node), containerSettings[name].as);
   const error = settingError(name, value);
-  return error === null ? value : reportInvalid(node, path, errors, error);
+  if (error === null) return value;
+  return (error.code === 'limit' ? reportLimit : reportInvalid)(node, path, errors, error.text);
 }
 
 /** Normalizes the spellings that users know from `docker run` and Compose files. */

@@ -65,6 +65,16 @@ export function reportInvalid(
   return undefined;
 }
 
+export function reportLimit(
+  at: FileNode,
+  path: string,
+  errors: FileErrors,
+  words: string,
+): undefined {
+  errors.add(at, path, `${path} ${words}`, { hasLimit: true });
+  return undefined;
+}
+
 export function isNull(node: FileNode | undefined): boolean {
   return node?.kind === 'scalar' && node.value === null;
 }
@@ -101,12 +111,8 @@ export function wholeNumber(
   const value = countOf(valueOf(node));
   if (Number.isInteger(value) && (value as number) >= range.min && (value as number) <= range.max)
     return value as number;
-  return reportInvalid(
-    node,
-    path,
-    errors,
-    `must be a whole number from ${range.min} to ${range.max}`,
-  );
+  const words = `must be a whole number from ${range.min} to ${range.max}`;
+  return reportLimit(node, path, errors, words);
 }
 
 /** Converts a quoted integer to a number and returns any other value unchanged. */
@@ -140,7 +146,7 @@ export function duration(
     return reportInvalid(node, path, errors, words);
   }
   if (ms >= range.minMs && ms <= range.maxMs) return ms;
-  return reportInvalid(node, path, errors, `must be between ${range.minMs} and ${range.maxMs} ms`);
+  return reportLimit(node, path, errors, `must be between ${range.minMs} and ${range.maxMs} ms`);
 }
 
 export function choice<T extends string>(
@@ -159,7 +165,7 @@ export function scalarText(node: FileNode, path: string, errors: FileErrors): st
     return reportInvalid(node, path, errors, 'must be a string; write "" for an empty string');
   }
   if (node.text.length > textMax)
-    return reportInvalid(node, path, errors, `is longer than ${textMax} characters`);
+    return reportLimit(node, path, errors, `is longer than ${textMax} characters`);
   // A NUL byte cannot be passed to a process, and Docker would truncate or reject the value without naming its source.
   if (node.text.includes('\0')) return reportInvalid(node, path, errors, 'contains a NUL byte');
   return node.text;
@@ -187,7 +193,7 @@ export function texts(
   if (node.kind !== 'list')
     return reportInvalid(node, path, errors, 'must be a list of arguments, such as [httpd, -f]');
   if (node.items.length > commandItemsMax)
-    return reportInvalid(node, path, errors, `has more than ${commandItemsMax} items`);
+    return reportLimit(node, path, errors, `has more than ${commandItemsMax} items`);
   return node.items.flatMap((item, i) => {
     const text = scalarText(item, `${path}[${i}]`, errors);
     if (text !== undefined && options.hasTemplates)
@@ -203,8 +209,7 @@ export function listOf(
   max: number,
 ): ListNode | undefined {
   if (node.kind !== 'list') return reportInvalid(node, path, errors, 'must be a list');
-  if (node.items.length > max)
-    return reportInvalid(node, path, errors, `has more than ${max} items`);
+  if (node.items.length > max) return reportLimit(node, path, errors, `has more than ${max} items`);
   return node;
 }
 

@@ -34,11 +34,13 @@ export interface FileError {
   readonly feature?: string;
   /** Set if the only problem is that this port already has an owner. Omitted by older releases. */
   readonly takenPort?: string;
+  /** True if the message states a limit that the value must stay within. */
+  readonly hasLimit?: boolean;
   /** Set if a required value is missing, so that an interactive client can prompt for it. */
   readonly missing?: { readonly name: string; readonly description?: string };
 }
 
-export type ErrorDetails = Pick<FileError, 'takenPort'>;
+export type ErrorDetails = Pick<FileError, 'takenPort' | 'hasLimit'>;
 
 export interface Place {
   readonly line: number;

@@ -150,7 +150,7 @@ function readVariables(
   const map = longPairs(node);
   if (map.kind !== 'map') return reportInvalid(node, path, errors, 'must be a map of NAME: value');
   if (map.entries.length > variablesMax)
-    errors.add(node, path, `${path}: more than ${variablesMax} variables`);
+    errors.add(node, path, `${path}: more than ${variablesMax} variables`, { hasLimit: true });
   const variables: [string, string][] = [];
   for (const { key, at, value } of map.entries) {
     const where = join(path, key);

@@ -31,8 +31,8 @@ function settingForm(name: SettingName): Form {
   const { as }: Setting = containerSettings[name];
   const isMap = as === 'pairs' || as === 'lists';
   return {
-    // Strip 'such as …' from the type description, because the file format reference shows an example separately.
-    type: describeSetting(name).replace(/,? such as .+$/, ''),
+    // The file format reference shows an example separately.
+    type: describeSetting(name)[0],
     schema: schemas[as],
     leaves: isMap ? '/[^/]+' : '',
     read: (node, path, errors) => readSetting(name, node, path, errors),

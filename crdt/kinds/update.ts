@@ -1,5 +1,5 @@
 /** Defines a service's `update` field, which controls how instances are replaced during a rollout. */
-import { texts, valueOf, reportInvalid } from '../file/field-reader.ts';
+import { texts, valueOf, reportLimit } from '../file/field-reader.ts';
 import type { UpdateSettings } from '../objects.ts';
 import type { Form, PartsOf } from './field.ts';
 import { commandForm, isTexts, oneLeaf, oneOf, time } from './forms.ts';
@@ -33,7 +33,7 @@ const parts: PartsOf<UpdateSettings> = {
         const given = typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value;
         return isUnavailable(given)
           ? given
-          : reportInvalid(node, path, errors, `must be ${maxUnavailableType}`);
+          : reportLimit(node, path, errors, `must be ${maxUnavailableType}`);
       },
       isGood: isUnavailable,
     }),

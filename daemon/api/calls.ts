@@ -153,10 +153,9 @@ function parsed<T>(schema: z.ZodType<T>, body: unknown): T {
   const found = schema.safeParse(body);
   if (found.success) return found.data;
   const issues = found.error.issues.slice(0, issuesMax);
-  const reason = issues
-    .map((issue) =>
-      `${issue.path.join('.')} ${formatIssue(issue, valueAt(body, issue.path))}`.trim(),
-    )
-    .join('; ');
-  throw new ClusterError('INVALID', { reason, fields: issues.map(({ path }) => path.join('.')) });
+  const problems = issues.map((issue) =>
+    `${issue.path.join('.')} ${formatIssue(issue, valueAt(body, issue.path))}`.trim(),
+  );
+  const fields = issues.map(({ path }) => path.join('.'));
+  throw new ClusterError('INVALID', { reason: problems.join('; '), fields, problems });
 }

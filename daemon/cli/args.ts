@@ -375,9 +375,7 @@ function bindPositionals(command: Command, given: readonly string[]): Record<str
 
 /** Builds a USAGE error that points to the command's help, or to the general help if no command was recognized. */
 export function usageError(reason: string, command: string): ClusterError {
-  const error = new ClusterError('USAGE', { reason, command });
-  if (command === '') error.message = error.message.replace('help `', 'help`');
-  return error;
+  return new ClusterError('USAGE', { reason, command });
 }
 
 export function camelCase(name: string): string {

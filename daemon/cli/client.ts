@@ -247,22 +247,29 @@ function isSystemdService(): boolean {
   return pathExists('/run/systemd/system') && units.some(pathExists);
 }
 
-export function unreachableError(socket: string, error: unknown): ClusterError {
+export function unreachableError(socket: string, error: unknown, rootTodo?: string): ClusterError {
   const code = (error as { code?: string }).code;
-  if (code === 'EACCES' || code === 'EPERM') {
-    const refused = new ClusterError('DAEMON_UNREACHABLE', { socket }, error);
-    refused.message = `permission denied while connecting to the daemon at ${socket}; use sudo, or run the command as the daemon's user`;
-    return refused;
-  }
+  const refused = (reason: string, todo: string): ClusterError =>
+    new ClusterError('DAEMON_UNREACHABLE', { socket, reason, todo }, error);
+  if (code === 'EACCES' || code === 'EPERM')
+    return refused(
+      `permission denied while connecting to the daemon at ${socket}`,
+      rootTodo ?? "use sudo, or run the command as the daemon's user",
+    );
   if (code === 'ENOENT' || code === 'ECONNREFUSED' || code === 'ENOTSOCK') {
-    const refused = new ClusterError('DAEMON_UNREACHABLE', { socket }, error);
     // If a daemon is already running as root, point the user to that daemon instead of suggesting that they start a
     // second one.
     if (socket !== rootSocket && pathExists(rootSocket))
-      refused.message = `cannot connect to a daemon at ${socket}, but root runs one; use sudo, or set TRELLIS_SOCKET=${rootSocket}`;
-    else if (socket === rootSocket && isSystemdService())
-      refused.message = `cannot connect to the daemon at ${socket}; start it with \`systemctl start trellis\`, and check \`journalctl -u trellis\` if that fails`;
-    return refused;
+      return refused(
+        `cannot connect to a daemon at ${socket}, but root runs one`,
+        rootTodo ?? `use sudo, or set TRELLIS_SOCKET=${rootSocket}`,
+      );
+    if (socket === rootSocket && isSystemdService())
+      return refused(
+        `cannot connect to the daemon at ${socket}`,
+        'start it with `systemctl start trellis`, and check `journalctl -u trellis` if that fails',
+      );
+    return new ClusterError('DAEMON_UNREACHABLE', { socket }, error);
   }
   const cause = code === 'ECONNRESET' || code === 'EPIPE' ? 'connection lost' : reasonOf(error);
   return new ClusterError('DAEMON_UNREACHABLE', { socket: `${socket} (${cause})` }, error);

@@ -1,4 +1,5 @@
 /** Confirmation prompts that list what a destructive command will do before it runs. */
+import { olderSeenPlan } from '../../crdt/older-reasons.ts';
 import { ClusterError } from '../errors.ts';
 import type { UndoAnswer, RevertAnswer } from '../operations/history/history-answers.ts';
 import { plainText } from './plain-text.ts';
@@ -43,12 +44,12 @@ export async function applyConfirmedPlan<T>(
     return await act({ seenPlan: plan });
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    const { fields, since } = error.details;
+    const { fields, since, seenPlan = olderSeenPlan(since) } = error.details;
     // An older daemon rejects the unknown `seenPlan` parameter before making any change, so it is safe to retry without
     // it.
     const isUnknown = Array.isArray(fields) && fields.includes('seenPlan');
     if (error.code === 'USAGE' && isUnknown) return await act({});
-    if (error.code !== 'STALE' || since !== `plan ${plan} was shown`) throw error;
+    if (error.code !== 'STALE' || seenPlan !== plan) throw error;
     throw new ClusterError(
       'STALE',
       {

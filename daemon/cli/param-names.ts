@@ -1,4 +1,5 @@
 /** Rewrites validation errors so that they name the flag or argument that the user typed instead of the API parameter. */
+import { olderParamProblems } from '../../crdt/older-reasons.ts';
 import { formatDuration } from '../../crdt/durations.ts';
 import { ClusterError } from '../errors.ts';
 import { camelCase } from './args.ts';
@@ -9,14 +10,13 @@ export function withCliParamNames(
   { flags = [], positionals = [] }: Command,
 ): unknown {
   if (!(error instanceof ClusterError) || error.code !== 'INVALID') return error;
-  const { fields, reason } = error.details;
+  const { fields, reason, problems } = error.details;
   if (!Array.isArray(fields) || typeof reason !== 'string') return error;
   const typed = new Map<string, string>([
     ...positionals.map(({ param, name }) => [param, name] as const),
     ...flags.map(({ param, name }) => [param ?? camelCase(name), `--${name}`] as const),
   ]);
-  const words = reason
-    .split('; ')
+  const words = ((problems as readonly string[] | undefined) ?? olderParamProblems(reason))
     .map((part) => {
       const [param = ''] = part.split(' ', 1);
       const name = typed.get(param);

@@ -3,11 +3,7 @@ import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import type { ComposeProject } from '../../crdt/compose/read.ts';
 import { withoutProject } from '../../crdt/compose/secrets/project-secrets.ts';
 import { secretsUsedBy } from '../../crdt/compose/secrets/uses.ts';
-import {
-  unnamedVariableMessage,
-  unsetVariableMessage,
-  type Variables,
-} from '../../crdt/compose/variables.ts';
+import type { Variables } from '../../crdt/compose/variables.ts';
 import type { Params } from '../cli/client.ts';
 import { ClusterError } from '../errors.ts';
 import type { DiffAnswer } from '../operations/desired/desired-answers.ts';
@@ -97,19 +93,16 @@ function lostError(
   all: readonly string[],
   canKeep: boolean,
 ): ClusterError {
-  const warningsWith = (words: string): ComposeProject['warnings'] =>
-    made.warnings.filter(({ message }) => message.includes(words));
+  const warningsWith = (name: string | null): ComposeProject['warnings'] =>
+    made.warnings.filter(({ unset }) => unset === name);
   // The warnings do not name a variable that may be part of a password.
-  const lost = all.filter(
-    (name) => !made.unset.includes(name) || warningsWith(unsetVariableMessage(name)).length > 0,
-  );
+  const lost = all.filter((name) => !made.unset.includes(name) || warningsWith(name).length > 0);
   if (lost.length === 0)
     return new ClusterError('CONFLICT', {
       reason,
-      todo: [
-        'set them, or fix these lines:',
-        ...warningNotes(fileName, warningsWith(unnamedVariableMessage)),
-      ].join('\n  '),
+      todo: ['set them, or fix these lines:', ...warningNotes(fileName, warningsWith(null))].join(
+        '\n  ',
+      ),
     });
   const keep = canKeep ? ', or keep the stored values of secrets with --keep-secrets' : '';
   return new ClusterError('CONFLICT', {

@@ -417,13 +417,11 @@ function paramsError(operation: Operation, error: ZodError, params: unknown): Cl
   }
   const issues = error.issues.slice(0, 5);
   const fields = issues.map((issue) => issue.path.join('.'));
-  const reason = issues
-    .map((issue, i) => {
-      const words = formatIssue(issue, valueAt(params, issue.path));
-      return fields[i] === '' ? words : `${fields[i]} ${words}`;
-    })
-    .join('; ');
-  return new ClusterError('INVALID', { reason, fields });
+  const problems = issues.map((issue, i) => {
+    const words = formatIssue(issue, valueAt(params, issue.path));
+    return fields[i] === '' ? words : `${fields[i]} ${words}`;
+  });
+  return new ClusterError('INVALID', { reason: problems.join('; '), fields, problems });
 }
 
 function nameOf(operation: Operation): string {

@@ -27,7 +27,7 @@ export interface Setting {
   /** Validates each key of a map value. */
   readonly isKey?: (key: string) => boolean;
   /** A description of the valid values that completes the error message 'must be …'. */
-  readonly words?: string;
+  readonly words?: string | readonly [type: string, example: string];
   readonly max?: number;
   /** The feature level of the first release that supported the setting; see `levels.ts`. */
   readonly level: number;

@@ -81,12 +81,9 @@ function failureIn(errors: string): string {
 export async function relay(socket: string): Promise<void> {
   const probe = createConnection(socket);
   await once(probe, 'connect').catch((cause: unknown) => {
-    const error = unreachableError(socket, cause);
-    error.message = error.message.replace(
-      /use sudo.*/,
-      'connect as root, or as a member of the group trellis (create it, and then restart the daemon)',
-    );
-    throw error;
+    const todo =
+      'connect as root, or as a member of the group trellis (create it, and then restart the daemon)';
+    throw unreachableError(socket, cause, todo);
   });
   probe.destroy();
   const { stdin, stdout } = process;

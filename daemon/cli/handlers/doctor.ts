@@ -9,7 +9,7 @@ import { homedir } from 'node:os';
 import { dirname } from 'node:path';
 import { installCommand } from '../../../plugins/shared/packages.ts';
 import { tryProgram } from '../../../plugins/shared/try-program.ts';
-import { asClusterError } from '../../errors.ts';
+import { asClusterError, messageParts } from '../../errors.ts';
 import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
 import { programsCheck } from '../../health/doctor/doctor-programs.ts';
 import { resolvePaths } from '../../paths.ts';
@@ -33,7 +33,7 @@ async function examine(run: Run): Promise<DoctorAnswer> {
   } catch (error) {
     const failure = asClusterError(error);
     if (failure.code !== 'DAEMON_UNREACHABLE' || params['host'] !== undefined) throw failure;
-    const [detail = '', todo = ''] = failure.message.split('; ');
+    const [detail = '', todo = ''] = messageParts(failure);
     const results = {
       daemon: bad(detail, todo),
       engine: engine(terminal.env),

@@ -1,4 +1,5 @@
 /** Formatting helpers that several CLI views share. */
+import { afterName } from '../../../crdt/reason.ts';
 import type { EditAnswer, PlanAnswer } from '../../operations/edit-answers.ts';
 import type {
   ForeignFields,
@@ -192,8 +193,7 @@ function shortImage(image: string): string {
 
 /** Returns an instance's status reason without the instance and host prefix, which have their own columns. */
 function statusReason({ cause, instance, host }: InstanceRow): string {
-  const name = `${instance} on ${host} `;
-  return cause?.startsWith(name) === true ? cause.slice(name.length) : (cause ?? '');
+  return afterName(cause ?? '', `${instance} on ${host} `) ?? cause ?? '';
 }
 
 const rangesNamedMax = 3;

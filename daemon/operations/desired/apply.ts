@@ -170,6 +170,7 @@ async function applyPlan(
     throw new ClusterError('STALE', {
       what: "the plan's inputs",
       since: `plan ${given.id} was shown`,
+      seenPlan: given.id,
       look: 'trellis plan',
       override: `the new plan with \`trellis plan apply ${proposal.answer.id}\``,
     });

@@ -33,6 +33,7 @@ function pendingWithId(node: NodeApi, inputs: PlanInputs, id: string): Pending {
   throw new ClusterError('STALE', {
     what: 'the pending plan',
     since: `plan ${id} was shown`,
+    seenPlan: id,
     look: 'trellis plan',
     override: 'the ID that it prints',
   });

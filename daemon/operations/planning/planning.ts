@@ -439,6 +439,7 @@ export function refuseOtherPlan(seenPlan: string | undefined, { answer }: Propos
   throw new ClusterError('STALE', {
     what: "the plan's inputs",
     since: `plan ${seenPlan} was shown`,
+    seenPlan,
     look: '--dry-run',
     override: 'the command without a plan ID',
   });

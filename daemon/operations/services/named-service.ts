@@ -6,7 +6,7 @@ import { clusterName } from '../../../crdt/compose/project-name.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { nearest } from '../../../crdt/file/file-tree.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, messageParts } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { findSources } from '../projects/find-sources.ts';
 
@@ -56,7 +56,7 @@ function notFound(name: string, all: readonly Service[]): ClusterError {
   const own = all.filter(({ source }) => source === name).map((one) => one.name);
   const called = all.flatMap((one) => [one.name, ...Object.values(one.networks ?? {}).flat()]);
   const near = nearest(name, called);
-  const [, next = ''] = error.message.split('; ');
+  const [, next = ''] = messageParts(error);
   if (own.length > 0)
     error.message = `${name} is a project with the services ${firstOf(own, namedMax)}; specify one of them, or use \`trellis project\` for all of them`;
   else if (near !== null)

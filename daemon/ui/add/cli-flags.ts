@@ -15,12 +15,11 @@ const fields: readonly (readonly [RegExp, string])[] = [
 ];
 
 export function replaceCliFlags(text: string): string {
-  return fields
-    .reduce((words, [flag, field]) => words.replaceAll(flag, field), text)
-    .replace(/, correct the file$/, '');
+  return fields.reduce((words, [flag, field]) => words.replaceAll(flag, field), text);
 }
 
 /** Returns the label of the form field that an error message asks the user to set, or null if there is none. */
 export function fieldAsked(text: string): string | null {
-  return /“(Project|Role|Initial host)”/.exec(replaceCliFlags(text))?.[1] ?? null;
+  const flag = /--(?:project|role|(?:init|begin)-on)/.exec(text)?.[0];
+  return flag === undefined ? null : replaceCliFlags(flag).slice(1, -1);
 }

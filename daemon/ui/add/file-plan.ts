@@ -132,7 +132,12 @@ function toApplyError(error: unknown): ApplyError {
   const { code, message, details } = error as Partial<ApiError>;
   if (!(error instanceof Error) || typeof code !== 'string') throw error;
   const errors = Array.isArray(details?.['errors']) ? (details['errors'] as FileError[]) : [];
-  return { text: message ?? '', errors, isStale: code === 'STALE' };
+  // The usual advice is to correct the file, but here the mistake may be in the form.
+  const text =
+    code === 'FILE_INVALID' && details?.['isTaken'] !== true
+      ? `${String(details?.['file'])} is not valid: ${String(details?.['reason'])}; nothing was changed`
+      : (message ?? '');
+  return { text, errors, isStale: code === 'STALE' };
 }
 
 /** Returns the name that error messages use for a file. `fileName` is '' for pasted text. */

@@ -1,5 +1,6 @@
 /** Formats API messages, which start in lowercase and have no final period, for display. */
 import { untracked } from '@preact/signals';
+import { afterName } from '../../../crdt/reason.ts';
 import { store } from '../data/store.ts';
 
 export function capitalize(text: string): string {
@@ -29,7 +30,6 @@ export function shortenCause(
   cause: string,
   { instance, host }: { instance: string; host: string },
 ): string {
-  for (const begin of [`${instance} on ${host} `, `${instance} `])
-    if (cause.startsWith(begin)) return capitalize(cause.slice(begin.length));
-  return cause;
+  const rest = afterName(cause, `${instance} on ${host} `) ?? afterName(cause, `${instance} `);
+  return rest === null ? cause : capitalize(rest);
 }

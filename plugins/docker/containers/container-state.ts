@@ -208,11 +208,11 @@ export function healthCheckOutput({
   return said === '' ? `exit code ${last.ExitCode}` : `exit code ${last.ExitCode}: ${said}`;
 }
 
-/** Shortens health check output to fit in a table, by taking its first meaningful line. */
+/** Shortens health check output to fit in a table, by taking its label and first meaningful line. */
 export function summarizeOutput(answer: string): string {
-  const [, code = '', said = ''] = /^(exit code \d+: )?(.*)$/s.exec(answer) ?? [];
+  const [, label = '', said = ''] = /^([\w ]+: )?(.*)$/s.exec(answer) ?? [];
   const line = said.split('\n').find((one) => /[\p{L}\p{N}]/u.test(one)) ?? said;
-  const text = `${code}${line.trim().replaceAll(/\s+/g, ' ')}`;
+  const text = `${label}${line.trim().replaceAll(/\s+/g, ' ')}`;
   return text.length <= summaryCharsMax ? text : `${text.slice(0, summaryCharsMax - 1)}…`;
 }
 
