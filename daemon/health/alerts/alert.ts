@@ -63,7 +63,9 @@ export interface AlertReport {
 /** Returns the alerts published by all live hosts of the environment, skipping malformed entries. */
 export function alertsOfAll(node: NodeApi): readonly AlertReport[] {
   const byNode = new Map(node.hosts().map((host) => [host.node, host]));
-  return node.facts(alertsTopic).flatMap(({ owner, value }) => {
+  return node.facts(alertsTopic).flatMap(({ owner, value, run = 0 }) => {
+    // A restarted daemon does not know the alerts of its predecessor, so it would never clear them.
+    if (run < (node.fact('host', owner)?.run ?? 0)) return [];
     const host = byNode.get(owner);
     const alerts = (value as Partial<AlertsFact> | null)?.alerts;
     if (host === undefined || isGone(host) || !Array.isArray(alerts)) return [];

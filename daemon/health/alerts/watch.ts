@@ -129,12 +129,10 @@ export class AlertWatch {
   #publish(): void {
     const fact = alertsFact(this.#tracker.current());
     const text = JSON.stringify(fact);
-    const { node } = this.#options;
-    // Publish only changes, and nothing until the first alert, unless an earlier daemon has left alerts behind.
-    const isUnused = fact.alerts.length === 0 && node.fact(alertsTopic, node.self.node) === null;
-    if (text === this.#published || isUnused) return;
+    // Publish only changes, and nothing at all until the first alert.
+    if (text === this.#published || (this.#published === '' && fact.alerts.length === 0)) return;
     this.#published = text;
-    node.publishFact(alertsTopic, fact);
+    this.#options.node.publishFact(alertsTopic, fact);
   }
 
   #emitEvent(snapshot: AlertSnapshot, one: RaisedAlert, what: 'raised' | 'cleared'): void {

@@ -90,7 +90,11 @@ function RolloutActions({ change }: ProgressProps) {
 }
 
 /** Shows a completed rollout as one line with a rollback button. */
-export function CompletedRollout({ change, image }: ProgressProps & { readonly image: string }) {
+export function CompletedRollout({
+  change,
+  image,
+  isUp,
+}: ProgressProps & { readonly image: string; readonly isUp: boolean }) {
   const { service, from, back } = change;
   return (
     <p class="changed">

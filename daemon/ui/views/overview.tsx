@@ -83,21 +83,21 @@ function Totals() {
   const hosts = store.hosts.all();
   const { quorum } = cluster() ?? {};
   const offline = hosts.filter(({ state }) => toneOfHost(state) === 'warn').length;
-  const serviceTotals = services.length === 0 ? 'No services yet' : serviceTotals(services);
+  const summary = services.length === 0 ? 'No services yet' : serviceTotals(services);
   const hostTotals = counts([hosts.length - offline, 'online'], [offline, 'offline']);
   return (
     <section class="totals" aria-label="Summary">
       <a class="card" href={at(['services'])}>
         <h2>Services</h2>
         <Marks
-          label={serviceTotals}
+          label={summary}
           marks={services.map((row) => ({
             id: row.name,
             tone: toneOfWork(shownCondition(row)),
             text: `${row.name}: ${row.cause ?? row.condition}`,
           }))}
         />
-        <span>{serviceTotals}</span>
+        <span>{summary}</span>
       </a>
       <a class="card" href={at(['hosts'])}>
         <h2>Hosts</h2>

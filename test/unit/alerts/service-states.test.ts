@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { alertsFact } from '../../../daemon/health/alerts/alert.ts';
+import { alertsFact, alertsOfAll } from '../../../daemon/health/alerts/alert.ts';
 import { AlertTracker } from '../../../daemon/health/alerts/alert-tracker.ts';
 import { ServiceAlerts } from '../../../daemon/health/alerts/service-alerts.ts';
 import { watchedServices } from '../../../daemon/health/alerts/service-problems.ts';
@@ -152,4 +152,16 @@ test('an alert about stalled work is raised only while its stage stays the same'
     return tracker.current().length;
   });
   expect(counts).toEqual([0, 0, 1, 0]);
+});
+
+test('the alerts of a host end when its daemon restarts', () => {
+  world.alert('host-fault', 'disk on h1');
+  const { node } = world;
+  const inRun = (run: number) =>
+    alertsOfAll({
+      hosts: () => node.hosts(),
+      facts: () => node.facts('alerts'),
+      fact: () => ({ run }),
+    } as never);
+  expect([inRun(0).length, inRun(2).length]).toEqual([1, 0]);
 });
