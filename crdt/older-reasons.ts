@@ -142,3 +142,8 @@ export function takenOverProgram(askedBy: string): string {
 
 /** The line in a lease's `trouble` that only repeats that it has no holder. */
 export const noHolder = 'no host holds it';
+
+/** Whether an older host raised `all-failed` only because containers were still being created. */
+export function isStillCreating(text: string): boolean {
+  return /\((?:\S+: \S+ (?:has not been created yet|is being recreated)(?:; )?)+\)$/.test(text);
+}

@@ -25,6 +25,8 @@ export interface Problem {
   readonly cause?: ObjectRef;
   /** How long the problem must last before it raises an alert. Defaults to the delay for its code. */
   readonly holdMs?: number;
+  /** Set if the text describes a failed attempt, and still applies while the next one is in progress. */
+  readonly isRetried?: true;
   /** How far the work is. The delay starts again whenever this changes. */
   readonly stage?: string;
   /** A service that no client can reach because of the problem. It counts as down while the alert lasts. */

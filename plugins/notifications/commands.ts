@@ -111,7 +111,7 @@ export default section('desired state', {
   }),
   'channel rm': command({
     summary: 'Remove a notification channel',
-    about: 'Its secret is kept, so that `trellis undo` can restore the channel.',
+    about: 'Its secret is kept, so that `trellis history undo` can restore the channel.',
     ...mutation('admin'),
     timeLimitMs: waitTimeLimitMs,
     positionals: [name],

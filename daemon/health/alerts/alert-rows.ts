@@ -62,7 +62,8 @@ export function alertsNow(
       const now = problems.get(id);
       const row = rowOf(id, group, reader);
       if (row.kind === 'all-failed') return { ...row, todo: remedyFor(row, node, services) };
-      const isReported = now === undefined || now.isTrying === true;
+      const isReported =
+        now === undefined || (now.isTrying === true && group.some(({ alert }) => alert.isRetried));
       return isReported ? row : { ...row, text: now.text, todo: now.todo };
     })
     .toSorted((a, b) => compareText(a.since, b.since) || compareText(a.id, b.id));

@@ -36,7 +36,7 @@ export function alertsFact(raised: readonly RaisedAlert[]): AlertsFact {
   const alerts = raised.map((alert) => {
     const { id, kind, severity, subject, text, todo, holdsUp, sinceWallMs, objects = [] } = alert;
     const more = objects.length > 0 &&
-      (kind === 'host-fault' || objectsInSubject(alert).length === 0) && { objects };
+      (objects[0]?.kind === 'site' || objectsInSubject(alert).length === 0) && { objects };
     const blocking = holdsUp === true && { holdsUp };
     const outage = alert.unreachable !== undefined && { unreachable: alert.unreachable };
     return {
@@ -50,6 +50,7 @@ export function alertsFact(raised: readonly RaisedAlert[]): AlertsFact {
       sinceWallMs,
       ...more,
       ...outage,
+      ...(alert.isRetried && { isRetried: alert.isRetried }),
     };
   });
   return { v: 1, alerts };

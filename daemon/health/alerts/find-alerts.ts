@@ -188,7 +188,7 @@ function hostAlerts(seen: AlertSnapshot, host: AlertHost): Problem[] {
       moving.length === 0 ? 'no service will move' : `${titlesOf(moving)} will move soon`;
     found.push(
       alert('daemon-down', host.name, {
-        text: `the daemon on ${host.name} is not responding, but the host still runs ${titlesOf(held)}; ${outlook}`,
+        text: `the daemon on ${host.name} is not responding, but the host still holds ${titlesOf(held)}; ${outlook}`,
         todo: `start the daemon on ${host.name} (with systemd: \`systemctl start trellis\`)`,
         observers: [
           ...(seen.status?.chosen?.config.voters ?? []),

@@ -40,8 +40,15 @@ export class ServiceAlerts {
       episode.isDue ||= known !== undefined || nowMs - episode.progressMs >= problem.deadlineMs;
       if (isTrying === true && isReady && !isRetry) episode.isDue = false;
       if (!episode.isDue) return [];
-      const { text, todo } = isRetry ? failure.problem : problem;
-      const alert = { code: serviceAlertKind, subject, objects: [], text, todo };
+      const { text, todo, isRetried } = isRetry ? failure.problem : problem;
+      const alert = {
+        code: serviceAlertKind,
+        subject,
+        objects: [],
+        text,
+        todo,
+        ...(isRetried && { isRetried }),
+      };
       return alertOf({
         ...alert,
         severity: 'alarm',

@@ -4,7 +4,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { instanceRows } from '../../operations/hosts/host-rows.ts';
 import { guardedServices, worldOf } from '../../operations/leases/lease-view.ts';
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
-import { formatCauses, serviceStates } from '../../operations/services/service-states.ts';
+import { formatCauses, nextStep, serviceStates } from '../../operations/services/service-states.ts';
 import { isPausedOnPurpose, type ServiceStatus } from '../../operations/services/service-status.ts';
 import type { Problem } from '../problem.ts';
 import { progressOf, type Progress } from './service-progress.ts';
@@ -28,9 +28,13 @@ export interface ServiceProblem extends Pick<Problem, 'text' | 'todo'> {
 /** How long a failure may last that can end without help, for example when another host takes over. */
 const failureDeadlineMs = 20_000;
 
-/** Returns the problems of the services that are failing or have stalled. */
+/** Returns the problems of the services that are failing or have stalled, without those that wait for another. */
 export function serviceProblems(node: NodeApi, leases: LeaseApi | null): ServiceProblem[] {
-  return problemsIn(serviceStates(worldOf(node, leases)).filter((one) => !isInProgress(one)));
+  return problemsIn(
+    serviceStates(worldOf(node, leases)).filter(
+      (one) => !isInProgress(one) && one.waitsFor === undefined,
+    ),
+  );
 }
 
 /** Returns the problems of all services that are not in their desired state, with their progress. */
@@ -63,7 +67,7 @@ export function problemsIn(statuses: readonly ServiceStatus[]): ServiceProblem[]
     const problem = {
       service: row.name,
       text: formatCauses(row),
-      todo: judged.todo ?? nextStep(status),
+      todo: judged.todo ?? (status.waitsFor === undefined ? null : row.todo) ?? nextStep(status),
       isRetried:
         judged.state === 'failing' || (judged.state === 'outdated' && judged.code === 'image'),
       isReady,
@@ -85,18 +89,6 @@ export function problemsIn(statuses: readonly ServiceStatus[]): ServiceProblem[]
       ...(isTimed && { awaits: awaitedBy(change) ?? row.name }),
     };
   });
-}
-
-/** Returns where to look if a wait does not end. */
-function nextStep({ row, judged, waitsFor = row.name }: ServiceStatus): string {
-  const { code, details } = row.causes?.at(-1) ?? {};
-  const host = details?.['host'] ?? judged.host;
-  if (code === 'stop' && row.enabled) return `run \`trellis service start ${waitsFor}\``;
-  if (code === 'rollout') return `check \`trellis service rollout ${waitsFor}\``;
-  if (code === 'health' || code === 'start' || code === 'exit')
-    return `check \`trellis logs ${waitsFor}\``;
-  const doctor = host === null ? '' : ` and \`trellis doctor --host ${host}\``;
-  return `check \`trellis ps ${waitsFor} --all\`${doctor}`;
 }
 
 /** Names the instance that a rollout is replacing. The slow-rollout alert times each instance separately. */

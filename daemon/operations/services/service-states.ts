@@ -66,16 +66,20 @@ function withCauses(
   alert: RaisedAlert | undefined,
 ): ServiceStatus {
   const root = awaited.at(-1);
+  const waiting = root && { waitsFor: root.row.name };
   let row: ServiceRow = { ...status.row, causes: [status, ...awaited].map(reasonOf) };
   const isBlocked = root !== undefined && root.judged.isLasting !== false;
   if (row.condition === 'starting' && (isBlocked || alert !== undefined)) {
     const condition =
       row.healthy === 0 ? 'down' : row.healthy < row.desired ? 'degraded' : 'outdated';
-    const cause = root === undefined ? (alert?.text ?? null) : row.cause;
-    row = { ...row, condition, cause, todo: root?.row.todo ?? alert?.todo ?? null };
+    const failure = root === undefined && alert?.isRetried === true ? alert : undefined;
+    const cause = failure?.text ?? reasonOf(status).text;
+    const todo =
+      failure?.todo ?? (root ?? status).row.todo ?? nextStep({ ...status, row, ...waiting });
+    row = { ...row, condition, cause, todo };
   }
   const state = isPausedOnPurpose(status) && row.healthy > 0 ? 'updating' : stateOf(row);
-  return { ...status, row: { ...row, state }, ...(root && { waitsFor: root.row.name }) };
+  return { ...status, row: { ...row, state }, ...waiting };
 }
 
 function reasonOf({ row, judged }: ServiceStatus): Reason<CauseCode> {
@@ -111,4 +115,16 @@ export function withServiceState(
 /** Describes the first and the last link of a service's chain of causes. */
 export function formatCauses({ causes = [] }: ServiceRow): string {
   return [...new Set([causes.at(0)?.text, causes.at(-1)?.text])].join(': ');
+}
+
+/** Returns where to look if a wait does not end. */
+export function nextStep({ row, judged, waitsFor = row.name }: ServiceStatus): string {
+  const { code, details } = row.causes?.at(-1) ?? {};
+  const host = details?.['host'] ?? judged.host;
+  if (code === 'stop' && row.enabled) return `run \`trellis service start ${waitsFor}\``;
+  if (code === 'rollout') return `check \`trellis service rollout ${waitsFor}\``;
+  if (code === 'health' || code === 'start' || code === 'exit')
+    return `check \`trellis logs ${waitsFor}\``;
+  const doctor = host === null ? '' : ` and \`trellis doctor --host ${host}\``;
+  return `check \`trellis ps ${waitsFor} --all\`${doctor}`;
 }

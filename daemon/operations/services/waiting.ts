@@ -24,6 +24,7 @@ import { UnreportedExits } from './unreported-exits.ts';
 import { backgroundWork } from '../../health/checks.ts';
 import { alertsOfAll, serviceAlertKind } from '../../health/alerts/alert.ts';
 import { hasWarning, isServiceHealthy } from './health-classes.ts';
+import { isStillCreating } from '../../../crdt/older-reasons.ts';
 
 /** How long services must stay up after they start, unless `--watch` says otherwise. */
 export const watchMsDefault = 5_000;
@@ -233,7 +234,10 @@ function describeBlocker(
     `all-failed:service ${name}`,
     `all-failed:storage ${node.envView().services.get(name)?.follows}`,
   ]);
-  const ofWork = all.find(({ alert }) => ids.includes(alert.id));
+  const ofWork = all.find(
+    ({ alert }) =>
+      ids.includes(alert.id) && (alert.kind === serviceAlertKind || !isStillCreating(alert.text)),
+  );
   if (ofWork !== undefined) return ofWork.alert.text;
   const found = all.find(
     ({ host, alert }) =>

@@ -288,7 +288,9 @@ storage: { data: { role: db, driver: sync, exclusive: true, path: /srv/db } }
       movesWithoutDaemon: false,
     }));
     leases.setFact('h2', { held: [{ name: lease, epoch: 4, state: 'active' }] });
-    expect(found({ work }).length).toBe(64);
+    const alert = { kind: 'flapping', severity: 'alarm', subject: '', text: '', todo: '' } as const;
+    const all = found({ work }).map((one) => ({ ...alert, id: one }));
+    expect(new AlertTracker().look(all, { nowMs: 0, wallMs: 0 }).raised.length).toBe(64);
   });
 });
 
@@ -579,13 +581,13 @@ describe('alert watcher', () => {
     for (const state of ['pulling', 'failed', 'waiting', 'pulling', 'failed'] as const)
       expect(checkAfter(14_000, state)).toBe(first);
     expect(emittedEvents()).toHaveLength(1);
-    // The alert clears once the image pull keeps running without failing.
+    // A pull that keeps running changes the cause, but the service is still down.
     checkAfter(1_000, 'pulling');
-    expect(checkAfter(30_000, 'pulling')).toBe('');
-    expect(emittedEvents()).toHaveLength(2);
+    expect(checkAfter(30_000, 'pulling')).toContain('h1 is pulling image nope:1');
+    expect(emittedEvents()).toHaveLength(1);
     checkAfter(1_000, 'failed');
     expect(checkAfter(1_000, 'running')).toBe('');
-    expect(emittedEvents()).toHaveLength(4);
+    expect(emittedEvents()).toHaveLength(2);
   });
 
   test('reports a rollout that has been stalled for ten minutes, with the reason', async () => {

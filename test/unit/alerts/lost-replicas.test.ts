@@ -27,6 +27,10 @@ test('reports a missing storage directory with only the steps to recover it', ()
     item: 'storage shop',
     code: 'STORAGE_FAILED',
     message: `path /srv/shop ${missingDirectoryMessage('/srv/shop', 'shop')}`,
+    details: {
+      reason: 'path /srv/shop is gone',
+      todo: missingDirectoryMessage('/srv/shop', 'shop').replace('is gone: ', ''),
+    },
     isTransient: false,
   };
   expect(hostFaults({ failures: [failure], disabled: new Map() })).toEqual([

@@ -42,7 +42,7 @@ test('after an automatic rollback, `status` shows the image that is running', as
   world.behaviors.set('api', { successor: { refuses: 'answers 500' } });
   await outputOf('service update api --image demo/api:2');
   world.pass(20_000);
-  expect(await outputOf('status')).toMatch(/^api +web +outdated +1\/1 +1 +demo\/api:1$/m);
+  expect(await outputOf('status --all')).toMatch(/^api +web +outdated +1\/1 +1 +demo\/api:1$/m);
 });
 
 test('a service is degraded while some instances are ready and others have no host', async () => {
@@ -55,7 +55,7 @@ test('a service is degraded while some instances are ready and others have no ho
   const file = JSON.stringify({ apiVersion: 'trellis/v1', services: { wide } });
   await world.call('desired/apply', { text: file, source: 'wide.yaml', noPush: true });
   world.pass(10_000);
-  expect(await outputOf('status')).toMatch(/^wide +web +degraded +2\/3 /m);
+  expect(await outputOf('status --all')).toMatch(/^wide +web +degraded +2\/3 /m);
 });
 
 test("reports a job's skipped runs in its history, in `status` and as a finding", async () => {

@@ -123,7 +123,7 @@ test('findings shows each problem with its age and fix, and exits with 1 until a
   const run = (...found: object[]) => cli(['findings'], { 'cluster/findings': () => found });
   const bad = await run(finding);
   expect(bad.exit).toBe(1);
-  expect(bad.stdout).toMatch(/shop +is down +2 min ago +run `trellis lease show shop`/);
+  expect(bad.stdout).toMatch(/shop is down \(for 2 min\)\n +run `trellis lease show shop`/);
   expect(bad.stdout).toContain("`trellis alert ack 'all-failed:storage shop'`");
   const seen = await run({ ...finding, acknowledged: { at: finding.since, operator: 'ada' } });
   expect([seen.exit, seen.stdout]).toEqual([0, expect.stringContaining('acknowledged by ada')]);

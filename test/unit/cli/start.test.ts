@@ -24,6 +24,8 @@ test('the CLI starts without loading the Compose reader, schemas or networking c
   expect([...loaded].filter((name) => name.startsWith('crdt/')).toSorted()).toEqual([
     'crdt/durations.ts',
     'crdt/listed.ts',
+    'crdt/older-reasons.ts',
     'crdt/placement-reasons.ts',
+    'crdt/reason.ts',
   ]);
 });

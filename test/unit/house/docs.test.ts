@@ -92,7 +92,7 @@ function findCommand(words: readonly string[]): (typeof commands)[number] | unde
   return matches.sort((a, b) => b.words.length - a.words.length)[0];
 }
 
-const globalFlags = ['json', 'yes', 'env', 'socket', 'help'];
+const globalFlags = ['json', 'yes', 'env', 'socket', 'context', 'help'];
 
 test.each(['daemon', 'crdt', 'plugins', 'bootstrap', 'test'])(
   '%s/README.md is at most 60 lines',
@@ -104,9 +104,9 @@ test.each(['daemon', 'crdt', 'plugins', 'bootstrap', 'test'])(
 test('messages suggest only commands and flags that exist', () => {
   const wrong = filesOf('{daemon,crdt,plugins}/**/*.{ts,tsx}').flatMap((file) =>
     [...read(file).matchAll(/^(?!\s*(?:\/\/|\/?\*)).*`trellis .*/gm)]
-      .flatMap(([line]) => [...line.matchAll(/`trellis ([a-z][^`\\']*)/g)])
+      .flatMap(([line]) => [...line.matchAll(/(?:\\|'[^'`]*)`trellis ([a-z][^`\\']*)/g)])
       .flatMap(([, rest = '']) => {
-        const words = (rest.split(/ -- | \| /)[0] ?? '').trim().split(' ');
+        const words = (rest.split(/ -- | \| |(?<=^\w+ ?)\$/)[0] ?? '').trim().split(' ');
         const command = findCommand(words);
         const isGroup =
           !/^[a-z]/.test(words[1] ?? '') && commands.some((one) => one.words[0] === words[0]);

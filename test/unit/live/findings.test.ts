@@ -314,7 +314,7 @@ test('keeps one finding for a process that exits every 20 s, and clears it when 
   expect(ids()).toEqual([]);
 });
 
-test('groups changes in progress into one lowest-ranked finding that needs no action', async () => {
+test('groups changes in progress into one lowest-ranked finding', async () => {
   world.say('site', { health: 'starting' });
   world.node.setHostFact('h5', { isReady: false });
   await world.stop('wiki');
@@ -322,8 +322,8 @@ test('groups changes in progress into one lowest-ranked finding that needs no ac
     {
       id: 'under-way:prod',
       rank: 8,
-      text: 'site is starting · wiki is stopping · h5 is joining',
-      todo: 'no action is needed',
+      text: 'site is not ready yet · the health check of site-2 on h2 has not passed yet · wiki is stopping · h5 is starting',
+      todo: 'follow it with `trellis ps site`; an alert is raised if it stops making progress',
     },
   ]);
 });

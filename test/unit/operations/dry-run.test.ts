@@ -276,6 +276,7 @@ services:
     const [shop] = await rows();
     expect(shop).toEqual({
       name: '/srv/shop.yaml',
+      state: 'down',
       hosts: [],
       services: ['shop-db', 'shop-web'].map((name) => ({ name, condition: 'starting' })),
     });

@@ -407,7 +407,11 @@ describe('status and ps', () => {
     // Ignore the difference about the lease holder, because this test gives `status` no lease API.
     const differences = () =>
       status().differences.filter((text) => !text.startsWith('exclusive service'));
-    expect(differences()).toEqual(['service db: 0 of 1 instances running']);
+    expect(differences()).toEqual([
+      expect.stringContaining(
+        'service db: 0 of 1 instances running (db is waiting for a host to start it',
+      ),
+    ]);
     // If the service failed to start and has no holder, `ps` shows the same cause as `status`.
     const lastEnd = { atMs: 1, exitCode: 3, text: 'exit code 3' };
     node.setInstances('h1', [{ ...made, state: 'exited', lastEnd }]);
@@ -492,9 +496,11 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
     for (const name of ['h1', 'h2', 'h3'])
       node.setInstances(name, [db, { ...web, image: 'nginx:1', state: 'failed', reason }]);
     expect(serviceProblems(node, null)[0]?.todo).toContain('trellis image push nginx:alpin`');
-    // No cause is shown while one host is still pulling the image, because that pull may succeed.
+    // No failure is shown while one host is still pulling the image, because that pull may succeed.
     node.setInstances('h2', [db, { ...web, state: 'pulling' }]);
-    expect(announced()[1]).toBe('service web: 0 of 1 instances running');
+    expect(announced()[1]).toBe(
+      'service web: 0 of 1 instances running (h2 is pulling image nginx:alpin)',
+    );
   });
 
   test('show storage without a holder as a difference, and storage in use cannot be deleted', async () => {

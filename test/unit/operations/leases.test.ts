@@ -726,9 +726,9 @@ describe('status', () => {
   const status = (): StatusAnswer => statusOf(node, 1_000, leases);
 
   test('shows an exclusive service without a holder, and a lost quorum, as differences', () => {
-    expect(status().differences.join('\n')).toContain('exclusive service db has no holder');
+    expect(status().differences.join('\n')).toContain('db is waiting for a host to start it');
     holdDb();
-    expect(status().differences.join('\n')).not.toContain('has no holder');
+    expect(status().differences.join('\n')).not.toContain('is waiting for a host');
     leases.unreachableVoters.add(node.host('h2').id).add(node.host('h3').id);
     expect(status().differences.join('\n')).toContain('no quorum among the 3 voters');
   });

@@ -64,6 +64,10 @@ const internal = new Set([
 ]);
 /** Flags that the CLI handles itself and does not send to the daemon. */
 const clientFlags = new Set([
+  'ps --verbose',
+  'doctor --verbose',
+  'events --verbose',
+  'storage ls --verbose',
   'file put --exact',
   'secret put --exact',
   'secret import --prefix',

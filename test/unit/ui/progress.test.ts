@@ -70,8 +70,7 @@ test('offers a choice after an automatic rollback, and allows skipping a mainten
   expect([progressTitle(back), nextStep(going)]).toEqual(['Automatically rolled back to :1', null]);
   expect(nextStep(back)).toContain('keep :1');
   expect(progressTitle({ ...back, slots: going.slots })).toBe('Automatically rolling back to :1');
-  const cause = 'it may happen in Sun 02:00; `trellis service update site --now` is at once';
-  const waiting = { ...going, state: 'waiting', cause } as const;
+  const waiting = { ...going, state: 'waiting', canSkip: true } as const;
   expect([canSkipWait(waiting), canSkipWait(going)]).toEqual([true, false]);
 });
 
