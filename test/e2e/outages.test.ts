@@ -61,7 +61,7 @@ const urlOf = (path: string): string => `https://${cluster.bed.host(0).ip}:8443/
 async function apply(name: string, services: object, more = {}, flags = ['--wait']): Promise<void> {
   const file = stringify({ services, volumes: { data: null }, 'x-trellis': more });
   cluster.bed.host(0).writeFile(`/root/${name}/compose.yaml`, file);
-  await cluster.json(0, ['apply', '-f', `/root/${name}`, '--yes', ...flags]);
+  await cluster.json(0, ['apply', '-f', `/root/${name}`, '--role', 'main', '--yes', ...flags]);
 }
 
 beforeAll(async () => {

@@ -75,6 +75,9 @@ function leaseWait(
           : `bring ${host} back online, or make sure that it is off and ${force}`,
     };
   }
+  // Without the lease facts, only the node knows that a live host holds the lease.
+  const known = world.node.leaseHolders().get(subject.name);
+  if (world.facts.length === 0 && known !== undefined && judged.awaits === undefined) return null;
   if (isFrozen(world, subject)) {
     const cause = `${row.name} has no host, because its failover is frozen`;
     return {
