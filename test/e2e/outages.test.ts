@@ -20,7 +20,7 @@ httpd -p 80 -h /www
 trap exit TERM
 while :; do sleep 1000 & wait $!; done`;
 const app = { image, restart: 'always', stop_grace_period: '1s' };
-const test = ['CMD', 'wget', '-q', '-T', '2', '-O', '/dev/null', 'http://127.0.0.1/'];
+const test = ['CMD', 'wget', '-q', '-O', '/dev/null', 'http://127.0.0.1/'];
 const checked = { ...app, healthcheck: { test, interval: '5s', timeout: '4s', retries: 2 } };
 const withData = { ...app, volumes: ['data:/data'] };
 
@@ -168,6 +168,7 @@ it('reports services that cannot fail over, and a lost quorum', async () => {
   const pinned = (host: string) => ({
     role: 'main',
     image,
+    exclusive: true,
     placement: { policy: 'pinned', hosts: [host] },
   });
   const services = { pinned: pinned('h3'), engine: pinned('h2') };
