@@ -87,7 +87,7 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
     text: line(own?.text ?? 'is unreachable', ...describeImpact(seen, host, still, isReported)),
     todo:
       own === undefined
-        ? `${todo}. If its address has changed: \`trellis host reconnect ${name} ADDRESS\``
+        ? `${todo}. If ${name} has a new address: \`trellis host reconnect ${name} ADDRESS\``
         : todo,
     since: seen.silentSince.get(name) ?? null,
     alerts: still.flatMap(({ alert }) => alert ?? []),

@@ -9,7 +9,12 @@ import type { NodeApi } from '../../node-api.ts';
 import { leaseNameOf, leaseOf } from '../../plan/leases/leases.ts';
 import { mayRunStorage } from '../data/replicas.ts';
 import { describeVolume, volumeTying } from './host-bound-services.ts';
-import { mayHaveHadRole, replicasOf, type HostReplica } from '../data/storage-copies.ts';
+import {
+  mayHaveHadRole,
+  formatReplicaAge,
+  replicasOf,
+  type HostReplica,
+} from '../data/storage-copies.ts';
 import type { AwaitedFiles } from './conditions.ts';
 
 /**
@@ -71,7 +76,10 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
   const found = {
     storage: storage.name,
     path: storage.path,
-    next: next === undefined ? null : { host: next.name, words: next.words },
+    next:
+      next === undefined
+        ? null
+        : { host: next.name, words: next.lagMs ? `it ${formatReplicaAge(next)}` : next.words },
     isCopied: true,
   };
   if (usable[0] !== undefined) return { ...found, host: usable[0].name, absence: 'ineligible' };

@@ -17,6 +17,7 @@ import { lostWrites } from './lost-writes.ts';
 import { methodIn, reportsOn, servicesOn } from '../../../daemon/operations/data/replicas.ts';
 import type { AsideRow, StorageCopyRow, StorageRow } from './storage-answers.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { quorumOf } from '../../../daemon/operations/environments/quorum.ts';
 
 /** Lists the configured storage by name, followed by the remains of removed storage by path. */
 export function storageRows(world: LeaseWorld): StorageRow[] {
@@ -44,6 +45,11 @@ function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
     driver === 'iscsi'
       ? volumeHosts(world, name)
       : hostsOf(world).flatMap((host) => copyRow(world, host, storage) ?? []);
+  // The primary may still be writing on the other side of a partition.
+  const isCutOff = driver === 'sync' && holder === null && lacksQuorum(world);
+  const shown = hosts.map((copy) =>
+    isCutOff && copy.state === 'replica' ? { ...copy, lagMs: null } : copy,
+  );
   const method = driver === 'sync' ? methodIn(reportsOn(world.node, storage)) : null;
   const lost = lostWrites(world.node, storage);
   return {
@@ -57,11 +63,16 @@ function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
     active: holder === null ? null : hostName(world, holder.host),
     epoch: holder?.epoch ?? 0,
     services: servicesOn(world.node, storage),
-    hosts: storage.isExclusive ? hosts : withUse(hosts),
+    hosts: storage.isExclusive ? shown : withUse(hosts),
     ...(dataDisk !== undefined && { dataDisk }),
     ...(method !== null && { method }),
     ...(lost !== null && { lostWrites: lost }),
   };
+}
+
+function lacksQuorum(world: LeaseWorld): boolean {
+  const { mode, hasQuorum } = quorumOf(world);
+  return mode !== 'none' && !hasQuorum;
 }
 
 /**

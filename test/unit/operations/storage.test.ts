@@ -166,7 +166,7 @@ describe('a service whose data is on a dead host', () => {
       // With only two hosts, neither can tell whether the other is down or partitioned.
       condition: 'unknown',
       cause:
-        'pg-0 is waiting for h1, which is unreachable and has its data (/srv/db); the most recent replica is on h2: a replica at epoch 3, 3 min behind',
+        'pg-0 is waiting for h1, which is unreachable and has its data (/srv/db); the most recent replica is on h2: it is 3 min behind the last write',
       todo: 'bring h1 back online, or give up later writes, and continue from the replica on h2: `trellis lease force-active dbdata --host h2`',
     });
     expect(rows).toMatchObject([{ instance: 'pg-0', host: 'h1', cause: service?.cause }]);
