@@ -82,7 +82,7 @@ function obstacleOf(
     return { obstacle: 'known', text: 'it is frozen', todo: unfreezeAdvice(world, subject) };
   if (standbys.some(({ mayTake }) => mayTake)) return null;
   const todo =
-    refusalAdvice(world, standbys) ?? `check \`trellis ps ${subject.services[0]} --all\``;
+    refusalAdvice(world, standbys) ?? `check \`trellis ps ${subject.services[0]} --verbose\``;
   const words = { text: formatRefusals(standbys), todo };
   const yielded = yieldedHosts(world);
   if (standbys.some(({ host }) => yielded.has(host))) return { ...words, obstacle: 'yielded' };

@@ -151,6 +151,7 @@ export function situationOf(
   const everywhere = instanceRows(node, { guarded, memory, all: true });
   const instances = everywhere.filter(hasKnownState(node, guarded));
   const services = serviceStates(world, instances, memory);
+  const down = new Set(services.flatMap(({ row }) => (row.state === 'down' ? row.name : [])));
   const hosts = hostRows(node).map((row) => ({ ...row, ...hostNotes(node, row.id, nowWallMs) }));
   const alerts = alertsNow(node, leases, { nowWallMs, services: problemsIn(services) });
   return {
@@ -167,7 +168,10 @@ export function situationOf(
     background: backgroundWork(node),
     lostOriginals: lostPrimaries(node),
     titles: new Map(world.subjects.map(({ name, title }) => [name, title])),
-    risks: failoverRisks(world),
+    risks: failoverRisks(
+      world,
+      world.subjects.filter((one) => one.services.some((name) => !down.has(name))),
+    ),
     extra: unwanted(node, guarded.size === 0 ? instances : instanceRows(node, {})),
     hosts,
     silentSince: silentSince(node, {

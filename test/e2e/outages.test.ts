@@ -22,12 +22,14 @@ while :; do sleep 1000 & wait $!; done`;
 const app = { image, restart: 'always', stop_grace_period: '1s' };
 const test = ['CMD', 'wget', '-q', '-O', '/dev/null', 'http://127.0.0.1/'];
 const checked = { ...app, healthcheck: { test, interval: '5s', timeout: '4s', retries: 2 } };
+/** A whole project would recover by moving to a host with an intact container. */
+const spread = { ...app, 'x-trellis': { spread: true } };
 const withData = { ...app, volumes: ['data:/data'] };
 
 /** Scripts that break a running service on its host. `$c` is the container, `$pid` its process and `$ip` its address. */
 const breaks = {
-  crash: [app, 'docker exec $c touch /crash; kill -9 $pid'],
-  program: [app, 'docker exec $c rm /bin/serve; kill -9 $pid'],
+  crash: [spread, 'docker exec $c touch /crash; kill -9 $pid'],
+  program: [spread, 'docker exec $c rm /bin/serve; kill -9 $pid'],
   exit: [{ ...app, restart: 'no' }, 'kill -9 $pid'],
   files: [checked, 'docker exec $c rm /www/index.html'],
   hang: [checked, 'docker exec $c killall -STOP httpd'],
@@ -127,7 +129,7 @@ async function expectReported(services: readonly string[]): Promise<void> {
 }
 
 async function remove(projects: readonly string[]): Promise<void> {
-  for (const name of projects) await cluster.json(0, ['down', name, '--yes']);
+  await Promise.all(projects.map((name) => cluster.json(0, ['down', name, '--yes'])));
 }
 
 it('reports running services that break, also in ways that only a site notices', async () => {

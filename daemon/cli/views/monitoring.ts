@@ -8,7 +8,7 @@ import type { Style } from '../terminal.ts';
 import { shellQuote } from './parts.ts';
 import type { ViewContext } from '../view.ts';
 import { serviceTable } from './services.ts';
-import { count, firstOf } from '../../../crdt/listed.ts';
+import { count, firstOf, withMore } from '../../../crdt/listed.ts';
 import { isInformational, isOpen } from '../../health/findings/kinds.ts';
 
 export function statusReport(data: StatusAnswer, { style, params }: ViewContext): string {
@@ -29,7 +29,10 @@ export function statusReport(data: StatusAnswer, { style, params }: ViewContext)
   if (problems.length > 0) lines.push('', ...problems);
   const named = new Set(findings.flatMap(({ objects }) => objects.map(({ name }) => name)));
   const remarks = [
-    ...failover.flatMap(({ subject, text }) => (named.has(subject) ? [] : text)),
+    ...withMore(
+      failover.flatMap(({ subject, text }) => (named.has(subject) ? [] : text)),
+      params['all'] === true ? Infinity : 3,
+    ),
     ...data.services.filter(hasWarning).map(({ cause }) => cause ?? ''),
     ...(data.replication ?? []),
     ...(data.setAside ?? []),

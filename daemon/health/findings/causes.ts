@@ -116,6 +116,9 @@ function causeOf(service: UnhealthyService, seen: Situation, dead: ReadonlySet<s
   const isAwaited = isAwaitingRestore(seen.world.view.storage.get(storage ?? '') ?? {});
   if (isAwaited || seen.lostOriginals.some((lost) => lost.storage === storage))
     return { kind: 'storage', name: storage ?? '' };
+  // A frozen lease needs an operator even if its host returns.
+  if (isUnheld && judged.code === 'lease' && judged.isLasting === true)
+    return { kind: 'lease', name: exclusive.lease };
   const host = judged.awaits ?? (isUnheld ? seen.lost.get(name) : undefined);
   if (host !== undefined && dead.has(host)) return { kind: 'host', name: host };
   if (seen.alerts.some(({ id }) => id === judged.reportedBy))

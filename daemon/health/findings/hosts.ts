@@ -16,6 +16,10 @@ import {
 } from './draft.ts';
 import { leaseAlertKind } from './services.ts';
 import { objectRefs, problemId } from '../problem.ts';
+import { withMore } from '../../../crdt/listed.ts';
+
+/** Each project on an unreachable host can need a step of its own. */
+const stepsMax = 3;
 
 export function hostFindings(seen: Situation, causes: Causes): Draft[] {
   const alerts = new Map(seen.alerts.map((row) => [row.id, row]));
@@ -59,12 +63,18 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
     ...services.flatMap(({ alert }) => alert ?? []),
     ...leaseAlerts(services, host.alerts),
   ];
-  const first = still.find(({ judged }) => judged.awaits === name && judged.todo !== null);
+  const steps = new Set(
+    still.flatMap(({ judged, exclusive }) =>
+      judged.awaits === name && (still.length === 1 || exclusive !== null)
+        ? (judged.todo ?? [])
+        : [],
+    ),
+  );
   const isManual = seen.world.view.failover === 'manual' && services.length > 0;
   const todo = isManual
     ? `failover is manual: bring the host back, or move its services with \`trellis host drain ${name}\``
-    : (still.length === 1 || first?.exclusive != null) && first?.row.todo != null
-      ? first.row.todo
+    : steps.size > 0
+      ? withMore([...steps], stepsMax).join('; ')
       : (own?.todo ??
         `check its power and network; its services recover when it is back. If it is permanently lost: ${hostRemovalAdvice(seen.world, name)}`);
   const roles = seen.roles.filter(

@@ -39,12 +39,14 @@ export function withOutages({ services, alerts, world }: Situation, draft: Draft
     : draft.kind === 'storage'
       ? sentenceOf(draft)
       : draft.text;
+  const sources = new Set(down.map((name) => world.view.services.get(name)?.source));
+  const isShared = sources.size > 1 && lead?.judged.awaits === draft.subject;
   const isAlarm = raised.some(({ subject }) => down.includes(subject));
   return {
     ...draft,
     ...(isAlarm && { severity: 'alarm' }),
     objects,
     down,
-    outage: `${symptom}: ${cause}`,
+    outage: `${symptom}: ${isShared ? `${draft.subject} is unreachable` : cause}`,
   };
 }

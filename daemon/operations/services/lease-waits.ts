@@ -1,6 +1,6 @@
 /** Explains why an exclusive service has no host: what its lease is waiting for. */
 import { withMore } from '../../../crdt/listed.ts';
-import { quorumAdvice, quorumOf } from '../environments/quorum.ts';
+import { quorumAdvice, quorumOf, votersOf } from '../environments/quorum.ts';
 import { exclusiveServices } from '../hosts/host-rows.ts';
 import type { CandidateRow } from '../leases/lease-answers.ts';
 import { candidateRows, isFrozen } from '../leases/lease-rows.ts';
@@ -21,7 +21,11 @@ export function withLeaseWaits(
   world: LeaseWorld,
   instances: readonly InstanceRow[],
 ): readonly ServiceStatus[] {
-  const { mode, hasQuorum } = quorumOf(world);
+  const { mode, hasQuorum, needed } = quorumOf(world);
+  // Hosts are declared dead some seconds before the guard reports the lost quorum.
+  const dead = votersOf(world).filter((id) => world.hosts.get(id)?.liveness === 'dead');
+  const lacksQuorum =
+    mode !== 'none' && (!hasQuorum || (mode === 'majority' && dead.length >= needed));
   const held = exclusiveServices(world.node);
   return statuses.map((status) => {
     const { name, condition } = status.row;
@@ -30,7 +34,7 @@ export function withLeaseWaits(
     if (own === undefined || subject === undefined) return status;
     const isUnheld = own.holder === null || holderOf(world, own.lease) === null;
     // The other hosts may be down, or may be running the service without this host.
-    if (isUnheld && mode !== 'none' && !hasQuorum)
+    if (isUnheld && lacksQuorum)
       return explained(status, {
         state: 'unknown',
         code: 'quorum',

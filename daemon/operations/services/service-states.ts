@@ -126,5 +126,5 @@ export function nextStep({ row, judged, waitsFor = row.name }: ServiceStatus): s
   if (code === 'health' || code === 'start' || code === 'exit')
     return `check \`trellis logs ${waitsFor}\``;
   const doctor = host === null ? '' : ` and \`trellis doctor --host ${host}\``;
-  return `check \`trellis ps ${waitsFor} --all\`${doctor}`;
+  return `check \`trellis ps ${waitsFor} --verbose\`${doctor}`;
 }
