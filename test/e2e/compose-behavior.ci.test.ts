@@ -26,9 +26,9 @@ import { dockerCompose } from '../testbed/docker-compose.ts';
 import { untilReplicated } from '../testbed/replicas.ts';
 import { Testbed } from '../testbed/testbed.ts';
 
-/** Every two seeds make three projects. Each round gets new hosts, on which Docker has subnets for about 30 networks. */
+/** Every two seeds make three projects. Each round gets new hosts, and more than six projects overload two cores. */
 const seeds = process.env['TRELLIS_COMPOSE_SEEDS'] ?? testSize({ quick: '1-2', full: '1-134' });
-const seedsPerRound = 8;
+const seedsPerRound = 4;
 const [first = 1, last = first] = seeds.split('-').map(Number);
 const rounds = Array.from({ length: Math.ceil((last - first + 1) / seedsPerRound) }, (_, index) => {
   const from = first + index * seedsPerRound;

@@ -8,12 +8,16 @@ import { reasonOf, statusIn, unlessMissing, conflict } from '../engine/errors.ts
 import { label, hostFilter, type Self } from '../labels.ts';
 import { type Subnet, overlaps, parseRoutes, parseSubnet } from './subnets.ts';
 import { readText } from '../../shared/atomic-file.ts';
+import { memoized } from '../../../crdt/memoized.ts';
+import { Limiter } from '../queues.ts';
 
 /**
  * How many subnets to try before giving up. The engine rejects a subnet if it has an overlap that Trellis could not
  * detect.
  */
 const attemptsMax = 8;
+/** Networks that were created at the same time would all choose the same subnet. */
+const queueOf = memoized((_engine: Engine) => new Limiter(1));
 const dockerMtu = 1_500;
 const ipLimits = { timeoutMs: 10_000, charsMax: 8 << 20 };
 
@@ -83,15 +87,17 @@ export async function tryFreeSubnets(
   candidates: readonly Subnet[],
   create: (subnet: Subnet) => Promise<string | null>,
 ): Promise<readonly string[] | null> {
-  const used = await usedSubnets(engine);
-  const free = candidates.filter((one) => !used.some((other) => overlaps(one, other)));
-  const refusals: string[] = [];
-  for (const subnet of free.slice(0, attemptsMax)) {
-    const refusal = await create(subnet);
-    if (refusal === null) return null;
-    refusals.push(refusal);
-  }
-  return refusals;
+  return await queueOf(engine).run(async () => {
+    const used = await usedSubnets(engine);
+    const free = candidates.filter((one) => !used.some((other) => overlaps(one, other)));
+    const refusals: string[] = [];
+    for (const subnet of free.slice(0, attemptsMax)) {
+      const refusal = await create(subnet);
+      if (refusal === null) return null;
+      refusals.push(refusal);
+    }
+    return refusals;
+  });
 }
 
 export function noFreeSubnet(
