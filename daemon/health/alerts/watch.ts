@@ -27,6 +27,7 @@ import { ServiceAlerts } from './service-alerts.ts';
 import { slowProblems } from './slow-problems.ts';
 
 const checkIntervalMs = 1_000;
+const busyIntervalMs = 3_000;
 const slowIntervalMs = 5_000;
 /** Several hosts raise the alert of a service, so that it outlasts the failure or restart of one. */
 const reportersMax = 3;
@@ -65,11 +66,15 @@ export class AlertWatch {
     this.#schedule();
   }
 
-  #schedule(): void {
-    this.#timer ??= this.#options.clock.setTimer(checkIntervalMs, () => {
+  #schedule(delayMs = checkIntervalMs): void {
+    const { clock } = this.#options;
+    this.#timer ??= clock.setTimer(delayMs, () => {
       this.#timer = null;
+      const beganMs = clock.monotonicMs();
       this.look();
-      this.#schedule();
+      // Many starting services make the check slow just when the host is busiest.
+      const restMs = 50 * (clock.monotonicMs() - beganMs);
+      this.#schedule(Math.min(busyIntervalMs, Math.max(checkIntervalMs, restMs)));
     });
   }
 
