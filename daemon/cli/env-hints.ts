@@ -5,8 +5,18 @@ import { shellQuote } from './views/parts.ts';
 
 /** For these commands, `--env` means nothing, or something other than the one environment to act in. */
 const unscoped: readonly string[] = [
-  ...['init', 'join', 'leave', 'login', 'logout', 'operator', 'link'],
-  ...['context', 'daemon', 'dev', 'help', 'completion'],
+  'init',
+  'join',
+  'leave',
+  'login',
+  'logout',
+  'operator',
+  'link',
+  'context',
+  'daemon',
+  'dev',
+  'help',
+  'completion',
 ];
 
 export function withEnvInHints(

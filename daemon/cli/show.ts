@@ -50,7 +50,10 @@ export function withProgressCleanup(client: Client, terminal: Run['terminal']): 
 }
 
 /** Calls the command's operation and prints its progress. */
-export function callOperation(run: Run, { verbose: _, ...params }: Params): Promise<unknown> {
+export function callOperation(
+  run: Run,
+  { verbose: _verbose, ...params }: Params,
+): Promise<unknown> {
   return run.client.call(run.command.call ?? '', params, progressHooks(run));
 }
 

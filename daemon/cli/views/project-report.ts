@@ -19,7 +19,7 @@ const routineFields =
   /^(services\/[^/]+\/(image|env|command|entrypoint|labels)|images|files|secrets)(\/|$)/;
 
 /** Whether the report of an apply would only repeat that of the one before. */
-export function isRoutineUpdate({ dryRun, hash, changes, more = 0 }: ApplyAnswer): boolean {
+export function isRoutineUpdate({ dryRun, hash, changes, more }: ApplyAnswer): boolean {
   if (dryRun) return false;
   return hash === null || (more === 0 && changes.every(({ path }) => routineFields.test(path)));
 }

@@ -149,22 +149,13 @@ export async function applyParsed(
   const puts = [...withInitialHosts(node, fresh.edit.puts, first), ...carried];
   if (!given.noPlan) reportWarnings(context, filterPlan(proposal.answer));
   const next = given.noPlan ? null : proposal.inputs;
-  const message = historyMessage(node, fresh, {
-    ...report,
-    set: given.set,
-    images: brought.images,
-  });
-  const written = { ...fresh.edit, message, puts };
+  const contents = { ...report, set: given.set, images: brought.images };
+  const written = { ...fresh.edit, message: historyMessage(node, fresh, contents), puts };
   const edit = (await beforeWrite?.(written)) ?? written;
   await write();
   const { hash, changed } = await editAndRemoveImages(context, edit, next);
-  const done: ApplyAnswer = {
-    ...answer,
-    hash,
-    changed,
-    ...changesOf(fresh.summary),
-    pushed: brought.images,
-  };
+  const pushed = brought.images;
+  const done: ApplyAnswer = { ...answer, hash, changed, ...changesOf(fresh.summary), pushed };
   const isWaiting = given.wait || given.watchMs !== undefined;
   if (given.noPlan)
     return isWaiting ? { ...done, ...(await waitForReplication(context, done, given)) } : done;

@@ -83,8 +83,13 @@ describe('a service without a ready instance', () => {
         channel: { severity: 'bad', afterMs: 0 },
         findings: findingsIn(world.look()),
         entries: sent,
-        ...{ muted: new Set(), seenByOthers: new Set(), sentByOthersMs: 0 },
-        ...{ openMax: 10, delayMs: 0, nowMs: wallMs, wallMs },
+        muted: new Set(),
+        seenByOthers: new Set(),
+        sentByOthersMs: 0,
+        openMax: 10,
+        delayMs: 0,
+        nowMs: wallMs,
+        wallMs,
       });
       queue.delivered(items);
       sent.push(...items);
