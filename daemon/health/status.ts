@@ -49,8 +49,8 @@ export function statusIn(seen: Situation): StatusAnswer {
   ];
   const failover = failoverNotes(seen);
   const differing = new Set(differences.flatMap(({ objects }) => objects.map(keyOf)));
-  const findings = (differing.size === 0 ? [] : findingsIn(seen)).filter(({ objects }) =>
-    objects.some((one) => differing.has(keyOf(one))),
+  const findings = (differing.size === 0 || seen.removed !== null ? [] : findingsIn(seen)).filter(
+    ({ objects }) => objects.some((one) => differing.has(keyOf(one))),
   );
   return {
     ok: differences.length === 0,

@@ -71,12 +71,11 @@ export function statusLabel(state: string): string {
   return labels.get(state) ?? capitalize(state);
 }
 
-/** Returns the condition to show for a service. One without a ready instance never looks merely slow or doubtful. */
+/** Returns the condition to show for a service. One without a ready instance is down, and not merely unhealthy. */
 export function shownCondition({
   condition,
   state,
 }: Pick<ServiceRow, 'condition' | 'state'>): WorkState {
-  return state === 'down' && condition !== 'starting' && condition !== 'failing'
-    ? 'down'
-    : condition;
+  const saysMore = ['starting', 'failing', 'waiting-secrets'].includes(condition);
+  return state === 'down' && !saysMore ? 'down' : condition;
 }
