@@ -41,12 +41,17 @@ export function withOutages({ services, alerts, world }: Situation, draft: Draft
       : draft.text;
   const sources = new Set(down.map((name) => world.view.services.get(name)?.source));
   const isShared = sources.size > 1 && lead?.judged.awaits === draft.subject;
+  const hostFault = isShared
+    ? `${draft.subject} is unreachable`
+    : draft.kind === 'host' && lead?.judged.code === 'engine'
+      ? `the container engine on ${draft.subject} is not responding`
+      : null;
   const isAlarm = raised.some(({ subject }) => down.includes(subject));
   return {
     ...draft,
     ...(isAlarm && { severity: 'alarm' }),
     objects,
     down,
-    outage: `${symptom}: ${isShared ? `${draft.subject} is unreachable` : cause}`,
+    outage: `${symptom}: ${hostFault ?? cause}`,
   };
 }

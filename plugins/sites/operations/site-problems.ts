@@ -31,7 +31,7 @@ export function siteProblems(node: NodeApi, nowMs: number): readonly Symptom[] {
       subject: `site ${row.name}`,
       objects: objectRefs('site', [row.name]),
       text: `site ${row.name} is unavailable${where}: ${reason}`,
-      todo: todo ?? '',
+      todo: `${todo ?? ''}${unchecked?.cause === 'service' ? '; if it is listening, check the firewall and the network of its host' : ''}`,
       holdMs,
       ...(hosts.length > 0 && !served.has(row.service) && { unreachable: row.service }),
     };

@@ -423,6 +423,13 @@ services: { ${work('caddy')}, ${work('traefik')} }
   expect(reported.join()).toContain(why);
 });
 
+test('blames the quorum as soon as most voters are dead, before the guard notices', () => {
+  for (const name of ['h2', 'h3']) world.node.kill(name);
+  world.hold('shopdata', null);
+  const { row } = world.look().services.find((one) => one.row.name === 'shop')!;
+  expect(row).toMatchObject({ condition: 'unknown', causes: [{ code: 'quorum' }] });
+});
+
 test('status names the dependency that a service is waiting for', async () => {
   world = await FakeCluster.make(`apiVersion: trellis/v1
 services:
