@@ -236,7 +236,8 @@ function describeBlocker(
   ]);
   const ofWork = all.find(
     ({ alert }) =>
-      ids.includes(alert.id) && (alert.kind === serviceAlertKind || !isStillCreating(alert.text)),
+      ids.includes(`${alert.kind}:${alert.subject}`) &&
+      (alert.kind === serviceAlertKind || !isStillCreating(alert.text)),
   );
   if (ofWork !== undefined) return ofWork.alert.text;
   const found = all.find(

@@ -41,7 +41,7 @@ const version = () => world.host(0).node.envView().secrets.get('stripe')?.versio
 test('every view names a secret without a value and the command that sets it', async () => {
   await apply();
   world.pass(alertMs);
-  for (const line of ['ps', 'service ls', 'service show pay', 'status']) {
+  for (const line of ['ps', 'service ls', 'service show pay', 'status --all']) {
     const shown = await output(line);
     expect(shown, line).toContain('waiting-secrets');
     expect(shown, line).toContain('is waiting for secrets: stripe');
