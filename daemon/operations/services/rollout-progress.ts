@@ -463,7 +463,7 @@ function describeRollout(
   const { why, ...flags } = seen.pauseReason();
   return {
     state: 'waiting',
-    cause: why === null ? far : `${far}, paused: ${why}`,
+    cause: `${far}, ${why === null ? 'waiting to replace the next instance' : `paused: ${why}`}`,
     todo: null,
     ...flags,
   };
