@@ -45,7 +45,7 @@ async function alertsDuring(act: () => Promise<void>): Promise<readonly string[]
     act().finally(() => (isOver = true)),
     eventually(look, { withinMs: 400_000, everyMs: 1_000 }),
   ]);
-  for (const { kind, at, text } of await cluster.ask<EventRow[]>(0, 'events/ls', { max: 500 }))
+  for (const { kind, at, text } of await cluster.json<EventRow[]>(0, ['events', '--max', '500']))
     if (kind.startsWith('alert.') && at > began) found.add(`${kind}: ${text}`);
   return [...found];
 }
