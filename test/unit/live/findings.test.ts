@@ -423,7 +423,7 @@ services: { ${work('caddy')}, ${work('traefik')} }
   expect(reported.join()).toContain(why);
 });
 
-test('blames the quorum as soon as most voters are dead, before the guard notices', () => {
+test('reports a lost quorum as soon as its hosts are dead, before the guard notices', () => {
   for (const name of ['h2', 'h3']) world.node.kill(name);
   world.hold('shopdata', null);
   const { row } = world.look().services.find((one) => one.row.name === 'shop')!;
