@@ -7,6 +7,7 @@ import { testSize } from '../run/test-size.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage, webImage } from '../testbed/image.ts';
 import { untilReplicated } from '../testbed/replicas.ts';
+import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 
 const projects = ['one', 'two', 'three', 'four'];
 /** Each round has a deployment and a move of every project, and one reboot. */
@@ -14,9 +15,11 @@ const rounds = testSize({ quick: 2, full: 11 });
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 3 });
+  cluster = await TestCluster.create({ hosts: 3, roles: [['db'], ['db'], ['db']] });
   await webImage(cluster.bed.host(0), 'demo/web:1', 'hello');
   await cluster.waitVoters(3);
+  // A reboot that nobody announced is meant to raise `host-rebooted`.
+  await cluster.json(0, ['env', 'set', 'reboots', '00:00-24:00']);
 }, 240_000);
 
 afterAll(() => cluster?.destroy());
@@ -74,14 +77,22 @@ it('raises no alert during a pull of 70 s and an initial copy of 1 GB', async ()
     });
     await eventually(() => server.log().includes('listening'), { withinMs: 10_000 });
   }
-  const fill = `sh -c 'head -c 1000000000 /dev/urandom > /data/file; exec serve'`;
+  const fill = 'mkdir -p /srv/large && head -c 1000000000 /dev/urandom > /srv/large/file';
+  await cluster.bed.host(0).mustExec(fill);
+  const large = `apiVersion: trellis/v1
+roles: { db: {} }
+storage: { large: { role: db, driver: sync, exclusive: true, path: /srv/large } }
+services: { reader: { role: db, image: 'demo/web:1', follows: large } }`;
   const act = async (): Promise<void> => {
     await Promise.all([
       deploy('slow', 'image: 127.0.0.1:5000/slow:1'),
-      deploy('large', `image: demo/web:1, command: "${fill}"`),
+      cluster.mustApply(0, large),
     ]);
     await untilReplicated(cluster, 0);
-    for (const name of ['slow', 'large']) await cluster.json(0, ['down', name, '--yes']);
+    const rows = await cluster.ask<StorageRow[]>(0, 'storage/ls');
+    const copies = rows.find(({ name }) => name === 'large')!.hosts;
+    expect(copies.map(({ bytes }) => (bytes ?? 0) >= 1e9)).toEqual([true, true, true]);
+    await cluster.json(0, ['down', 'slow', '--yes']);
   };
   expect(await alertsDuring(act)).toEqual([]);
 }, 500_000);

@@ -10,21 +10,27 @@ import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
 import { mayRunStorage, placementOf } from '../../../daemon/operations/data/replicas.ts';
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { BackgroundWork } from '../../../daemon/operations/operation-hooks.ts';
+import { replicaLagMsMax } from '../../storage-api.ts';
 
 type Row = StorageFact['storage'][number];
 
 /**
- * Why a replica cannot take over. `behind`: it lags or is offline. `stuck`: replication failed, or its data came from a
- * previous primary. `initial`: its initial copy has not reported progress yet. `copying`: its initial copy is in
- * progress.
+ * Why a replica cannot take over.
+ * - `behind`: it lags or is offline.
+ * - `stuck`: replication failed.
+ * - `rejoining`: it has just got a new primary, restarted or caught up, and is not confirmed yet.
+ * - `initial`: its initial copy has not reported progress yet.
+ * - `copying`: its initial copy is in progress.
  */
-type Obstacle = 'behind' | 'stuck' | 'initial' | 'copying';
+type Obstacle = 'behind' | 'stuck' | 'rejoining' | 'initial' | 'copying';
 
 /**
  * How long to wait before alerting, by the reason that the replica cannot take over. A replica that is `behind` has
  * already lagged for 10 s, so its delay is short. Reasons that are not listed use the default delay.
  */
 const holdsMs: Readonly<Partial<Record<Obstacle, number>>> = { behind: 2_000, stuck: 10_000 };
+/** Every move leaves the replicas unconfirmed for some seconds, and one that rejoins is enough. */
+const rejoinMs = 40_000;
 
 /** A replicated storage that has a primary, with the state of its replicas. */
 export interface StorageReplicas {
@@ -73,6 +79,7 @@ function causeOf(others: StorageReplicas['others']): Pick<Symptom, 'cause'> {
 }
 
 function holdOf(others: StorageReplicas['others']): Pick<Symptom, 'holdMs'> {
+  if (others.some(({ obstacle }) => obstacle === 'rejoining')) return { holdMs: rejoinMs };
   const holds = others.flatMap(({ obstacle = 'behind' }) => holdsMs[obstacle] ?? []);
   return holds.length === 0 ? {} : { holdMs: Math.min(...holds) };
 }
@@ -112,9 +119,11 @@ export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
         row: storageFactOf(node, host)?.storage.find((one) => one.id === id),
       }))
       .filter(({ host, row }) => host.roles.includes(role) || row?.state === 'active');
-    const active = rows.find(
-      ({ host, row }) => row?.state === 'active' && ['alive', 'suspect'].includes(host.liveness),
-    );
+    const active = rows
+      .toSorted((a, b) => (b.row?.epoch ?? 0) - (a.row?.epoch ?? 0))
+      .find(
+        ({ host, row }) => row?.state === 'active' && ['alive', 'suspect'].includes(host.liveness),
+      );
     const others = rows.filter((one) => one !== active && !isPinnedAway(placement, one.host.name));
     if (active === undefined || others.length === 0) return [];
     return [
@@ -130,11 +139,28 @@ export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
             return { name: host.name, why: 'is unreachable', obstacle: 'behind', isDead: true };
           if (row?.isInSync === true && row.epoch >= (active.row?.epoch ?? 0))
             return { name: host.name, why: '' };
+          if (isRejoining(row, active.row?.epoch ?? 0, replicaLagMsMax(storage)))
+            return {
+              name: host.name,
+              why: 'has not confirmed its replica with the primary',
+              obstacle: 'rejoining',
+            };
           return { name: host.name, why: whyNot(row), obstacle: obstacleOf(row) };
         }),
       },
     ];
   });
+}
+
+function isRejoining(row: Row | undefined, epoch: number, lagMsMax: number): boolean {
+  if (
+    row === undefined ||
+    row.state === 'absent' ||
+    row.state === 'failed' ||
+    row.progress !== undefined
+  )
+    return false;
+  return row.epoch < epoch || (row.reason === null && (row.lagMs ?? 0) < lagMsMax);
 }
 
 function obstacleOf(row: Row | undefined): Obstacle {

@@ -67,6 +67,16 @@ describe('when no replica can take over', () => {
     expect(isOkFor(1, {})).toBe(true);
   });
 
+  test.each([
+    ['follows a new primary', { epoch: 3, lagMs: null }],
+    ['has restarted', { lagMs: null }],
+    ['has caught up', { lagMs: 0 }],
+  ])('waits 40 s for a replica that %s, even while another one is offline', (_, row) => {
+    world.node.kill(standbys[0]!);
+    const rejoining = { ...row, isInSync: false };
+    expect([isOkFor(40, rejoining), isOkFor(1, rejoining)]).toEqual([true, false]);
+  });
+
   test('raises an alert within 15 s if the initial copy fails', () => {
     expect(isOkFor(14, { ...absent, state: 'failed', reason: 'DISK_FULL' })).toBe(false);
   });
