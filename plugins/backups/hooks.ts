@@ -36,9 +36,8 @@ export function symptomOf(state: TaskState, nowMs: number): Symptom | null {
     return { ...common, text: `${describe(state)} is overdue${age}`, todo: retry };
   if (failure === undefined || (task.kind === 'expire' && failure.failures < expireFailuresMax))
     return null;
-  const [reason, ...advice] = failure.error.split('; ');
-  const text = `${describe(state)} failed on ${failure.host.name}${age}: ${reason}`;
-  return { ...common, text, todo: [...advice, `to try again now, ${retry}`].join('; ') };
+  const text = `${describe(state)} failed on ${failure.host.name}${age}: ${failure.error}`;
+  return { ...common, text, todo: `to try again now, ${retry}` };
 }
 
 function check(of: 'backup' | 'repository-check', state: 'failed' | 'overdue') {

@@ -62,7 +62,7 @@ function quorumAlerts({ status, env }: AlertSnapshot): Problem[] {
   return [
     alert('no-quorum', env, {
       text: `no quorum in ${env}: ${silent} of ${status.voters.length} voting hosts are unreachable, so services cannot fail over`,
-      todo: 'bring the hosts back online; if a majority of the voters is permanently lost, see `trellis help env force-voters`',
+      todo: 'bring the hosts back online; if they are permanently lost, see `trellis help env force-voters`',
     }),
   ];
 }

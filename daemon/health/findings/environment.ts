@@ -50,7 +50,7 @@ export function voterFindings(seen: Situation, causes: Causes): Draft[] {
       todo:
         quorumAdvice(seen.world) ??
         alert?.todo ??
-        'bring the hosts back online; if a majority of the voters is permanently lost, see `trellis help env force-voters`',
+        'bring the hosts back online; if they are permanently lost, see `trellis help env force-voters`',
       alerts,
     },
   ];

@@ -21,6 +21,7 @@ import { exclusiveServices, hostState, instancesOf } from './host-rows.ts';
 import { liveInstances, isInstanceReady } from './live-instances.ts';
 import { whyItStays } from '../../../crdt/older-reasons.ts';
 import { instanceReason } from '../../../crdt/facts/instance-reason.ts';
+import { yieldNote } from '../leases/yielded-hosts.ts';
 
 /** After this long, `status` reminds the operator that the host is still drained. */
 const forgottenMs = 24 * 3_600_000;
@@ -49,6 +50,19 @@ export function remainingInstances(
       return { instance: fact.instance, ...reasonOf(node, host, { fact, isHeld, time }) };
     })
     .toSorted((a, b) => compareText(a.instance, b.instance));
+}
+
+function handover(node: NodeApi, from: HostView, role = ''): Omit<LeftWork, 'instance'> {
+  const notes = node
+    .hosts()
+    .filter(
+      ({ id, liveness, roles }) => id !== from.id && liveness === 'alive' && roles.includes(role),
+    )
+    .map((host) => yieldNote(node, host));
+  const note = notes.includes(null) ? null : (notes[0] ?? null);
+  return note === null
+    ? { stays: false, reason: 'is being handed over' }
+    : { stays: false, reason: `waits, because ${note.text}; ${note.todo}` };
 }
 
 function reasonOf(
@@ -91,7 +105,7 @@ function reasonOf(
   const isRunning = fact.run !== undefined && fact.state === 'running';
   if (isHeld && isRunning && !isImmediateDrain(node.envView(), host.id))
     return { stays: false, code: 'job', reason: 'runs until the job finishes (--now stops it)' };
-  if (isHeld) return { stays: false, reason: 'is being handed over' };
+  if (isHeld) return handover(node, host, service?.role);
   if (fact.isLeaving === true || place === undefined)
     return { stays: false, code: 'draining', reason: 'is draining its connections' };
   const target = node.hosts().find(({ id }) => id === place.host);

@@ -26,6 +26,7 @@ import {
   previousVersionName,
   newVersionName,
   describeVersionChanges,
+  isOtherImage,
 } from '../../plan/explain/version-diff.ts';
 import { isoOf } from '../format-time.ts';
 import type { ChangeAnswer, ChangedSlot } from './rollout-answers.ts';
@@ -154,10 +155,8 @@ function answerOf(
   const image = imageOf(service, inputs.images) ?? null;
   const former = change?.former ?? service;
   const [from, to] = [previousVersionName(former, service), newVersionName(former, service)];
-  const news = describeVersionChanges(
-    { service: former, image: change?.formerImage ?? null },
-    { service, image },
-  );
+  const before = { service: former, image: change?.formerImage ?? null };
+  const news = describeVersionChanges(before, { service, image });
   const sinceMs = changedAt(node, inputs, service.id);
   const isBack = change?.isBack === true;
   const seen = places.map((place) =>
@@ -175,6 +174,7 @@ function answerOf(
   );
   const reported = { service: service.name, what: news.join(', '), from, to, slots };
   const words = describeRollout(reported, {
+    isNewImage: isOtherImage(before, { service, image }),
     isBack,
     isOver: change?.isDone === true,
     isWatched: coordinator !== null,
@@ -387,6 +387,7 @@ function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number
 }
 
 interface Seen {
+  readonly isNewImage: boolean;
   /** Whether the rollout is being rolled back. */
   readonly isBack: boolean;
   /** Whether the plan records the rollout as complete. */
@@ -454,7 +455,7 @@ function describeRollout(
   if (seen.isOver || (isAllThere && !seen.isWatched))
     return { state: 'done', cause: null, todo: null };
   const next = slots.filter(({ state }) => state === 'replacing').map(placeOf);
-  const far = `${service} ${describeAction({ what, from, to })}: ${there} of ${slots.length} done`;
+  const far = `${service} ${describeAction({ what, from, to }, seen)}: ${there} of ${slots.length} done`;
   if (isAllThere) return { state: 'going', cause: `${far}, monitoring for failures`, todo: null };
   if (next.length > 0) {
     const cause = `${far}, replacing ${listed(next)}`;
@@ -469,10 +470,13 @@ function describeRollout(
   };
 }
 
-function describeAction({ what, from, to }: Pick<ChangeAnswer, 'what' | 'from' | 'to'>): string {
+function describeAction(
+  { what, from, to }: Pick<ChangeAnswer, 'what' | 'from' | 'to'>,
+  { isNewImage }: Seen,
+): string {
   if (what === '') return 'is updating';
   if (what === 'restart') return 'is restarting';
-  return what.startsWith('image ') ? `is updating from ${from} to ${to}` : `is updating (${what})`;
+  return isNewImage ? `is updating from ${from} to ${to}` : `is updating (${what})`;
 }
 
 /** Describes a failed version, for example ':2 did not become ready on h1 (404 for /)'. */

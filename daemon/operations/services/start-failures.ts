@@ -68,7 +68,7 @@ export function afterEnd(seen: SeenInstance): string {
     return `if it is meant to exit, set \`${mayEnd}\` in its file`;
   return hasRun(seen)
     ? `check \`trellis logs ${service}\``
-    : `check \`trellis service show ${service}\``;
+    : `correct the cause in its file and apply that again, or fix it on ${seen.host}; \`trellis service show ${service}\` lists its settings`;
 }
 
 /** Whether the process ever started. If not, it has no logs, and the engine's error explains the failure. */

@@ -71,6 +71,6 @@ test('a retention that has to wait is reported only after several attempts', () 
   };
   expect([textAfter(5), textAfter(6)]).toEqual([
     undefined,
-    'the removal of old backups of shop failed on h2: it is locked',
+    'the removal of old backups of shop failed on h2: it is locked; wait',
   ]);
 });

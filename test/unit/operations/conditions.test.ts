@@ -239,9 +239,11 @@ describe('instance condition', () => {
     const todo = (changes: Partial<SeenInstance>) =>
       evaluateInstance(seen({ state: 'failed', ...changes })).todo;
     const failed = 'START_FAILED: site-0 did not start: ';
-    const show = 'check `trellis service show site`';
-    expect(todo({ reason: `${failed}no such device` })).toBe(show);
-    expect(todo({ lastEnd: { ...end('exit code unknown'), exitCode: null } })).toBe(show);
+    const show = expect.stringMatching(
+      /^correct the cause in its file.*`trellis service show site`/,
+    );
+    expect(todo({ reason: `${failed}no such device` })).toEqual(show);
+    expect(todo({ lastEnd: { ...end('exit code unknown'), exitCode: null } })).toEqual(show);
     const logs = 'check `trellis logs site`';
     expect(todo({ reason: `${failed}it ended 3 times` })).toBe(logs);
     expect(todo({ reason: `${failed}no`, lastEnd: end('exit code 1') })).toBe(logs);

@@ -14,6 +14,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { leaseSubjects } from '../../../daemon/plan/leases/leases.ts';
 import type { Clock } from '../../../daemon/ports.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
+import { remainingInstances } from '../../../daemon/operations/hosts/remaining-instances.ts';
 
 const all = [
   ...hostOperations({} as HostTools),
@@ -283,4 +284,7 @@ test('the dry run of a drain says that the move is blocked if all targets have y
   const { planned } = await run<DrainAnswer>('host/drain', { host, dryRun: true });
   expect(planned?.summary).toContain("ex-0 moves only after another host's yield has ended");
   expect(planned?.steps[0]?.reason).toContain('`trellis lease yield --undo --host h');
+  await run('host/drain', { host });
+  const [left] = remainingInstances(node, node.host(host), { nowMs: mondayMs, offsetMs: () => 0 });
+  expect(left?.reason).toMatch(/^waits, because h\d has yielded.*yield --undo/);
 });
