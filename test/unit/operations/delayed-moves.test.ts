@@ -285,6 +285,6 @@ test('the dry run of a drain says that the move is blocked if all targets have y
   expect(planned?.summary).toContain("ex-0 moves only after another host's yield has ended");
   expect(planned?.steps[0]?.reason).toContain('`trellis lease yield --undo --host h');
   await run('host/drain', { host });
-  const [left] = remainingInstances(node, node.host(host), { nowMs: mondayMs, offsetMs: () => 0 });
+  const [left] = remainingInstances(node, node.host(host), { wallMs: mondayMs, offsetOf: () => 0 });
   expect(left?.reason).toMatch(/^waits, because h\d has yielded.*yield --undo/);
 });
