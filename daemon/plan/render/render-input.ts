@@ -51,6 +51,8 @@ export interface EndedJob {
 
 /** The state that determines which spec a local instance gets during a rollout. */
 export interface InstanceRollout {
+  /** See `firstStartOf`. */
+  readonly firstStart?: 'blocked' | 'pending' | undefined;
   readonly goal: Goal;
   /** The instance's container as last reported by the container engine, or null if there is none. */
   readonly runs: { readonly spec: string; readonly isActive: boolean } | null;

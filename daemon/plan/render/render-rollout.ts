@@ -58,13 +58,14 @@ function imageIn({
 }
 
 function keepsOtherSpec(
-  { goal, runs, isBusy, hasRefused, isProven }: InstanceRollout,
+  { goal, runs, isBusy, hasRefused, isProven, firstStart }: InstanceRollout,
   { wanted, other }: { readonly wanted: DesiredInstance; readonly other: DesiredInstance },
 ): boolean {
   const isRunningOther = runs?.isActive === true && runs.spec === other.spec;
   if (!isRunningOther && mustNotRestartOld(goal)) return false;
   if (hasRefused) return !goal.wanted.isFormer;
-  if (isBusy) return false;
+  if (isBusy || firstStart === 'blocked') return false;
+  if (firstStart === 'pending' && runs?.spec === wanted.spec) return false;
   if (runs?.isActive === true) return isRunningOther && runs.spec !== wanted.spec;
   // A stopped instance starts with the old version until the new one has proved to work. During a rollback it always
   // gets the rollback target, because the other version is the one that failed.

@@ -23,6 +23,7 @@ import type { PlanningOptions } from '../planning-options.ts';
 import type { InstanceRollout } from '../render/render-input.ts';
 import { maxUnavailableOf, orderOf } from './replacement.ts';
 import {
+  firstStartOf,
   fits,
   hasFailed,
   isBroken,
@@ -235,6 +236,7 @@ export class Rollouts {
       return {
         goal: isAtOnce ? { ...goal, other: null } : goal,
         runs: instance === undefined ? null : { spec: instance.spec, isActive },
+        firstStart: firstStartOf(instance, goal, this.#hosts.instances()),
         isBusy,
         mayBegin: isBusy || isAtOnce || (instance !== undefined && isBroken(instance)),
         hasRefused: instance !== undefined && hasRejectedTarget(instance, goal),

@@ -55,3 +55,22 @@ export function isComplete({ slots, isProven }: RollingService, goal: Goal): boo
 export function hasFailed(slots: readonly RollingSlot[]): boolean {
   return slots.some(({ hasRefused }) => hasRefused);
 }
+
+/**
+ * Classifies an instance that has never started, during a rollout whose outgoing version has no container on any host.
+ * Only containers get rollout steps, so an instance that cannot be created with that version would wait forever.
+ */
+export function firstStartOf(
+  instance: InstanceFact | undefined,
+  { other }: Goal,
+  all: readonly { readonly instance: InstanceFact }[],
+): 'blocked' | 'pending' | undefined {
+  if (instance === undefined || other === null) return undefined;
+  if (hasContainer(instance) && instance.state !== 'created') return undefined;
+  const isOutgoing = (one: InstanceFact): boolean =>
+    one.serviceId === instance.serviceId && hasContainer(one) && one.revision === other.revision;
+  if (all.some((one) => isOutgoing(one.instance))) return undefined;
+  return instance.state === 'failed' || instance.missingSecrets !== undefined
+    ? 'blocked'
+    : 'pending';
+}

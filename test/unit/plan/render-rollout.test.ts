@@ -4,6 +4,8 @@ import { renderDuringRollout } from '../../../daemon/plan/render/render-rollout.
 import type { InstanceRollout } from '../../../daemon/plan/render/render-input.ts';
 import type { DesiredInstance } from '../../../plugins/api.ts';
 import { serviceOf } from '../../property/plan/plan-arbitraries.ts';
+import { firstStartOf } from '../../../daemon/plan/rollout/slot-states.ts';
+import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 
 const createVersion = (image: string, isFormer: boolean): VersionedSpec => ({
   service: serviceOf(0, { image }),
@@ -144,4 +146,24 @@ test('pulls the next image while an instance waits for its rollout step, unless 
     ).replacement?.nextImage;
   expect(nextOf({})).toEqual({ image: '2', clusterImage: null });
   expect([nextOf({ isBusy: true }), nextOf({ hasRefused: true })]).toEqual([undefined, undefined]);
+});
+
+test('goes on to the new version if the previous one has no container and cannot get one', () => {
+  const imageFor = (fields: object, ...others: object[]) => {
+    const all = [fields, ...others].map((one) => ({
+      instance: { containerId: '', state: 'waiting', spec: 'spec 1', ...one } as InstanceFact,
+    }));
+    const { instance } = all[0]!;
+    const runs = { spec: instance.spec, isActive: false };
+    return imageOf({ runs, firstStart: firstStartOf(instance, goal, all) });
+  };
+  const steps = [
+    { state: 'failed' },
+    { missingSecrets: ['key'] },
+    { spec: 'spec 2', state: 'pulling' },
+    { spec: 'spec 2', state: 'created', containerId: 'a', revision: 'r2' },
+  ];
+  expect(steps.map((one) => imageFor(one))).toEqual(['2', '2', '2', '2']);
+  expect(imageFor({ state: 'pulling' })).toBe('1');
+  expect(imageFor({ state: 'failed' }, { containerId: 'b', revision: 'r1' })).toBe('1');
 });
