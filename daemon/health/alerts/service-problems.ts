@@ -49,7 +49,10 @@ export function watchedServices(
     problemsIn([status]).map((problem) => ({
       ...problem,
       ...progressOf(status, world, byService),
-      ...(!problem.isTrying && { deadlineMs: problem.isLasting ? 0 : failureDeadlineMs }),
+      // A host may only be rebooting, and to a daemon that has just started, all hosts look unreachable.
+      ...(!problem.isTrying && {
+        deadlineMs: problem.isLasting && status.judged.awaits === undefined ? 0 : failureDeadlineMs,
+      }),
     })),
   );
 }

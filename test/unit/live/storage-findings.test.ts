@@ -4,6 +4,7 @@ import { findingsIn } from '../../../daemon/health/findings/findings.ts';
 import type { Finding } from '../../../daemon/health/findings/finding.ts';
 import { statusIn } from '../../../daemon/health/status.ts';
 import { FakeCluster } from './fake-cluster.ts';
+import { watchedServices } from '../../../daemon/health/alerts/service-problems.ts';
 
 const file = `apiVersion: trellis/v1
 roles: { db: {} }
@@ -91,6 +92,15 @@ describe('when no replica can take over', () => {
     expect([isOkFor(30, absent), isOkFor(2, behind), isOkFor(1, {})]).toEqual([true, true, true]);
     expect(statusIn(world.look()).replication).toBeUndefined();
   });
+});
+
+test('an unreachable host with the only current data gets 20 s before the alert', () => {
+  for (const host of standbys) reportStorage(host, { isInSync: false, lagMs: null });
+  world.node.kill(primary);
+  world.node.holders.clear();
+  expect(watchedServices(world.node, world.leases)).toMatchObject([
+    { text: expect.stringContaining('has its data'), deadlineMs: 20_000 },
+  ]);
 });
 
 describe('after a failover', () => {
