@@ -70,6 +70,9 @@ export const capacityLevel = 7;
 /** The first feature level at which the voters store which copies of a replicated storage are current. */
 export const copySetsLevel = 8;
 
+/** The first feature level at which hosts apply `Rules` to the edits that they receive, and check a second factor. */
+export const permissionsLevel = 8;
+
 interface FieldLevel {
   /** The kind of object that has the field, such as 'service', or 'settings' for an environment setting. */
   readonly of: string;

@@ -2,6 +2,7 @@
 import type { LeafValue } from './document/leaves.ts';
 import type { Problem } from './document/problem.ts';
 import type { FileErrors, FileNode } from './file/file-tree.ts';
+import type { SettingPrivilege } from './privileges/privilege.ts';
 
 /** The environment settings of all plugins, as fields of `EnvView`. A plugin adds its own with `declare module`. */
 export interface PluginSettings {}
@@ -16,11 +17,8 @@ export interface PluginSchema<Kinds, View, File, Existing> {
   readonly settings?: {
     /** The feature level at which the settings were introduced; see `levels.ts`. */
     readonly level: number;
-    /**
-     * Every path under which a setting is stored, and the host privilege that it grants: 'none', or a description to
-     * which the setting's value is appended.
-     */
-    readonly privileges: Readonly<Record<string, string>>;
+    /** Every path under which a setting is stored, and its privilege. The first path that matches applies. */
+    readonly privileges: Readonly<Record<string, SettingPrivilege>>;
     /** Reads the settings, ignoring invalid values. */
     read(leaves: ReadonlyMap<string, LeafValue>): PluginSettings;
   };

@@ -121,6 +121,7 @@ export class Workload {
       log,
       blobs,
       secrets: this.find(secretSource)!,
+      allowedPaths: () => member.node.envView().allowedPaths,
       stateDir: (plugin) => store.pluginDir(plugin),
       requestReconcile: (plugin, reason) => {
         log.debug('reconcile.requested', { plugin, reason });

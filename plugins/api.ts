@@ -131,6 +131,8 @@ export interface PluginContext {
   readonly blobs: Blobs;
   /** Omitted only where no desired state refers to a secret. */
   readonly secrets?: SecretSource;
+  /** Returns the directories that an admin has allowed operators to use, if any. */
+  readonly allowedPaths?: (() => readonly string[] | undefined) | undefined;
   /**
    * Claims an action that only one host in the environment may ever perform, identified by a lease name and a number.
    * Resolves to true if this host is the first to claim it. Numbers must increase for each lease name. Rejects if no

@@ -27,5 +27,6 @@ export const plugins: readonly string[] = [
   'links', // Promotion and management across clusters
   'cluster-backup', // Backup and restore of the configuration, operators and secrets
   'upgrade', // Rolling upgrades of Trellis itself
+  'permissions', // The host directories that operators may use
   'promotion', // Changes, and their promotion between environments
 ];

@@ -125,6 +125,8 @@ export interface Kind<
   readonly section: Section;
   /** Set if a plan names all objects with the same new privilege in one sentence. Its verb must suit a plural. */
   readonly groupsPrivileges?: true;
+  /** Set if any operator may remove the privileges of such an object, or the whole object. */
+  readonly isRemovalHarmless?: true;
   /** The section name in files, if it differs from `section`. */
   readonly inFile?: string;
   /** One sentence for the file format reference. */

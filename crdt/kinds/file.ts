@@ -1,6 +1,6 @@
 /** Declares configuration files, which are mounted into containers or written to the hosts of a role. */
-import { needsAdmin } from '../privileges/host-paths.ts';
-import type { Grant } from '../privileges/privilege.ts';
+import { needsAdmin, unlistedPathGrants } from '../privileges/host-paths.ts';
+import type { Grant, Rules } from '../privileges/privilege.ts';
 import { reportInvalid } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import { filesLevel, type ConfigFile } from '../files/model.ts';
@@ -33,16 +33,17 @@ function ownerError(text: string): string | null {
   return isGood && parts.length <= 2 ? null : `must be ${ownerTypeName}`;
 }
 
-function systemFileGrants(path: string, file: FileSpec): readonly Grant[] {
-  if (!needsAdmin(path)) return [];
+function systemFileGrants(path: string, file: FileSpec, rules: Rules): readonly Grant[] {
   const { template, content, blob, variants = [], mode: permissions, owner, role } = file;
   const bodies = variants.map((one) => [one.when, one.template, one.content, one.blob]);
   const detail = JSON.stringify([template, content, blob, bodies, permissions, owner, role]);
+  if (!needsAdmin(path)) return unlistedPathGrants(path, rules, detail);
   return [{ what: 'writes a system file', item: path, detail }];
 }
 
 export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
   section: 'configFiles',
+  isRemovalHarmless: true,
   inFile: 'files',
   about: 'Configuration files that are mounted into containers or written to the hosts of a role.',
   countMax: 1_000,

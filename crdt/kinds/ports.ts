@@ -13,6 +13,7 @@ import { longPorts } from '../file/short-forms.ts';
 import type { Form, PartsOf } from './field.ts';
 import { isText, isWhole, nameOf, oneLeaf, oneOf } from './forms.ts';
 import { findParts, fitsParts, group, printParts, storeParts } from './group.ts';
+import { mirrorPortGrants } from '../privileges/containers.ts';
 
 export type PortSpec = Pick<ServicePort, 'name' | 'container'> & Partial<ServicePort>;
 
@@ -77,7 +78,7 @@ const parts: PartsOf<WrittenPort> = {
       "The port number to publish on the host. `auto` takes a free one from the environment's `ports.range`, and defaults to `expose: public` and `reach: cluster`. If omitted, the port is only reachable through the service's name.",
     example: '8080',
     form: hostPort,
-    privilege: 'none',
+    privilege: mirrorPortGrants,
   },
   protocol: {
     about: 'The transport protocol of the port.',

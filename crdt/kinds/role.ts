@@ -141,7 +141,9 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
       form: checkedText('an IP address', addressFault),
       level: 7,
       change: 'nothing',
-      privilege: (item: string) => [{ what: 'adds an IP address to its hosts', item }],
+      privilege: (item: string) => [
+        { what: 'adds an IP address to its hosts', item, isRemovalHarmless: true },
+      ],
     },
     addressHook: {
       title: 'address hook',
@@ -153,7 +155,7 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
       level: 7,
       change: 'nothing',
       privilege: (item: string, { name }: RoleSpec) => [
-        { what: 'runs a program as root', item, role: name },
+        { what: 'runs a program as root', item, role: name, isRemovalHarmless: true },
       ],
     },
     includes: {

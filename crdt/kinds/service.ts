@@ -170,6 +170,7 @@ function readVariables(
 
 export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
   section: 'services',
+  isRemovalHarmless: true,
   about: 'Containers that run on the hosts of a role.',
   countMax: 10_000,
   otherNames: serviceNames,

@@ -1,5 +1,5 @@
 /** Declares storage: a directory on the hosts of a role that is active on one of them at a time. */
-import { needsAdmin } from '../privileges/host-paths.ts';
+import { needsAdmin, unlistedPathGrants } from '../privileges/host-paths.ts';
 import { formatSize, parseSize } from '../durations.ts';
 import { choice, scalarText, valueOf, reportInvalid } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
@@ -13,6 +13,7 @@ import type { Form, Kind, ObjectSpec } from './field.ts';
 import { flag, isText, isWhole, mark, nameOf, oneLeaf, oneOf, time, whole } from './forms.ts';
 import { leaseForm, type LeaseSpec } from './lease.ts';
 import { placementDefault, placementForm, type PlacementSpec } from './placement.ts';
+import type { Rules } from '../privileges/privilege.ts';
 
 type ReplicationField = 'replication' | 'intervalMs' | 'keepHourly' | 'keepDaily';
 type VolumeField = 'sizeBytes' | 'copies';
@@ -110,6 +111,7 @@ export function beginLeaf({ host, use }: StorageInit): LeafValue {
 
 export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
   section: 'storage',
+  isRemovalHarmless: true,
   about: 'Directories on the hosts of a role. Services use them through `follows`.',
   countMax: storageMax,
   storedLast: ['lease'],
@@ -146,8 +148,8 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       example: '/srv/shop',
       form: directory,
       isRequired: true,
-      privilege: (path: string, { backup }: Partial<StorageSpec>) => {
-        if (!needsAdmin(path)) return [];
+      privilege: (path: string, { backup }: Partial<StorageSpec>, rules: Rules) => {
+        if (!needsAdmin(path)) return unlistedPathGrants(path, rules);
         const grant = { what: 'is a system directory', item: path };
         const what = 'sends a system directory to a repository';
         return backup === undefined ? [grant] : [grant, { what, item: backup.repository }];

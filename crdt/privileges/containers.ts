@@ -3,8 +3,8 @@
  * require an admin.
  */
 import { isAtOrBelow } from '../files/names.ts';
-import { isPublicPath, needsAdmin, normalizePath } from './host-paths.ts';
-import type { Grant } from './privilege.ts';
+import { isPublicPath, needsAdmin, normalizePath, unlistedPathGrants } from './host-paths.ts';
+import type { Grant, Rules } from './privilege.ts';
 
 const sockets: Readonly<Record<string, readonly string[]>> = {
   "controls the host's container engine, and therefore every container on it": [
@@ -30,7 +30,11 @@ function each(what: string, items: readonly string[]): Grant[] {
   return items.map((item) => ({ what, item }));
 }
 
-export function hostPathGrants(hostPaths: Readonly<Record<string, string>>): readonly Grant[] {
+export function hostPathGrants(
+  hostPaths: Readonly<Record<string, string>>,
+  _: unknown,
+  rules: Rules,
+): readonly Grant[] {
   return Object.values(hostPaths).flatMap((text) => {
     const [source = '', options = ''] = text.split(':');
     const path = normalizePath(source);
@@ -39,9 +43,10 @@ export function hostPathGrants(hostPaths: Readonly<Record<string, string>>): rea
     const controls = Object.entries(sockets)
       .filter(([, paths]) => paths.some((socket) => path === '/' || isAtOrBelow(socket, path)))
       .map(([what]) => ({ what }));
-    if (!needsAdmin(path) || Object.values(sockets).flat().includes(path)) return controls;
-    if (!options.split(',').includes('ro'))
-      return [...controls, { what: 'can write to host files', item: path }];
+    const isReadOnly = options.split(',').includes('ro');
+    if (!needsAdmin(path)) return unlistedPathGrants(path, rules, isReadOnly ? 'ro' : '');
+    if (Object.values(sockets).flat().includes(path)) return controls;
+    if (!isReadOnly) return [...controls, { what: 'can write to host files', item: path }];
     return [...controls, ...each('can read host system files', isPublicPath(path) ? [] : [path])];
   });
 }
@@ -112,4 +117,12 @@ export function subnetGrants(subnets: Readonly<Record<string, string>>): readonl
     "receives the host's traffic to public addresses",
     Object.values(subnets).filter((range) => !isPrivate(range)),
   );
+}
+
+/** Hosts that were installed over the network trust the packages that are served on this port of their loopback. */
+export const mirrorPort = 744;
+
+export function mirrorPortGrants(port: unknown, _: unknown, rules: Rules): readonly Grant[] {
+  const isTaken = rules !== null && port === mirrorPort;
+  return each("takes the port of the hosts' package mirror", isTaken ? [String(port)] : []);
 }

@@ -11,8 +11,8 @@ import { listedIn, objectKinds, tableOf } from '../kinds/kinds.ts';
 import type { ObjectKind, ObjectLists } from '../kinds/kinds.ts';
 import { nestedPaths, pathLeaves } from './nested-mounts.ts';
 import { grantSentences, grantsOf, privilegesOfRoles } from './objects.ts';
-import { newGrants, type Grant } from './privilege.ts';
-import { settingPrivilege } from './settings.ts';
+import { newGrants, type Grant, type Rules } from './privilege.ts';
+import { settingPrivilege, settingsOfRoles } from './settings.ts';
 
 type Leaves = ReadonlyMap<string, LeafValue>;
 
@@ -23,13 +23,14 @@ interface Draft {
 }
 
 /**
- * Describes each kind of root-level host access that a configuration change grants. An empty list means that a
+ * Describes each privilege that a configuration change grants or removes. An empty list means that a
  * non-admin operator may make the change. `active` has the objects of the active plan, which hosts use even after
  * they were removed from the document.
  */
 export function privilegesOfPuts(
   puts: readonly LeafPut[],
   document: LeafSource,
+  rules: Rules,
   active: Partial<ObjectLists> = {},
 ): readonly string[] {
   const changes = puts.filter(
@@ -43,7 +44,7 @@ export function privilegesOfPuts(
     if (object === 'names') continue;
     if (object === 'settings') {
       sentences.push(
-        ...own.flatMap(({ pointer, value }) => settingPrivilege(pointer, value) ?? []),
+        ...own.flatMap(({ pointer, value }) => settingPrivilege(pointer, value, rules) ?? []),
       );
       inputs.push(...own.flatMap(metadataOf));
       continue;
@@ -57,21 +58,35 @@ export function privilegesOfPuts(
       withOtherPaths.set(object, leaves);
     const after = draftOf(leaves);
     inputs.push(...changedValues(before, after));
-    if (after === null) continue;
-    const gained = newGrants(grantsOfDraft(after), grantsOfDraft(before));
-    sentences.push(...grantSentences(after.kind, after.name, gained));
+    sentences.push(...changedPrivileges(before, after, rules));
   }
   return [
     ...sentences,
-    ...systemFilesUsing(inputs, document),
+    ...systemFilesUsing(inputs, document, rules),
     ...newlyNested(withOtherPaths, document),
-    ...throughNewRoles(changes, document, active),
+    ...throughNewRoles(changes, document, rules, active),
   ];
+}
+
+function changedPrivileges(
+  before: Draft | null,
+  after: Draft | null,
+  rules: Rules,
+): readonly string[] {
+  const [was, is] = [grantsOfDraft(before, rules), grantsOfDraft(after, rules)];
+  const gained = newGrants(is, was);
+  if (after !== null && gained.length > 0) return grantSentences(after.kind, after.name, gained);
+  if (rules === null || before === null || tableOf(before.kind).isRemovalHarmless) return [];
+  const lost = newGrants(was, is).filter(({ isRemovalHarmless }) => !isRemovalHarmless);
+  return grantSentences(before.kind, before.name, lost).map(
+    (text) => `${text}, which this removes`,
+  );
 }
 
 function throughNewRoles(
   changes: readonly LeafPut[],
   document: LeafSource,
+  rules: Rules,
   active: Partial<ObjectLists>,
 ): readonly string[] {
   const roles = changes.flatMap(({ object, pointer, value }) => {
@@ -82,10 +97,11 @@ function throughNewRoles(
   });
   if (roles.length === 0) return [];
   const drafts = [...document.objectIds()].flatMap((id) => draftOf(document.leaves(id)) ?? []);
-  return privilegesOfRoles(roles, (kind) => [
+  const ofObjects = privilegesOfRoles(roles, (kind) => [
     ...drafts.flatMap((one) => (one.kind === kind ? [{ ...one.fields, name: one.name }] : [])),
     ...listedIn(active, kind),
   ]);
+  return rules === null ? ofObjects : [...ofObjects, ...settingsOfRoles(roles, document)];
 }
 
 function newlyNested(
@@ -105,13 +121,21 @@ function draftOf(leaves: Leaves): Draft | null {
   const kind = objectKinds.find((one) => one === leaves.get('/kind'));
   if (kind === undefined || leaves.get('/deleted') === true) return null;
   const name = String(leaves.get('/name') ?? 'an unnamed object');
-  // A privilege can depend on the name, as that of an account does.
-  const fields = { ...findParts(tableOf(kind).fields, new Reading(leaves), ''), name };
+  // A privilege can depend on the name, as that of an account does, or on the source file.
+  const fields = {
+    ...findParts(tableOf(kind).fields, new Reading(leaves), ''),
+    name,
+    source: leaves.get('/source'),
+  };
   return { kind, name, fields };
 }
 
-function grantsOfDraft(draft: Draft | null): readonly Grant[] {
-  return draft === null ? [] : grantsOf(draft.kind, draft.fields);
+/** With `rules`, a value that an admin granted in one field is a new privilege in another. */
+function grantsOfDraft(draft: Draft | null, rules: Rules): readonly Grant[] {
+  const grants = draft === null ? [] : grantsOf(draft.kind, draft.fields, rules);
+  return rules === null
+    ? grants
+    : grants.map((one) => ({ ...one, detail: `${one.pointer} ${one.detail}` }));
 }
 
 /** A variable that templates can read, such as `config.shop` or `meta.rack`. */
@@ -147,11 +171,12 @@ function changedValues(before: Draft | null, after: Draft | null): TemplateInput
 function systemFilesUsing(
   inputs: readonly TemplateInput[],
   document: LeafSource,
+  rules: Rules,
 ): readonly string[] {
   if (inputs.length === 0) return [];
   return [...document.objectIds()].flatMap((id) => {
     const file = document.leaf(id, '/kind') === 'file' ? draftOf(document.leaves(id)) : null;
-    if (file === null || grantsOfDraft(file).length === 0) return [];
+    if (file === null || grantsOfDraft(file, rules).length === 0) return [];
     const { template, variants = [], path } = file.fields as Partial<ConfigFile>;
     const text = [template, ...variants.map((one) => one.template)].join('\n');
     const used = inputs.find((input) => mayRead(text, input));
@@ -180,6 +205,7 @@ function mayGrant(parts: Described): boolean {
  * because it may end up in a system file.
  */
 const relevantLeaves: ReadonlySet<string> = new Set([
+  'source',
   ...pathLeaves,
   ...objectKinds.flatMap((kind) =>
     Object.entries(tableOf(kind).fields)
@@ -200,6 +226,6 @@ export function mayGrantPrivilege(pointer: string): boolean {
     relevantLeaves.has(first) ||
     third === 'meta' ||
     third === 'roles' ||
-    settingPrivilege(pointer, true) !== null
+    settingPrivilege(pointer, true, { allowedPaths: [] }) !== null
   );
 }

@@ -1,9 +1,12 @@
 /**
- * Determines which host paths contain only application data, so that operators may use them. All other paths require an
- * admin.
+ * Determines which host paths an operator may use: those in the directories that an admin has allowed, unless they
+ * belong to the system.
  */
 import { isAtOrBelow } from '../files/names.ts';
 import { reservedPathProblem } from '../storage-path.ts';
+import { projectsDir } from '../compose/project-name.ts';
+import type { LeafReader, LeafValue } from '../document/leaves.ts';
+import type { Grant, Rules } from './privilege.ts';
 
 /**
  * Host directories that only an admin may use, in addition to those that can never be used as storage. Root runs
@@ -15,6 +18,11 @@ const systemDirectories = ['/nix', '/opt', '/root', '/snap', '/tmp', '/var'];
  * dotfiles require an admin, because they contain login files or Trellis state.
  */
 const dataParents = /^\/(home\/[^/]+|srv\/trellis|var\/www)(?=\/|$)/;
+
+/** The disks of pools, the state of a host that was installed over the network, and the programs in a user's PATH. */
+const protectedPaths = /^\/(srv\/disks|\.data|home\/[^/]+\/bin)(\/|$)/;
+
+export const allowedPathsPointer = '/paths/allow';
 
 /** Paths that every user on a host can read and that contain no keys, sockets or devices. */
 const publicPaths = [
@@ -51,12 +59,42 @@ export function isSystemPath(path: string): boolean {
   return reservedPathProblem(normalizePath(path)) !== null;
 }
 
+/** Whether a path belongs to the system, whatever an admin has allowed. */
 export function needsAdmin(given: string): boolean {
   const path = normalizePath(given);
   if (isSystemPath(path) || /\/(\.ssh|\.[^/]*trellis[^/]*)(\/|$)/.test(path)) return true;
   const parent = dataParents.exec(path)?.[0];
   if (parent !== undefined) return path === parent || path.startsWith(`${parent}/.`);
   return systemDirectories.some((directory) => isAtOrBelow(path, directory));
+}
+
+export function readAllowedPaths(value: LeafValue | undefined): readonly string[] {
+  return Array.isArray(value) ? value.filter((path) => typeof path === 'string') : [];
+}
+
+export function rulesIn(document: Pick<LeafReader, 'leaf'>): NonNullable<Rules> {
+  return { allowedPaths: readAllowedPaths(document.leaf('settings', allowedPathsPointer)) };
+}
+
+function isProtected(path: string): boolean {
+  return needsAdmin(path) || protectedPaths.test(normalizePath(path));
+}
+
+/** Whether an operator who is not an admin may use a path. The directories of projects are always allowed. */
+export function isAllowedPath(path: string, allowed: readonly string[] = []): boolean {
+  return (
+    !isProtected(path) &&
+    [projectsDir, ...allowed].some((directory) => isAtOrBelow(normalizePath(path), directory))
+  );
+}
+
+/** Returns the privilege of using a data directory that no admin has allowed. */
+export function unlistedPathGrants(item: string, rules: Rules, detail = ''): readonly Grant[] {
+  if (rules === null || isAllowedPath(item, rules.allowedPaths)) return [];
+  const what = isProtected(item)
+    ? 'uses a protected path'
+    : 'uses a path that no admin has allowed with `trellis env set paths.allow`';
+  return [{ what, item, detail }];
 }
 
 export function isPublicPath(path: string): boolean {
@@ -71,12 +109,15 @@ export function isPublicPath(path: string): boolean {
 export async function escapesThroughLink(
   given: string,
   resolve: (path: string) => Promise<string>,
+  allowed: readonly string[] = [],
 ): Promise<boolean> {
   const parts = normalizePath(given).split('/');
   const prefixes = parts.map((_, at) => parts.slice(0, at + 1).join('/'));
+  const open = prefixes.find((one) => isAllowedPath(one, allowed));
   const top =
-    prefixes.find((one) => !needsAdmin(one)) ?? prefixes.find((one) => !isSystemPath(one));
+    open ?? prefixes.find((one) => !needsAdmin(one)) ?? prefixes.find((one) => !isSystemPath(one));
   if (top === undefined) return false;
   const real = await resolve(given);
-  return needsAdmin(real) && !isAtOrBelow(real, await resolve(top));
+  const isClosed = open === undefined ? isProtected(real) : !isAllowedPath(real, allowed);
+  return isClosed && !isAtOrBelow(real, await resolve(top));
 }

@@ -3,31 +3,43 @@ import type { Described, Named } from '../kinds/field.ts';
 import { listedIn, objectKinds, tableOf } from '../kinds/kinds.ts';
 import type { ObjectKind, ObjectLists } from '../kinds/kinds.ts';
 import { listed } from '../listed.ts';
-import { describeGrants, newGrants, type Grant } from './privilege.ts';
+import { describeGrants, newGrants, type Grant, type Rules } from './privilege.ts';
 
 export interface FieldGrant extends Grant {
   /** The pointer of the field that grants the privilege, such as '/lease/fenceCommand'. */
   readonly pointer: string;
 }
 
-const known = new WeakMap<object, readonly FieldGrant[]>();
+/** The privileges of each object, by the rules that were applied. */
+const known = new WeakMap<object, Record<string, readonly FieldGrant[]>>();
 
 /** Returns the privileges that an object grants. The object may be incomplete. */
-export function grantsOf(kind: ObjectKind, object: object): readonly FieldGrant[] {
-  const grants = known.get(object) ?? grantsIn(tableOf(kind).fields, object, '');
-  known.set(object, grants);
-  return grants;
+export function grantsOf(
+  kind: ObjectKind,
+  object: object,
+  rules: Rules = null,
+): readonly FieldGrant[] {
+  const byRules = known.get(object) ?? {};
+  known.set(object, byRules);
+  return (byRules[JSON.stringify(rules)] ??= grantsIn(tableOf(kind).fields, object, '', rules));
 }
 
-function grantsIn(parts: Described, owner: object, at: string): readonly FieldGrant[] {
+function grantsIn(
+  parts: Described,
+  owner: object,
+  at: string,
+  rules: Rules,
+): readonly FieldGrant[] {
   return Object.entries(owner).flatMap(([key, value]: [string, unknown]) => {
     const part = Object.hasOwn(parts, key) ? parts[key] : undefined;
     if (part === undefined || part.privilege === 'none' || value === undefined) return [];
     const pointer = `${at}/${part.leaf ?? key}`;
     if (part.privilege !== 'parts')
-      return part.privilege(value as never, owner as never).map((one) => ({ ...one, pointer }));
+      return part
+        .privilege(value as never, owner as never, rules)
+        .map((one) => ({ ...one, pointer }));
     const items = (part.form.isList === true ? value : [value]) as readonly object[];
-    return items.flatMap((item) => grantsIn(part.form.parts ?? {}, item, pointer));
+    return items.flatMap((item) => grantsIn(part.form.parts ?? {}, item, pointer, rules));
   });
 }
 
@@ -60,16 +72,17 @@ export function privilegesOfRoles(
 /** Describes the privileges that objects have in `after` but in none of the `before` versions. */
 export function newPrivileges(
   after: Partial<ObjectLists>,
-  ...before: readonly Partial<ObjectLists>[]
+  before: readonly Partial<ObjectLists>[],
+  rules: Rules = null,
 ): readonly string[] {
   return objectKinds.flatMap((kind) => {
-    const privileged = listedIn(after, kind).filter((one) => grantsOf(kind, one).length > 0);
+    const privileged = listedIn(after, kind).filter((one) => grantsOf(kind, one, rules).length > 0);
     if (privileged.length === 0) return [];
     const earlier = before.flatMap((lists): readonly Named[] => listedIn(lists, kind));
     const byId = Map.groupBy(earlier, ({ id }) => id);
     const added = privileged.map((object) => {
-      const granted = (byId.get(object.id) ?? []).flatMap((one) => grantsOf(kind, one));
-      return { name: object.name, grants: newGrants(grantsOf(kind, object), granted) };
+      const granted = (byId.get(object.id) ?? []).flatMap((one) => grantsOf(kind, one, rules));
+      return { name: object.name, grants: newGrants(grantsOf(kind, object, rules), granted) };
     });
     return tableOf(kind).groupsPrivileges === true
       ? groupedSentences(kind, added)

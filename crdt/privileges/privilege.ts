@@ -16,13 +16,35 @@ export interface Grant {
   readonly detail?: string;
   /** A role that only an admin may give to a host, because the host gets this privilege with it. */
   readonly role?: string | undefined;
+  /** Set if any operator may give up the privilege. */
+  readonly isRemovalHarmless?: true;
 }
+
+/**
+ * The rules that feature level 8 added. A host always applies them to its own edits. They are null for edits that it
+ * receives below that level, because it must accept what the previous release accepts.
+ */
+export type Rules = { readonly allowedPaths: readonly string[] } | null;
+
+/** The privilege of a setting: 'none', or a description to which its value is appended. */
+export type SettingPrivilege =
+  | string
+  | {
+      readonly what: string;
+      /** Set if any operator may clear the setting. */
+      readonly isRemovalHarmless?: true;
+      /** Set if any operator could change the setting below feature level 8. */
+      readonly wasOpen?: true;
+    };
 
 /**
  * Declares the privileges that a field can grant: 'none', 'parts' if its nested fields declare their own, or a function
  * that returns the grants of a value. `owner` is the object or group that has the field.
  */
-export type Privilege = 'none' | 'parts' | ((value: never, owner: never) => readonly Grant[]);
+export type Privilege =
+  | 'none'
+  | 'parts'
+  | ((value: never, owner: never, rules: Rules) => readonly Grant[]);
 
 const namedMax = 5;
 

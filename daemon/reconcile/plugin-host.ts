@@ -28,6 +28,7 @@ export interface PluginHostOptions {
   /** Passed to each plugin as `PluginContext.once`, where it is documented. */
   readonly once?: PluginContext['once'];
   readonly secrets?: PluginContext['secrets'];
+  readonly allowedPaths?: PluginContext['allowedPaths'];
   /** Called when a plugin finishes starting after `start` has already returned. */
   onLateStart(started: Started): void;
 }
@@ -144,7 +145,7 @@ export class PluginHost {
   }
 
   #context(plugin: string): PluginContext {
-    const { self, clock, log, blobs, once, secrets } = this.#options;
+    const { self, clock, log, blobs, once, secrets, allowedPaths } = this.#options;
     const tagged =
       (level: 'debug' | 'info' | 'warn' | 'error') =>
       (event: string, values?: Record<string, unknown>) =>
@@ -162,6 +163,7 @@ export class PluginHost {
       requestReconcile: (reason) => this.#options.requestReconcile(plugin, reason),
       publish: (value) => this.#options.publish(plugin, value),
       blobs,
+      allowedPaths,
       ...(once === undefined ? {} : { once }),
       ...(secrets === undefined ? {} : { secrets }),
     };

@@ -25,6 +25,7 @@ import { pickPointer } from '../../crdt/document/conflicts.ts';
 import type { Random } from '../ports.ts';
 import type { Plans } from './plans/plans.ts';
 import { checkPutsLevel, levelOfEnv } from './level-checks.ts';
+import { rulesIn } from '../../crdt/privileges/host-paths.ts';
 
 /** The parts of the replica that local edits and plans are written to. */
 export interface LocalWriteParts {
@@ -144,11 +145,12 @@ function checkPrivileges(
     .filter(({ object, pointer }) => object === 'settings' && !isDeclaredSetting(pointer))
     .map(({ pointer }) => `the setting ${pointer} is not supported by this release`);
   const active = plans.current(env)?.committed.inputs;
-  const privileges = privilegesOfPuts(edit.puts, documents.document(`env/${env}`), active);
+  const document = documents.document(`env/${env}`);
+  const privileges = privilegesOfPuts(edit.puts, document, rulesIn(document), active);
   const [first, ...more] = [...privileges, ...undeclared];
   if (first === undefined) return null;
   const others = more.length === 0 ? '' : `, and ${more.length} more`;
-  const action = `grant privileges on hosts (${first}${others})`;
+  const action = `change privileges on hosts (${first}${others})`;
   return new ClusterError('FORBIDDEN', { operator: session.operator, action });
 }
 

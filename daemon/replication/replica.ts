@@ -37,6 +37,7 @@ import type { Message, PushMessage } from './wire.ts';
 import { partitionValid } from './access/revoked-edits.ts';
 import { approvalsIn } from './plans/approvals.ts';
 import { clusterDoc, registeredEnvironments } from '../../crdt/environments.ts';
+import { sharedRules } from './access/privileged-edits.ts';
 
 export class Replica {
   readonly roster: Roster;
@@ -311,6 +312,7 @@ export class Replica {
       approved: (env) => approvalsIn(this, env).at(-1),
       level: options.level,
       levelOf: (env) => levelOfEnv(this.documents, env),
+      rulesOf: (env) => sharedRules(this.documents.document(`env/${env}`)),
       hasHeads: (heads) => this.documents.hasHeads(heads),
       nowMs: () => this.#nowMs(),
     });

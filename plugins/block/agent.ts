@@ -1,6 +1,5 @@
 /** A host's part in block storage: it serves its pools, and attaches the volumes whose leases it holds. */
 import { existsSync, readdirSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import type { HostId, NodeId, ObjectId } from '../../crdt/ids.ts';
@@ -30,7 +29,7 @@ import {
   type VolumeCopy,
 } from './records.ts';
 import { portalAddress, volumeStorage } from './status.ts';
-import { detach, type VolumeUse, VolumeUser } from './volume-user.ts';
+import { makeMountPoint, detach, type VolumeUse, VolumeUser } from './volume-user.ts';
 import { rootVolumeFile } from '../../daemon/paths.ts';
 
 const [requestMs, flushMs] = [5_000, 120_000];
@@ -180,10 +179,8 @@ export class BlockAgent implements LeasedStorage {
     if (this.#support.problem !== problem) this.#context.leases.refresh();
     // Containers are created before their host has the lease, and need the mount point for that.
     for (const { path } of this.#support.problem === null ? own : [])
-      if (!existsSync(path)) {
-        await mkdir(path, { recursive: true });
+      if (!existsSync(path) && (await makeMountPoint(path, node.envView().allowedPaths)))
         this.#context.requestReconcile();
-      }
     this.#adoptRootVolume();
     this.ended();
     const status = await this.pools.step();
@@ -226,6 +223,7 @@ export class BlockAgent implements LeasedStorage {
           (volume = [...this.#volumes().values()].find((one) => one.id === id) ?? volume),
         ask: (copy, request) => this.ask(copy, { ...request, owner, epoch }, addressOf),
         monotonicMs: () => this.#context.clock.monotonicMs(),
+        allowedPaths: () => this.#context.member.node.envView().allowedPaths,
         ...use,
       },
       this.#ending.get(id) ?? Promise.resolve(),

@@ -55,7 +55,7 @@ export default defineHooks({
   },
   // The data does not go back with an undo, so the list of its copies must not either.
   beforeEdit: ({ editing }, edit) => {
-    if (editing?.call !== 'history/undo') return edit;
+    if (editing?.call !== 'history/undo' && editing?.call !== 'operator/revert') return edit;
     const puts = edit.puts.filter(
       ({ object, pointer }) => object !== 'settings' || !/^\/(volumes|pools)\//.test(pointer),
     );

@@ -25,6 +25,8 @@ export class PoolFiles {
     pool.assertMounted();
     for (const name of (await readdir(pool.#dir)).filter((one) => one.endsWith('.json'))) {
       const state = JSON.parse(await readFile(join(pool.#dir, name), 'utf8')) as CopyState;
+      if (name !== `${state.id}.json`)
+        throw new Error(`${join(pool.#dir, name)} describes another copy`);
       pool.copies.set(state.id, state);
     }
     return pool;

@@ -1,7 +1,7 @@
 /** What other plugins use: the state of a volume, and creating, cloning and opening the volumes of diskless hosts. */
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { volumeBytes } from '../../crdt/kinds/storage.ts';
-import type { HostView } from '../../crdt/model.ts';
+import type { EnvView, HostView } from '../../crdt/model.ts';
 import { listed } from '../../crdt/listed.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
@@ -178,4 +178,8 @@ export async function openRootVolume(context: HostContext, machine: string): Pro
     ),
     '',
   ].join('\n');
+}
+
+export function poolPaths(view: EnvView): readonly string[] {
+  return [...blockRecords(view).pools.values()].map(({ path }) => path);
 }

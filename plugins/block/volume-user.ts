@@ -10,6 +10,8 @@ import { JsonStateFile } from '../shared/state-file.ts';
 import { Attachment, type AttachmentParts } from './attachment.ts';
 import type { RaidArray } from './host/raid-array.ts';
 import type { History, VolumeReport } from './records.ts';
+import { escapesThroughLink } from '../../crdt/privileges/host-paths.ts';
+import { resolveLinks } from '../shared/resolve-links.ts';
 
 export interface VolumeUse extends Omit<AttachmentParts, 'array' | 'history'> {
   readonly name: string;
@@ -20,6 +22,7 @@ export interface VolumeUse extends Omit<AttachmentParts, 'array' | 'history'> {
   readonly path: string | null;
   /** A file in the run directory, for the state that a restarted daemon needs. */
   readonly file: string;
+  allowedPaths(): readonly string[] | undefined;
   /** Stops the services while `work` runs. */
   whileStopped(work: () => Promise<void>): Promise<void>;
 }
@@ -96,7 +99,7 @@ export class VolumeUser {
           isClosed = true;
           await this.#attachment.start();
         }
-        if (path !== null) await mount(array, path);
+        if (path !== null) await mount(array, path, this.use.allowedPaths());
         [this.#isMounted, this.#problem] = [true, ''];
       } catch (error) {
         this.#problem = reasonOf(error);
@@ -153,9 +156,17 @@ async function close(array: RaidArray, file: string): Promise<void> {
   await rm(file, { force: true });
 }
 
-async function mount(array: RaidArray, path: string): Promise<void> {
-  if ((await mountOptions(array)) !== null) return;
+/** Returns false if a container may have redirected the path with a link. */
+export async function makeMountPoint(path: string, allowed?: readonly string[]): Promise<boolean> {
+  if (await escapesThroughLink(path, resolveLinks, allowed)) return false;
   await mkdir(path, { recursive: true });
+  return true;
+}
+
+async function mount(array: RaidArray, path: string, allowed?: readonly string[]): Promise<void> {
+  if ((await mountOptions(array)) !== null) return;
+  if (!(await makeMountPoint(path, allowed)))
+    throw new Error(`${path} leads out of the allowed directories through a symbolic link`);
   if ((await readdir(path)).length > 0) throw new Error(`${path} is not empty`);
   // Both mounts share one systemd unit. If only the upper one has `_netdev`, the unit's dependencies change while it
   // stops, and the shutdown hangs.

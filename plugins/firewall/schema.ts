@@ -15,7 +15,7 @@ export default defineSchema({
   settings: {
     level: firewallLevel,
     privileges: {
-      '/firewall': 'none',
+      '/firewall': { what: 'the firewall decides who can reach the hosts', wasOpen: true },
       ...Object.fromEntries(
         outgoingKeys.map((key) => [
           `/outgoing/${key}`,

@@ -20,6 +20,7 @@ import capacity from '../capacity/hooks.ts';
 import metal from '../metal/hooks.ts';
 import clusterBackup from '../cluster-backup/hooks.ts';
 import upgrade from '../upgrade/hooks.ts';
+import permissions from '../permissions/hooks.ts';
 import promotion from '../promotion/hooks.ts';
 
 export const operationHooks = [
@@ -44,5 +45,6 @@ export const operationHooks = [
   metal,
   clusterBackup,
   upgrade,
+  permissions,
   promotion,
 ] as const;

@@ -15,6 +15,7 @@ import capacity from '../capacity/schema.ts';
 import metal from '../metal/schema.ts';
 import clusterBackup from '../cluster-backup/schema.ts';
 import upgrade from '../upgrade/schema.ts';
+import permissions from '../permissions/schema.ts';
 import promotion from '../promotion/schema.ts';
 
 export const pluginSchemas = [
@@ -34,5 +35,6 @@ export const pluginSchemas = [
   metal,
   clusterBackup,
   upgrade,
+  permissions,
   promotion,
 ] as const;

@@ -62,7 +62,7 @@ export default defineSchema({
     privileges: {
       '/logs/keep': 'none',
       '/logs/size': 'none',
-      '/logs/role': 'none',
+      '/logs/role': { what: 'logs.role copies the logs of all hosts to a role', wasOpen: true },
       '/syslog/role': 'syslog.role opens a port on the hosts of a role',
       '/syslog/upstream': 'syslog.upstream sends the logs of all hosts to a server',
     },

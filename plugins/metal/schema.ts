@@ -6,6 +6,7 @@ import { listForm } from '../../crdt/kinds/lists.ts';
 import { readNetwork } from '../../crdt/addresses/networks.ts';
 import { prefixLengthOf } from '../../crdt/addresses/tunnel-address.ts';
 import { addressNumber, addressText, isInSpan, rangeSpan, subnetSpan } from './schema/addresses.ts';
+import type { Rules } from '../../crdt/privileges/privilege.ts';
 
 declare module '../../crdt/plugin-schema.ts' {
   interface PluginSettings {
@@ -46,7 +47,10 @@ const granting = (what: string) =>
   ({
     promotion: 'stays',
     change: 'nothing',
-    privilege: (value: unknown) => [{ what, detail: String(value) }],
+    // The paths of scripts and packages are relative to the source file.
+    privilege: (value: unknown, { source }: Named, rules: Rules) => [
+      { what, detail: `${String(value)} ${rules && source}` },
+    ],
   }) as const;
 const boots = granting('answers network boots');
 const runs = granting('defines the operating system of hosts');
@@ -262,7 +266,11 @@ export default defineSchema({
   kinds: { netboot, system },
   settings: {
     level: 7,
-    privileges: { '/metal': 'boots and installs machines' },
+    privileges: {
+      // The record of a machine is removed with its host.
+      '/metal/machine': { what: 'boots and installs machines', isRemovalHarmless: true },
+      '/metal': 'boots and installs machines',
+    },
     read: (leaves) => {
       const own = [...leaves].flatMap(([pointer, value]) =>
         pointer.startsWith('/metal/') && isText(value)

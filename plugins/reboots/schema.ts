@@ -27,7 +27,13 @@ export function ackPointer(host: string): string {
 export default defineSchema({
   settings: {
     level: rebootsLevel,
-    privileges: { '/reboots': 'none' },
+    privileges: {
+      '/reboots/acks': 'none',
+      '/reboots': {
+        what: 'release and reboots decide when a rebooted host gets secrets',
+        wasOpen: true,
+      },
+    },
     read: (leaves) => {
       const [release, window] = [leaves.get(releasePointer), leaves.get(windowPointer)];
       const acks = [...leaves].flatMap(([pointer, value]) =>

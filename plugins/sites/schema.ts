@@ -24,7 +24,10 @@ export default defineSchema({
       '/acme/email': 'none',
       '/acme/profile': 'none',
       '/certificates': 'none',
-      '/lb/adopted': 'haproxy runs as root with the adopted file',
+      '/lb/adopted': {
+        what: 'haproxy runs as root with the adopted file',
+        isRemovalHarmless: true,
+      },
       '/lb/trust': 'none',
     },
     read: (leaves) => {

@@ -39,6 +39,8 @@ const cron = (content: string): string =>
 
 test.each([
   ['writes a system file: /etc/cron.d/job', cron('# empty')],
+  ['/srv/disks', service('hostPaths: { /x: /srv/disks }')],
+  ['paths.allow', compose("volumes: ['/var/www/html:/x']")],
   ['/root/.ssh', service('hostPaths: { /x: /root/.ssh }')],
   ['/run/trellis', compose("volumes: ['/run/trellis:/x:ro']")],
   ['has full access to its host', compose('privileged: true')],
@@ -78,6 +80,7 @@ test.each([
 );
 
 test("an operator can deploy to all hosts alongside an admin's system file, but cannot change that file", async () => {
+  await cluster.json(admin, ['env', 'set', 'paths.allow', '/mnt/photos', '/srv/mine']);
   await cluster.mustApply(admin, cron('# admin'), ['--source', 'cron', '--wait']);
   for (const host of cluster.bed.hosts) await host.mustExec('mkdir -p /mnt/photos');
   const mine = service('count: { perHost: 1 }, hostPaths: { /photos: /mnt/photos }');
@@ -101,4 +104,21 @@ test('a file in a data directory is not written through a symlink to a system di
     { withinMs: 60_000, everyMs: 500, what: 'status to name the link' },
   );
   expect(existsSync(`${host.rootPath}/etc/sudoers.d/ben`)).toBe(false);
+}, 120_000);
+
+test('a container gets neither a link out of the allowed directories nor a disk with a pool', async () => {
+  for (const host of cluster.bed.hosts)
+    await host.mustExec(
+      'mkdir -p /mnt/private /srv/mine/disk/.trellis-pool && ln -s /mnt/private /srv/mine/out',
+    );
+  for (const [name, reason] of [
+    ['out', 'outside paths.allow'],
+    ['disk', 'contains the pool'],
+  ] as const) {
+    const file = service(`hostPaths: { /x: /srv/mine/${name} }`).replace('app:', `${name}:`);
+    await cluster.mustApply(operator, file, ['--source', name]);
+    await eventually(async () => JSON.stringify(await cluster.ps(admin, name)).includes(reason), {
+      withinMs: 30_000,
+    });
+  }
 }, 120_000);

@@ -137,7 +137,7 @@ export function propose(
   const summary =
     summaryOf(steps, interrupts, displaced(before?.plan ?? null, plan), objects) + held.summary;
   const id = inputHash.slice(0, planIdChars);
-  const powers = newPrivileges(inputs, before?.inputs ?? {});
+  const powers = newPrivileges(inputs, [before?.inputs ?? {}]);
   const more = powers.length === 0 ? {} : { powers };
   const base = { id, inputHash, steps, warnings, unplaceable, recommendations: [], ...more };
   const isNews =

@@ -14,6 +14,8 @@ import type { OperatorPrivilege } from '../../node-api.ts';
 import type { Documents } from '../documents.ts';
 import { isAdminSession } from './permissions.ts';
 import type { Roster } from './roster.ts';
+import type { LeafSource } from '../../../crdt/document/leaf-source.ts';
+import { rulesIn } from '../../../crdt/privileges/host-paths.ts';
 
 interface Parts {
   readonly roster: Roster;
@@ -30,9 +32,10 @@ export function operatorPrivileges(parts: Parts, view: EnvView): readonly Operat
   const rights = parts.roster.authorization();
   const cached = known.get(view);
   if (cached?.rights === rights) return cached.found;
+  const rules = rulesIn(parts.documents.document(`env/${view.env}`));
   const objects = objectKinds.flatMap((kind) =>
     [...objectsOf(view, kind).values()].flatMap((one) =>
-      grantsOf(kind, one).length > 0 ? [one.id] : [],
+      grantsOf(kind, one, rules).length > 0 ? [one.id] : [],
     ),
   );
   const found = [...objects, 'settings' as const].flatMap((one) => inObject(parts, view.env, one));
@@ -50,12 +53,15 @@ function inObject(
   object: Container,
 ): OperatorPrivilege[] {
   const document = documents.document(`env/${env}`);
+  const rules = rulesIn(document);
   const byAdmins = new Map(document.leaves(object));
   const puts: LeafPut[] = [];
   const operators = new Set<string>();
   for (const [pointer, value] of byAdmins) {
     const isIgnored =
-      object === 'settings' ? settingPrivilege(pointer, value) === null : pointer === '/kind';
+      object === 'settings'
+        ? settingPrivilege(pointer, value, rules) === null
+        : pointer === '/kind';
     if (isIgnored) continue;
     const [write = ''] = document.writesOf({ container: object, pointer });
     const session = write.split('@')[1] as SessionId;
@@ -64,11 +70,15 @@ function inObject(
     puts.push({ object, pointer, value });
     operators.add(operatorName(roster, session));
   }
-  return privilegesOfPuts(puts, {
+  const before: LeafSource = {
     leaf: (_object, pointer) => byAdmins.get(pointer) ?? null,
     leaves: () => byAdmins,
     objectIds: () => [],
-  }).map((text) => ({ text, operators: [...operators].toSorted() }));
+  };
+  return privilegesOfPuts(puts, before, rules).map((text) => ({
+    text,
+    operators: [...operators].toSorted(),
+  }));
 }
 
 export function operatorName(roster: Roster, session: SessionId): string {

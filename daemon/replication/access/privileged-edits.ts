@@ -3,11 +3,14 @@
  * sign such edits. Each edit is checked against the configuration that its author saw, so all hosts agree.
  */
 import type { DecodedChange } from '../../../crdt/document/document.ts';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
 import type { Hash, ObjectId } from '../../../crdt/ids.ts';
 import { mayGrantPrivilege, privilegesOfPuts } from '../../../crdt/privileges/edits.ts';
 import type { DocState, Ready } from '../doc-state.ts';
 import { partitionValid } from './revoked-edits.ts';
+import { levelOf, levelPointer, permissionsLevel } from '../../../crdt/levels.ts';
+import { rulesIn } from '../../../crdt/privileges/host-paths.ts';
+import type { Rules } from '../../../crdt/privileges/privilege.ts';
 
 export interface PrivilegeRules {
   isAdmin(edit: Ready): boolean;
@@ -38,7 +41,11 @@ export function withoutForbidden(
     )
       return false;
     const before = state.document.sourceAt(edit.deps);
-    const privileges = privilegesOfPuts(putsOf(state, edit.change), before);
+    const privileges = privilegesOfPuts(
+      putsOf(state, edit.change),
+      before,
+      sharedRules(state.document, before),
+    );
     if (privileges.length === 0) return true;
     parked.isForbidden = true;
     rules.onForbidden(edit, privileges);
@@ -53,6 +60,11 @@ export function withoutForbidden(
     heldSessions.add(edit.session);
     return false;
   });
+}
+
+/** Returns the rules that every host of the environment applies. `seen` is the configuration that the author saw. */
+export function sharedRules(document: LeafReader, seen: LeafReader = document): Rules {
+  return levelOf(document.leaf('settings', levelPointer)) < permissionsLevel ? null : rulesIn(seen);
 }
 
 function putsOf({ document }: DocState, { ops }: DecodedChange): readonly LeafPut[] {

@@ -22,6 +22,7 @@ import { openAs, signedBytes, type Opened } from '../../../crdt/records.ts';
 import type { Crypto } from '../../ports.ts';
 import { decidedHash, isHigher, pointerOf, type PointedPlan } from './plan-pointer.ts';
 import type { ApprovalRequest } from '../../../crdt/approval.ts';
+import type { Rules } from '../../../crdt/privileges/privilege.ts';
 
 export interface PlanValidatorOptions {
   readonly clusterId: ClusterId;
@@ -31,6 +32,7 @@ export interface PlanValidatorOptions {
   counts(session: SessionId, env: string, hash: Hash): boolean | null;
   isAdmin(session: SessionId, env: string): boolean;
   levelOf(env: string): number;
+  rulesOf(env: string): Rules;
   /** Whether the host is a member of this environment. */
   isMemberOf(node: NodeId, env: string): boolean;
   /** Runs the planner locally on the given inputs. */
@@ -94,7 +96,8 @@ export class PlanValidator {
   #addsNoPrivileges(inputs: PlanInputs, before: PlanInputs | undefined): boolean {
     if (before === undefined) return true;
     const granted = [this.#options.desired(inputs.env) ?? {}, withPreviousVersions(before)];
-    return newPrivileges(withPreviousVersions(inputs), ...granted).length === 0;
+    const rules = this.#options.rulesOf(inputs.env);
+    return newPrivileges(withPreviousVersions(inputs), granted, rules).length === 0;
   }
 
   /**

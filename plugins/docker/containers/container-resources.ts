@@ -6,7 +6,13 @@ import type { DesiredInstance, DesiredMount, DesiredView, PluginContext } from '
 import { DeployedFiles } from '../volumes/deployed-files.ts';
 import type { Engine } from '../engine/engine.ts';
 import { MountedFiles } from '../volumes/mounted-files.ts';
-import { findUnsafeLink, hostMounts, missingResourceError, provideTodo } from './host-resources.ts';
+import {
+  findExposedPool,
+  findUnsafeLink,
+  hostMounts,
+  missingResourceError,
+  provideTodo,
+} from './host-resources.ts';
 import type { HostsFiles } from '../network/hosts-files.ts';
 import type { Images } from '../images/images.ts';
 import { NetworkVolumes } from '../volumes/network-volumes.ts';
@@ -29,6 +35,7 @@ export class ContainerResources {
   readonly #labels: Pick<SelinuxLabels, 'keep'>;
   /** The directory that contains each instance's hosts file. */
   readonly #hostsDir: string;
+  readonly #context: PluginContext;
   /**
    * Caches each instance's complete mount list for its current configuration. The list is computed when the container
    * is created, so that starting it needs no query to Docker.
@@ -44,6 +51,7 @@ export class ContainerResources {
     labels: Pick<SelinuxLabels, 'keep'>;
     hosts: Pick<HostsFiles, 'dir'>;
   }) {
+    this.#context = parts.context;
     this.#labels = parts.labels;
     this.#hostsDir = parts.hosts.dir;
     this.#images = parts.images;
@@ -83,10 +91,11 @@ export class ContainerResources {
       this.#prepareParts(instance),
       this.networks.ensure(instance),
     ]);
-    const detour = await findUnsafeLink([
-      ...(instance.mounts ?? []),
-      ...hostMounts(instance.settings),
-    ]);
+    const allowed = this.#context.allowedPaths?.();
+    const own = hostMounts(instance.settings);
+    const detour =
+      (await findUnsafeLink([...(instance.mounts ?? []), ...own], allowed)) ??
+      (await findExposedPool(own, allowed));
     if (detour !== null) throw conflict(`${this.networks.hostName} ${detour}`, provideTodo);
     const { exclusive } = instance;
     await this.#labels.keep([

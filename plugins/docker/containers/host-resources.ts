@@ -3,15 +3,21 @@
  * container starts and are never created, except for directories declared as local to each host.
  */
 import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import type { DeviceRequest, HostConfig } from 'dockerode';
 import type { ContainerSettings } from '../../../crdt/containers/container-settings.ts';
 import { gpuDevices } from '../../../crdt/containers/gpus.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
-import { escapesThroughLink, isSystemPath } from '../../../crdt/privileges/host-paths.ts';
+import {
+  escapesThroughLink,
+  isAllowedPath,
+  isSystemPath,
+} from '../../../crdt/privileges/host-paths.ts';
 import { PluginError, type DesiredMount } from '../../api.ts';
 import { isInContainer } from '../../shared/container.ts';
 import { reasonOf } from '../engine/errors.ts';
 import type { StartProblem } from '../../../crdt/reason.ts';
+import { isAtOrBelow } from '../../../crdt/files/names.ts';
 
 export interface HostMount extends DesiredMount {
   /** The Docker mount propagation mode, such as 'rslave'. If omitted, the engine's default applies. */
@@ -104,12 +110,32 @@ export function missingDevice(
  * container could plant such a link in its storage, so that the next container gets host access that only an admin may
  * grant.
  */
-export async function findUnsafeLink(mounts: readonly DesiredMount[]): Promise<string | null> {
+export async function findUnsafeLink(
+  mounts: readonly DesiredMount[],
+  allowed?: readonly string[],
+): Promise<string | null> {
   for (const { source } of mounts) {
     if (isSystemPath(source)) continue;
     const real = await resolveLinks(source);
-    if (isSystemPath(real) || (await escapesThroughLink(source, resolveLinks)))
-      return `refuses to mount ${source}: it resolves to ${real}, which belongs to the system`;
+    if (isSystemPath(real) || (await escapesThroughLink(source, resolveLinks, allowed)))
+      return `refuses to mount ${source}: it resolves to ${real}, which belongs to the system or is outside paths.allow`;
+  }
+  return null;
+}
+
+/** Checks whether a mount that needs no admin contains the root of a disk on which Trellis keeps a pool. */
+export async function findExposedPool(
+  mounts: readonly DesiredMount[],
+  allowed?: readonly string[],
+): Promise<string | null> {
+  for (const { source } of mounts.filter((one) => isAllowedPath(one.source, allowed))) {
+    const real = await resolveLinks(source);
+    const lines = (await readFile('/proc/self/mounts', 'utf8')).split('\n');
+    const pool = [real, ...lines.map((line) => line.split(' ')[1] ?? '')]
+      .filter((point) => isAtOrBelow(point, real))
+      .map((point) => `${point}/.trellis-pool`)
+      .find((path) => existsSync(path));
+    if (pool !== undefined) return `refuses to mount ${source}: it contains the pool ${pool}`;
   }
   return null;
 }

@@ -136,7 +136,7 @@ class HostFiles {
       const wanted = await writableOf(file, this.#context);
       const differs = await driftOf(path, wanted);
       if (differs === null) return null;
-      if (await escapesThroughLink(dirname(path), resolveLinks))
+      if (await escapesThroughLink(dirname(path), resolveLinks, this.#context.allowedPaths?.()))
         throw hostError(
           `${path} resolves to a system directory through a symbolic link`,
           'remove the link',

@@ -21,7 +21,6 @@ import { labeledPut } from '../model/records.ts';
 import { isSupported } from '../model/sites.ts';
 import { refuseTakenName } from '../operations/publish.ts';
 import { confirmUntested, untestedIn } from './untested.ts';
-import { approvesChangesPointer, directPointer } from '../schema.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
 
@@ -40,16 +39,6 @@ export function beforeEdit(context: OperationContext, edit: Edit): Edit {
   const node = nodeOf(context);
   const view = node.envView();
   const { call, change, draft } = context.editing ?? {};
-  // Members reject a rule that anybody else sets. This also covers removing one, for example with `history undo`.
-  const isRule = edit.puts.some(
-    ({ object, pointer }) =>
-      object === 'settings' && [directPointer, approvesChangesPointer].includes(pointer),
-  );
-  if (isRule && context.isAdmin !== true)
-    throw new ClusterError('FORBIDDEN', {
-      operator: sessionOf(context, 'changing a rule').operator,
-      action: `change the rules of ${node.env}`,
-    });
   const hasRules = view.direct !== undefined || previousName(node) !== null;
   if (call === undefined || exemptCalls.has(call) || (!hasRules && (change ?? draft) === undefined))
     return edit;

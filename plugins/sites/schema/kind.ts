@@ -95,6 +95,7 @@ const basicAuth = oneLeaf<readonly string[]>({
 
 export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
   section: 'sites',
+  isRemovalHarmless: true,
   about:
     "Domains and ports that load balancers route to a service. A site's name is `DOMAIN`, `DOMAIN/path`, `'*.DOMAIN'`, or `':PORT'` for plain TCP.",
   countMax: 1_000,

@@ -131,7 +131,9 @@ export class StoragePaths {
       );
       const before = this.#places.ground(place.path, id);
       const isGone = !place.isThere && ((await this.#isMissed(one, place.path)) ?? before.isUsed);
-      const isEscape = place.path !== path && (await escapesThroughLink(path, resolveLinks));
+      const allowed = this.#options.context.allowedPaths?.();
+      const isEscape =
+        place.path !== path && (await escapesThroughLink(path, resolveLinks, allowed));
       const diskProblem = dataDisk === undefined ? null : place.diskProblem;
       const misplaced =
         reservedPathProblem(place.path, reserved) ??

@@ -21,6 +21,7 @@ test('nothing can be written under a volume that has lost its copies, and it is 
       array,
       path,
       file,
+      allowedPaths: () => [],
       confirmMs: 1,
       volume: () => ({ id: 'v', sizeBytes: 1, copies: [{ id: 'c', pool: 'h1' }] }),
       ask: () => Promise.resolve('pool h1 is unreachable'),

@@ -117,9 +117,9 @@ test('renaming an account is a new privilege', () => {
   const object = 'a1' as ObjectId;
   const leaves = objectToLeaves('account', { name: 'dora', keys: [key] });
   const document = { leaf: () => null, leaves: () => leaves, objectIds: () => [object] };
-  expect(privilegesOfPuts([{ object, pointer: '/name', value: 'root' }], document)).toEqual([
-    'account root can log in with SSH: all hosts',
-  ]);
+  expect(
+    privilegesOfPuts([{ object, pointer: '/name', value: 'root' }], document, { allowedPaths: [] }),
+  ).toEqual(['account root can log in with SSH: all hosts']);
 });
 
 test('removing an operator offers to remove their account', async () => {

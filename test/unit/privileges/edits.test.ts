@@ -75,14 +75,14 @@ const privileged: [string, LeafPut[]][] = [
   ['can read host system files: /run/trellis', service({ '/hostPaths/~1x': '/run/trellis:ro' })],
   [
     'hub can replace with a link',
-    service({ '/hostPaths/~1a': '/srv/a', '/hostPaths/~1b': '/srv/a/b:ro' }),
+    service({ '/hostPaths/~1a': '/srv/trellis/a', '/hostPaths/~1b': '/srv/trellis/a/b:ro' }),
   ],
   ['mounts network shares', service({ '/networkVolumes/~1x': ':/export nfs addr=192.0.2.3' })],
   ['fence command as root: /bin/sh', service({ '/lease/fenceCommand': ['/bin/sh', '-c', 'id'] })],
   ['can reboot its host', service({ '/lease/fence': 'panic' })],
   [
     'storage hub runs a fence command',
-    named('storage', { '/role': 'web', '/path': '/srv/a', '/lease/fenceCommand': ['x'] }),
+    named('storage', { '/role': 'web', '/path': '/srv/trellis/a', '/lease/fenceCommand': ['x'] }),
   ],
   [
     'storage hub is a system directory: /var/spool/cron',
@@ -97,7 +97,73 @@ const privileged: [string, LeafPut[]][] = [
   ['runs a program as root: /srv/x', put({ '/acme/dnsHook': '/srv/x' }, 'settings')],
   ['to a program that runs as root: dns', put({ '/acme/dnsSecret': 'dns' }, 'settings')],
   ['adopted file: /srv/x', put({ '/lb/adopted/h1': '/srv/x' }, 'settings')],
+  ['protected path: /srv/disks', service({ '/hostPaths/~1x': '/srv/disks' })],
+  ['protected path: /.data', service({ '/hostPaths/~1x': '/.data:ro' })],
+  ['protected path: /home/deploy/bin/ls', file('/home/deploy/bin/ls')],
+  ['paths.allow`: /mnt/pool', service({ '/hostPaths/~1x': '/srv/trellis/../../mnt/pool:ro' })],
+  ['paths.allow`: /srv/scripts', named('storage', { '/role': 'web', '/path': '/srv/scripts' })],
+  ['package mirror', service({ '/ports/a/container': 80, '/ports/a/host': 744 })],
+  ['logs.role', put({ '/logs/role': 'web' }, 'settings')],
+  ['firewall', put({ '/firewall/policy': 'off' }, 'settings')],
+  ['rebooted host', put({ '/reboots/release': 'once' }, 'settings')],
+  ['accepts a privilege', put({ '/acks/privilege:1': 1 }, 'settings')],
 ];
+
+const protections: [string, LeafPut[], LeafPut[]][] = [
+  ...[
+    '/network/encrypt',
+    '/upgrade/canceled',
+    '/syslog/upstream',
+    '/logs/role',
+    '/pools/h1',
+    '/direct',
+  ].map((at): [string, LeafPut[], LeafPut[]] => [
+    at,
+    put({ [at]: 'on' }, 'settings'),
+    put({ [at]: null }, 'settings'),
+  ]),
+  ['a repository', named('repository', { '/url': '/mnt/backups' }), put({ '/deleted': true })],
+  [
+    'the scripts of a system',
+    named('system', { '/source': '/root/a.yaml' }),
+    put({ '/source': '/srv/trellis/a/a.yaml' }),
+  ],
+  ['a field of a system', named('system', { '/release': 'trixie' }), put({ '/script': 'trixie' })],
+  [
+    'the hosts of logs.role',
+    put({ '/logs/role': 'web' }, 'settings'),
+    put({ [`/hosts/${'1'.repeat(32)}/roles/web`]: true }, 'settings'),
+  ],
+];
+
+test.each(protections)('no host lets an operator remove or change %s', async (_, set, change) => {
+  const { world, admin, operator, unchecked } = await cluster(2);
+  expect(await admin(set)).toMatchObject(accepted);
+  world.rounds(3);
+  expect(await operator(change)).toMatchObject({ code: 'FORBIDDEN' });
+  unchecked(change);
+  world.rounds(3);
+  expect(world.peer(1).events).toEqual(['edit.forbidden']);
+});
+
+test('below level 8, hosts accept and list what the previous release allows, but do not sign it', async () => {
+  const { world, admin, operator, unchecked, leaves } = await cluster(2, 7);
+  const mount = service({ '/hostPaths/~1x': '/mnt/photos' });
+  expect(await operator(mount)).toMatchObject(refusal('paths.allow'));
+  unchecked(mount);
+  world.rounds(3);
+  await admin([levelPut(8)]);
+  world.rounds(3);
+  expect(await operator(put({ '/image': 'demo/hub:2' }))).toMatchObject(accepted);
+  world.rounds(3);
+  expect(leaves(1)).toMatchObject({ '/hostPaths/~1x': '/mnt/photos', '/image': 'demo/hub:2' });
+  const { replica } = world.peer(1);
+  const listed = () =>
+    operatorPrivileges(replica, buildEnvView('prod', replica.documents.document('env/prod')));
+  expect(listed()).toEqual([{ text: expect.stringContaining('/mnt/photos'), operators: ['ben'] }]);
+  await admin(put({ '/paths/allow': ['/mnt'] }, 'settings'));
+  expect(listed()).toEqual([]);
+});
 
 describe('the host that makes an edit', () => {
   test.each(privileged)('denies an operator but allows an admin: %s', async (reason, puts) => {
@@ -125,7 +191,7 @@ describe('the host that makes an edit', () => {
 
   test('denies an operator a privilege that is assembled over several edits', async () => {
     const { operator } = await cluster();
-    expect(await operator(file('/srv/shop/motd'))).toMatchObject(accepted);
+    expect(await operator(file('/srv/trellis/shop/motd'))).toMatchObject(accepted);
     expect(await operator(put({ '/path': '/etc/motd' }))).toMatchObject(refusal('/etc/motd'));
     expect(await operator(put({ '/privileged': true }))).toMatchObject(accepted);
     expect(await operator(put({ '/kind': 'service' }))).toMatchObject(refusal('has full access'));
@@ -133,14 +199,19 @@ describe('the host that makes an edit', () => {
 
   test('denies an operator a path inside a container-writable directory, in either order', async () => {
     const { operator } = await cluster();
-    const storage = { '/kind': 'storage', '/name': 'shop', '/role': 'web', '/path': '/srv/shop' };
+    const storage = {
+      '/kind': 'storage',
+      '/name': 'shop',
+      '/role': 'web',
+      '/path': '/srv/trellis/shop',
+    };
     const parts = { '/follows': 'shop', '/mounts/~1a': 'data', '/mounts/~1b': 'database' };
     expect(await operator([...put(storage, second), ...service(parts)])).toMatchObject(accepted);
     for (const leaves of [
       { '/mounts/~1c': 'data/conf:ro' },
       { '/mounts/~1c': '.' },
-      { '/hostPaths/~1c': '/srv/shop/data/x' },
-      { '/hostPaths/~1c': '/srv/shop' },
+      { '/hostPaths/~1c': '/srv/trellis/shop/data/x' },
+      { '/hostPaths/~1c': '/srv/trellis/shop' },
     ])
       expect(await operator(put(leaves))).toMatchObject(refusal('can replace with a link'));
     expect(await operator(put({ '/mounts/~1c': '.:ro' }))).toMatchObject(accepted);
@@ -197,10 +268,10 @@ describe('a host that receives an edit', () => {
   test("accepts an operator's harmless edits in a batch up to the first privileged one", async () => {
     const { world, unchecked, leaves } = await cluster(2);
     unchecked(service());
-    unchecked(put({ '/hostPaths/~1x': '/mnt/photos' }));
+    unchecked(put({ '/hostPaths/~1x': '/srv/trellis/photos' }));
     unchecked(put({ '/hostPaths/~1x': '/etc' }));
     world.rounds(3);
-    expect(leaves(1)).toMatchObject({ '/hostPaths/~1x': '/mnt/photos' });
+    expect(leaves(1)).toMatchObject({ '/hostPaths/~1x': '/srv/trellis/photos' });
   });
 
   test.each([

@@ -9,7 +9,7 @@ import { serviceOf } from '../../property/plan/plan-arbitraries.ts';
 const hostPrivileges = (settings: ContainerSettings) =>
   describeGrants(grantsOf('service', settings));
 const addedPrivileges = (after: Service[], before: Service[]) =>
-  newPrivileges({ services: after }, { services: before });
+  newPrivileges({ services: after }, [{ services: before }]);
 const engine = "controls the host's container engine, and therefore every container on it";
 
 test.each<[ContainerSettings, readonly string[]]>([

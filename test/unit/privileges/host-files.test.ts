@@ -2,12 +2,13 @@
  * Tests that hosts do not follow links out of data directories, and only run a DNS hook that no one but root can
  * modify.
  */
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { escapesThroughLink } from '../../../crdt/privileges/host-paths.ts';
 import { runHook } from '../../../plugins/sites/certificates/dns-hook.ts';
+import { makeMountPoint } from '../../../plugins/block/volume-user.ts';
 
 test.each([
   ['/srv/app/keys', { '/srv/app/keys': '/root/.ssh' }, true],
@@ -16,6 +17,10 @@ test.each([
   ['/opt/app/data/x', { '/opt/app/data/x': '/home/ann/.ssh' }, true],
   ['/srv/app/photos', { '/srv/app/photos': '/mnt/photos' }, false],
   ['/data/db', { '/data': '/var/data', '/data/db': '/var/data/db' }, false],
+  ['/srv/trellis/a/x', { '/srv/trellis/a/x': '/mnt/pool' }, true],
+  ['/srv/trellis/a/x', { '/srv/trellis/a/x': '/srv/trellis/b' }, false],
+  ['/srv/trellis/a/x', { '/srv/trellis/a': '/mnt/a', '/srv/trellis/a/x': '/mnt/a/x' }, false],
+  ['/srv/app/x', { '/srv/app/x': '/home/ann/bin' }, true],
   ['/var/lib/app/db', {}, false],
 ])(
   'checks whether %s escapes through the links %j: %s',
@@ -45,4 +50,13 @@ test('does not run a DNS hook that other users can modify', async () => {
     'is writable by users other than root',
   );
   await expect(runHook(hookAt('/usr/bin/true'), 'present', record)).resolves.toBeUndefined();
+});
+
+test('does not mount an iSCSI volume through a link to a system directory', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'trellis-volume-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  symlinkSync('/etc', join(dir, 'link'));
+  expect([await makeMountPoint(join(dir, 'link')), await makeMountPoint(join(dir, 'own'))]).toEqual(
+    [false, true],
+  );
 });

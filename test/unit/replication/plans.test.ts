@@ -117,6 +117,7 @@ class Peer {
       approved: () => undefined,
       level: 1,
       levelOf: () => this.level,
+      rulesOf: () => ({ allowedPaths: [] }),
       nowMs: () => this.nowMs,
       hasHeads: (heads) =>
         Object.values(heads).every((known) => known.every((head) => !this.missing.has(head))),
