@@ -84,6 +84,8 @@ export const operatorSchema = z.looseObject({
       box: anyBytes,
     })
     .optional(),
+  /** The second factor, which is derived from the private key and `salt`. `used` numbers the spent recovery codes. */
+  totp: z.looseObject({ salt: z.string().max(64), used: z.array(z.number()).max(64) }).optional(),
 });
 
 /** A login, signed by the operator's key. It is kept in /run until the login ends. */

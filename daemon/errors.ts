@@ -123,6 +123,21 @@ export const errorTable = {
     http: 401,
     text: 'the passphrase is wrong or operator {operator} does not exist; try again',
   },
+  TOTP_REQUIRED: {
+    exit: 3,
+    http: 401,
+    text: 'operator {operator} has a second factor; give a code from the authenticator app, or a recovery code',
+  },
+  TOTP_REFUSED: {
+    exit: 3,
+    http: 401,
+    text: 'the code is wrong or has already been used; check the clocks of your device and the host, and try the next code',
+  },
+  TOTP_NOT_ENABLED: {
+    exit: 3,
+    http: 403,
+    text: 'operator {operator} needs a second factor to log in over HTTPS; log in on a host, and run `trellis totp enable` there',
+  },
   LOGIN_LINK_REFUSED: {
     exit: 3,
     http: 401,

@@ -22,6 +22,7 @@ import { once } from 'node:events';
 import type { SecureContextOptions } from 'node:tls';
 import { clientAddress } from './client-address.ts';
 import { isDisabled } from './disabled.ts';
+import { JoinRateLimits } from '../trust/limits.ts';
 
 const uploadMsMax = 3_600_000;
 const defaultLimits = {
@@ -106,10 +107,12 @@ export function createApi(context: ApiContext, changes: Partial<ApiLimits> = {})
     openHttps: async ({ address, port, certificate }) => {
       const timeouts = { handshakeTimeout: limits.handshakeMsMax, requestTimeout: uploadMsMax };
       const onRefused = (): void => void counts.requestsRefused++;
-      const made = await makeListener({ context, via: 'https', followers, onRefused }, (handler) =>
+      const logins = new JoinRateLimits(() => context.clock.monotonicMs());
+      const options = { context, via: 'https', followers, logins, onRefused } as const;
+      const made = await makeListener(options, (handler) =>
         createHttpsServer(
           { ...serverLimits, ...tlsOptions(certificate), ...timeouts },
-          withMounts(handler, context, limits.requestMsMax),
+          withMounts(handler, options, limits.requestMsMax),
         ),
       );
       boundConnections(made.server, limits, counts);
@@ -135,7 +138,11 @@ export function createApi(context: ApiContext, changes: Partial<ApiLimits> = {})
 }
 
 /** Passes requests to plugins. Node.js has one request timeout per server, so the shorter one is enforced here. */
-function withMounts(next: RequestListener, context: ApiContext, limitMs: number): RequestListener {
+function withMounts(
+  next: RequestListener,
+  { context, logins }: RouteOptions,
+  limitMs: number,
+): RequestListener {
   return (request, response) => {
     const timer = setTimeout(() => request.complete || request.socket.destroy(), limitMs).unref();
     const allowUpload = (): void => clearTimeout(timer);
@@ -144,10 +151,13 @@ function withMounts(next: RequestListener, context: ApiContext, limitMs: number)
     if (!mount || isDisabled(context, request.url)) return next(request, response);
     response.setHeaders(new Map(Object.entries(securityHeaders)));
     const address = clientAddress(context, request);
-    mount({ request, response, address, bus: context.bus, allowUpload }).catch((error: unknown) => {
-      context.log.error('api.fault', { error });
-      response.destroy();
-    });
+    const countLogin = (): void => logins?.enter(address);
+    mount({ request, response, address, bus: context.bus, allowUpload, countLogin }).catch(
+      (error: unknown) => {
+        context.log.error('api.fault', { error });
+        response.destroy();
+      },
+    );
   };
 }
 

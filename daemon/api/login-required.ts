@@ -8,11 +8,11 @@ const login = 'POST /api/v1/operator/login';
 
 /**
  * Builds the error for a missing or invalid token. `header` is the request's `authorization` header. `details.token`
- * tells a client whether to ask the user to log in again.
+ * tells a client whether to ask the user to log in again, and `details.env` whether this is the host that it expects.
  */
-export function loginRequired(action: string, header: unknown): ClusterError {
+export function loginRequired(action: string, header: unknown, env?: string): ClusterError {
   const token = /^Bearer /i.test(String(header)) ? 'ended' : 'missing';
-  const error = new ClusterError('LOGIN_REQUIRED', { action, token });
+  const error = new ClusterError('LOGIN_REQUIRED', { action, token, env });
   error.message =
     token === 'missing'
       ? `${action} requires an operator login; log in with ${login}, and send the token in the header \`authorization: Bearer TOKEN\``

@@ -7,7 +7,9 @@ export interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly address: string;
-  readonly bus: Pick<Bus, 'run'>;
+  readonly bus: Pick<Bus, 'run' | 'authorize'>;
+  /** Counts a login toward the request limits. Throws RATE_LIMITED. */
+  countLogin(this: void): void;
   /** Gives an authenticated client more time to send the request's body. */
   allowUpload(): void;
 }

@@ -14,7 +14,7 @@ import type { Caller } from '../operations/operation.ts';
 import { toWireError } from '../operations/wire-error.ts';
 import { introduceBodyBytesMax, introducePath } from '../trust/introduce.ts';
 import { joinBodyBytesMax } from '../trust/join-wire.ts';
-import { JoinRateLimits } from '../trust/limits.ts';
+import type { JoinRateLimits } from '../trust/limits.ts';
 import { streamResponse, disconnectSignal } from './stream-response.ts';
 import { addCalls } from './calls.ts';
 import type { ApiContext } from './context.ts';
@@ -27,6 +27,7 @@ import { trackMethods, type WrongMethod } from './served-methods.ts';
 import { routeCall } from './linked-calls.ts';
 import { clientAddress } from './client-address.ts';
 import { isDisabled } from './disabled.ts';
+import type { Bus } from '../operations/bus.ts';
 
 /**
  * Maximum request body size for authenticated callers. `trellis apply` uploads large files separately, in requests that
@@ -51,6 +52,8 @@ export interface RouteOptions {
   readonly context: ApiContext;
   readonly via: 'socket' | 'https';
   readonly followers: EventFollowers;
+  /** Limits the login requests over HTTPS. */
+  readonly logins?: JoinRateLimits;
   /** Called when a request is rejected for missing or invalid credentials, or by a rate limit. */
   onRefused?(): void;
 }
@@ -83,6 +86,13 @@ const openOperations = ['operator/login', 'operator/enter', 'operator/redeem', '
 const linkOperations = ['link/identify', 'link/read'];
 const tokenless = [...openOperations, ...linkOperations];
 
+/** The routes that only pass calls to the bus, which authorizes each for the environment that it names. */
+const operationRoutes: ReadonlySet<unknown> = new Set([
+  '/api/v1/:group/:command',
+  '/api/v1/calls',
+  '/api/v1/calls/:number/input',
+]);
+
 export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
   const wrongMethod = trackMethods(app, options.context.bus);
   addParser(app);
@@ -96,7 +106,10 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
       if (wrong !== null) throw wrong;
     }
     // Authenticate before the body is read. This throws LOGIN_REQUIRED.
-    callerOf(options, request.raw);
+    const caller = callerOf(options, request.raw);
+    const { method, routeOptions } = request;
+    if (!request.is404 && !isPublicRoute(method, path) && !operationRoutes.has(routeOptions.url))
+      options.context.bus.authorize(routeAccess(method, path), caller);
   });
   addPublicRoutes(app, options);
   addBundle(app, options);
@@ -123,12 +136,11 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
     (request, reply) => runOperation(options, request, reply),
   );
   addCalls(app, options.context, ({ raw }) => callerOf(options, raw));
-  const limits = new JoinRateLimits(() => options.context.clock.monotonicMs());
   const login = {
     bodyLimit: joinBodyBytesMax,
     // Apply the rate limit before reading the body, because checking a passphrase costs 250 ms and 64 MiB.
     onRequest: async (request: FastifyRequest) => {
-      if (options.via === 'https') limits.enter(clientAddress(options.context, request));
+      options.logins?.enter(clientAddress(options.context, request));
     },
   };
   for (const name of tokenless) {
@@ -169,7 +181,18 @@ export function callerOf({ context, via }: RouteOptions, request: IncomingMessag
   if (session !== null || isPublicRoute(method, path)) return { via, session, address };
   const action = `${method} ${path.slice(0, 100)}`;
   if (display !== null) throw displayTokenError(display.name, action);
-  throw loginRequired(action, headers.authorization);
+  throw loginRequired(action, headers.authorization, context.node()?.env);
+}
+
+/** Returns what a request that is not an operation needs in this host's environment, for `Bus.authorize`. */
+function routeAccess(method: string, path: string): Parameters<Bus['authorize']>[0] {
+  const isMutation = method !== 'GET' && method !== 'HEAD';
+  return {
+    group: method,
+    command: path.slice(0, 100),
+    access: isMutation ? 'operator' : 'viewer',
+    isMutation,
+  };
 }
 
 function isPublicRoute(method: string, path: string): boolean {

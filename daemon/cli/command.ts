@@ -28,7 +28,13 @@ export interface CommandSpec<
     Omit<ClientCommand, 'flags' | 'positionals' | 'examples' | 'view' | 'isFailure'>,
     Pick<
       Operation,
-      'access' | 'isMutation' | 'isSocketOnly' | 'otherEnv' | 'endsLogin' | 'timeLimitMs'
+      | 'access'
+      | 'isClusterWide'
+      | 'isMutation'
+      | 'isSocketOnly'
+      | 'otherEnv'
+      | 'endsLogin'
+      | 'timeLimitMs'
     > {
   /**
    * Whether the caller can choose something that a host reads, writes or runs as root. If so, the implementation says
@@ -39,6 +45,11 @@ export interface CommandSpec<
   readonly positionals?: Positionals;
   /** Complete example command lines. A command without them exists only in the API. */
   readonly examples?: readonly string[];
+  /**
+   * The parameters whose text cannot contain a password, and so appears in the audit log. Numbers, names and
+   * choices need no entry.
+   */
+  readonly audited?: readonly string[];
   /** Set if the operation does not accept the `env` parameter. */
   readonly withoutEnv?: true;
   readonly answer: Typed<Answer>;

@@ -19,11 +19,13 @@ import { operatorCommands } from './commands/operators.ts';
 import { serviceCommands } from './commands/services.ts';
 import { approvalCommands } from './commands/approval.ts';
 import { environmentCommands } from './commands/environments.ts';
+import { totpCommands } from './commands/totp.ts';
 
 export const commands = cliCommands(
   clusterCommands,
   contextCommands,
   operatorCommands,
+  totpCommands,
   hostCommands,
   desiredCommands,
   approvalCommands,

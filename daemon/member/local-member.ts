@@ -200,12 +200,10 @@ export class LocalMember {
 
   // ---- Authorization ----
 
-  mayAct({ id }: EditSession, right: Right, env: string): boolean {
+  mayAct({ id }: EditSession, right: Right, env: string | null): boolean {
     const { roster } = this.node.replica;
     const signer = roster.signer(id);
-    // The admin permission applies to the whole cluster, not to one environment.
-    const need = { right, env: right === 'admin' ? null : env };
-    return signer !== null && roster.authorization().mayAct(signer, need);
+    return signer !== null && roster.authorization().mayAct(signer, { right, env });
   }
 
   /**

@@ -52,7 +52,7 @@ export interface OperationsDeps extends InviteDeps, OperatorDeps, DisplayDeps {
 
 export function allOperations(given: OperationsDeps): readonly Operation[] {
   const deps = { ...given, tools: ownEnvTools(given.tools) };
-  return [
+  const all: readonly Operation[] = [
     ...clusterOperations(deps),
     ...operatorOperations(deps),
     ...operatorsOperations(deps.lifecycle),
@@ -83,7 +83,7 @@ export function allOperations(given: OperationsDeps): readonly Operation[] {
     ...historyOperations,
     ...eventsOperations,
     ...momentOperations,
-    ...auditOperations(deps.tools),
+    ...auditOperations(deps.tools, () => all),
     ...leaseOperations,
     ...lockOperations(deps.tools),
     ...envOperations,
@@ -92,4 +92,5 @@ export function allOperations(given: OperationsDeps): readonly Operation[] {
     ...removeOperations,
     ...daemonPlugins.flatMap((plugin) => plugin.operations?.(deps.tools) ?? []),
   ].map(withEditOptions);
+  return all;
 }

@@ -20,7 +20,13 @@ import { removedError } from './member-access.ts';
 import type { Access, Caller, Operation, OperationContext, StreamIo, Call } from './operation.ts';
 import { valueAt, formatIssue } from './param-errors.ts';
 import type { AuditEntry } from './audit/audit-line.ts';
-import { assertCanActIn, assertExists, assertHome, isHome } from './environments/access.ts';
+import {
+  assertCanActIn,
+  assertExists,
+  assertHome,
+  forbidden,
+  isHome,
+} from './environments/access.ts';
 import { nearestHost, runOn } from './find-host.ts';
 import { nodeOfCall } from './environments/own-tools.ts';
 import type { AskFact } from '../member/current-facts.ts';
@@ -75,14 +81,19 @@ export interface Watched {
 export interface BusOptions {
   readonly operations: readonly Operation[];
   readonly host: BusHost;
-  /** Whether the session is still valid and its operator has the given permission in the environment. */
-  readonly mayAct: (session: EditSession, right: Right, env: string) => boolean;
+  /** Whether the session is still valid and its operator has the given permission in the environment, or in all if null. */
+  readonly mayAct: (session: EditSession, right: Right, env: string | null) => boolean;
   /** Returns a signal that is aborted when the session expires or is revoked. */
   readonly watch?: (session: EditSession) => Watched | null;
   readonly audit: (entry: AuditEntry) => void;
   readonly clock: Clock;
   readonly log: Log;
 }
+
+type Guarded = Pick<
+  Operation,
+  'group' | 'command' | 'access' | 'isMutation' | 'isSocketOnly' | 'isClusterWide'
+>;
 
 export class Bus {
   readonly operations: readonly Operation[];
@@ -138,15 +149,12 @@ export class Bus {
     control: CallControl,
   ): Promise<unknown> {
     const env = this.#otherEnv(operation, call);
-    const isBound = this.#authorize(operation, caller, env);
+    const isBound = this.authorize(operation, caller, env);
     if (env !== undefined) admit(operation, this.#options.host.node()!, env);
     const params = parseParams(operation, call.params);
     const action = operation.privilege === 'none' ? null : operation.privilege.of(params);
     if (action !== null && !this.#hasPermission(caller, 'admin', env))
-      throw new ClusterError('FORBIDDEN', {
-        operator: caller.session?.operator ?? '(none)',
-        action,
-      });
+      throw forbidden({ caller }, action);
     if (this.#running >= runningMax)
       throw new ClusterError('BUSY', { max: runningMax, what: 'operations' });
     const limit = new AbortController();
@@ -294,15 +302,14 @@ export class Bus {
     return this.#options.watch?.(session) ?? { signal: new AbortController().signal, release() {} };
   }
 
-  /** Checks the caller's permissions. Returns true if the session must stay valid for as long as the operation runs. */
-  #authorize(operation: Operation, caller: Caller, env: string | undefined): boolean {
+  /**
+   * Checks the caller's permissions. Returns true if the session must stay valid for as long as the operation runs.
+   * Public because the routes that are not operations need it too.
+   */
+  authorize(operation: Guarded, caller: Caller, env?: string): boolean {
     const what = `${operation.group} ${operation.command}`;
-    if (operation.isSocketOnly === true && caller.via !== 'socket') {
-      throw new ClusterError('FORBIDDEN', {
-        operator: caller.session?.operator ?? '(none)',
-        action: `run ${what} from another machine`,
-      });
-    }
+    if (operation.isSocketOnly === true && caller.via !== 'socket')
+      throw forbidden({ caller }, `run ${what} from another machine`);
     const needed = requiredPermission(operation.access, caller.via);
     if (needed === 'nothing') return false;
     const node = this.#options.host.node();
@@ -320,6 +327,8 @@ export class Bus {
       const action = env === undefined ? `call ${what}` : `call ${what} in environment ${env}`;
       throw new ClusterError('FORBIDDEN', { operator: session.operator, action });
     }
+    if (operation.isClusterWide && !this.#options.mayAct(session, needed, null))
+      throw forbidden({ caller }, `call ${what}, which affects all environments`);
     return true;
   }
 
@@ -346,8 +355,13 @@ export class Bus {
     // do not support `dryRun` reject the parameter during validation.
     const isSuccessfulDryRun = outcome === 'ok' && valueAt(call.params, ['dryRun']) === true;
     const isSensitive = operation.privilege !== 'none' || outcome === 'WRONG_ENVIRONMENT';
+    // An invalid name may be a password that was typed in the wrong place.
+    const isMalformed = outcome === 'INVALID' || outcome === 'USAGE';
     if ((operation.isMutation && !isSuccessfulDryRun) || isSensitive)
-      audit({ ...entry, params: auditedParams(call.params) });
+      audit({
+        ...entry,
+        params: auditedParams(call.params, isMalformed ? undefined : operation.publicParams),
+      });
   }
 }
 

@@ -91,6 +91,10 @@ export function handle<Spec extends AnySpec, More extends Shape = Record<never, 
     command,
     summary,
     access,
+    isClusterWide: spec.isClusterWide,
+    get publicParams() {
+      return publicParamsOf(spec);
+    },
     isMutation,
     isSocketOnly,
     otherEnv: spec.otherEnv ?? (isSocketOnly === true ? 'refuse' : undefined),
@@ -105,6 +109,29 @@ export function handle<Spec extends AnySpec, More extends Shape = Record<never, 
     },
     run: async (context, given) => await run(context, given as ParamsOf<Spec, More>),
   } as Operation;
+}
+
+const commonPublicParams = ['env', 'overrideEnv', 'seenPlan', 'change', 'draft'];
+
+/** An argument that the shell completes from a list names an object or a choice. */
+function publicParamsOf({
+  positionals = [],
+  flags = [],
+  audited = [],
+}: AnySpec): ReadonlySet<string> {
+  const named = [...positionals, ...flags].filter(
+    ({ kind, isName, choices, complete = 'file' }) =>
+      kind === 'integer' ||
+      kind === 'duration' ||
+      isName ||
+      choices !== undefined ||
+      complete !== 'file',
+  );
+  return new Set([
+    ...commonPublicParams,
+    ...audited,
+    ...named.map((one) => one.param ?? camelCase(one.name)),
+  ]);
 }
 
 const envSchema = z

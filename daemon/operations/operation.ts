@@ -45,6 +45,10 @@ export interface Operation<Params = unknown, Data = unknown> {
   readonly command: string;
   readonly summary: string;
   readonly access: Access;
+  /** Set if the operation affects all environments, so that the permission must apply to all of them. */
+  readonly isClusterWide?: true | undefined;
+  /** The parameters whose text the audit log may contain. */
+  readonly publicParams?: ReadonlySet<string>;
   /**
    * Whether the operation lets the caller choose something that a host reads, writes or runs as root. If the given
    * parameters do, `of` describes the action for the error message ('may not ...'), and the call requires an admin and

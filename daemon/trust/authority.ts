@@ -34,7 +34,10 @@ export interface ClusterOptions {
 
 /** The operators of a backup, who keep their keys and passphrases in the new cluster. */
 export interface RestoredOperators {
-  readonly operators: readonly Pick<OperatorRecord, 'name' | 'publicKey' | 'rights' | 'sealed'>[];
+  readonly operators: readonly Pick<
+    OperatorRecord,
+    'name' | 'publicKey' | 'rights' | 'sealed' | 'totp'
+  >[];
   /** The private key of the one who becomes the first operator, or null to create a new first operator. */
   readonly seed: Uint8Array | null;
 }

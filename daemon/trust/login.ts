@@ -10,7 +10,7 @@
  * any copy of its key useless. A read-only login over HTTPS leaves no record, and its key exists only in memory.
  */
 import { hex, type ClusterId, type HostId, type SessionId } from '../../crdt/ids.ts';
-import { seal, type SignedBytes } from '../../crdt/records.ts';
+import { seal, type OperatorRecord, type SignedBytes } from '../../crdt/records.ts';
 import { defaultConfig } from '../config.ts';
 import { systemCrypto } from '../crypto.ts';
 import { ClusterError } from '../errors.ts';
@@ -302,10 +302,13 @@ export class Logins {
     readonly passphrase: string;
     /** Whether to store the login and use it for the local socket. False over HTTPS, where logins exist only in memory. */
     readonly isKept: boolean;
+    /** Throws to refuse the login, before the key is used for anything else. */
+    readonly verify?: (seed: Uint8Array, record: OperatorRecord) => void;
   }): Promise<EditSession> {
-    const { name, keys } = await unlockOperator(this.#options.roster, request, (seed) =>
-      this.unlocked(seed),
-    );
+    const { name, keys } = await unlockOperator(this.#options.roster, request, (seed, record) => {
+      request.verify?.(seed, record);
+      return this.unlocked(seed);
+    });
     return this.begin(this.#createLogin(name, keys), request.isKept);
   }
 

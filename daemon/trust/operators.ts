@@ -78,13 +78,22 @@ export async function createOperator(options: {
 export async function unlockOperator(
   roster: Pick<RosterAccess, 'operators'>,
   request: Unsealing,
-  useSeed?: (seed: Uint8Array) => Promise<void>,
+  useSeed?: (seed: Uint8Array, record: OperatorRecord) => Promise<void>,
 ): Promise<{ name: string; keys: KeyPair }> {
+  return await withSeed(roster, request, async (seed, record) => {
+    await useSeed?.(seed, record);
+    return { name: record.name, keys: systemCrypto.keyPair(seed) };
+  });
+}
+
+/** Lends an operator's decrypted key to `use`, and wipes it afterward. Throws like `unlockOperator`. */
+export async function withSeed<Result>(
+  roster: Pick<RosterAccess, 'operators'>,
+  request: Unsealing,
+  use: (seed: Uint8Array, record: OperatorRecord) => Promise<Result>,
+): Promise<Result> {
   const { record, seed } = await unsealOperator(roster, request);
-  const keys = systemCrypto.keyPair(seed);
-  await useSeed?.(seed);
-  seed.fill(0);
-  return { name: record.name, keys };
+  return await use(seed, record).finally(() => seed.fill(0));
 }
 
 /**

@@ -74,6 +74,7 @@ const own = section('desired state', {
       'trellis repository add offsite s3:https://s3.example.com/backups --password-secret backup-password --credentials-secret backup-s3 --cluster',
       'trellis repository add nas /mnt/nas/restic --password-secret backup-password',
     ],
+    audited: ['url'],
     answer: typed<EditAnswer & { readonly repository?: Answers.InitResult }>(),
     view: views.addedText,
   }),

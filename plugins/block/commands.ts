@@ -78,6 +78,7 @@ export default section('leases', {
       'By default, the pool is in /var/lib/trellis-pool, next to the replicated storage. A disk with data is formatted only if --erase names it.',
     ...acts,
     access: 'admin',
+    audited: ['size', 'path', 'disk', 'erase'],
     answer: typed<BlockAnswer>(),
     positionals: [hostArg],
     flags: [
@@ -95,6 +96,7 @@ export default section('leases', {
     about: 'Volumes stay in use, with all their copies. If you interrupt it, run it again.',
     ...acts,
     access: 'admin',
+    audited: ['pool'],
     answer: typed<BlockAnswer>(),
     positionals: [{ name: 'POOL', param: 'pool', min: 1, max: 80 }],
     flags: [dryRunFlag, longTimeoutFlag],
@@ -114,6 +116,7 @@ export default section('leases', {
     summary: 'Enlarge an iSCSI volume while it is in use',
     about: 'SIZE is the new size, or an increase such as +10Gi. A volume cannot shrink.',
     ...acts,
+    audited: ['size'],
     answer: typed<BlockAnswer>(),
     positionals: [volumeArg, { name: 'SIZE', param: 'size', min: 1, max: 32 }],
     flags: [dryRunFlag, timeoutFlag],
@@ -152,6 +155,8 @@ export default section('leases', {
       text('fingerprint', 'HASH', 'Contents that the disk must still have'),
       dryRunFlag,
     ],
+    otherEnv: 'refuse',
+    audited: ['path', 'disk'],
     answer: typed<{
       readonly path: string;
       readonly freeBytes: number;
@@ -163,18 +168,21 @@ export default section('leases', {
     ...internal,
     privilege: 'depends',
     positionals: [copyArg],
+    audited: ['pool', 'volume', 'volumeId', 'sizeBytes', 'cloneOf', 'copy'],
     answer: typed<null>(),
   }),
   'pool delete-copy': command({
     summary: 'Delete a copy from this host that no volume lists',
     ...internal,
     positionals: [copyArg],
+    audited: ['copy'],
     answer: typed<null>(),
   }),
   'pool accept-copy': command({
     summary: 'Let a volume start from the copy on this host alone',
     ...internal,
     positionals: [copyArg],
+    audited: ['copy'],
     answer: typed<null>(),
   }),
 });

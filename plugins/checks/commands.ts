@@ -82,6 +82,7 @@ export default section('looking', {
       },
     ],
     examples: ['trellis check accept hardware --host h2'],
+    audited: ['id'],
     answer: typed<CheckAccepted>(),
     confirm: previewAccept,
     view: ({ hosts }) =>

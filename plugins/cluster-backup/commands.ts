@@ -23,6 +23,8 @@ export default section('cluster', {
       { name: 'images', kind: 'boolean', summary: 'Include the images that the cluster stores' },
     ],
     examples: ['trellis backup create shop.backup', 'trellis backup create shop.backup --images'],
+    isClusterWide: true,
+    audited: ['file'],
     answer: typed<BackupAnswer>(),
     view: backupText,
     handler: () => import('./cli/create.ts'),

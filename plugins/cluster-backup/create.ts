@@ -24,6 +24,7 @@ import type { BackupAnswer } from './answers.ts';
 import { writeArchive } from './archive.ts';
 import { countsOf, type Contents } from './contents.ts';
 import { awaitedHosts } from './restored-hosts.ts';
+import { totpRequirement } from '../../daemon/trust/second-factor.ts';
 
 export interface Source {
   readonly node: NodeApi;
@@ -65,11 +66,12 @@ export async function createBackup(
     level: view.needs ?? firstLevel,
     createdMs: nowMs,
     fields: fieldsOf(node.reader(envDoc(node)), images),
-    operators: roster.operators().map(({ name, publicKey, sealed }) => {
+    totpRequirement: totpRequirement(node.reader('cluster')),
+    operators: roster.operators().map(({ name, publicKey, sealed, totp }) => {
       const rights = roster
         .rightsOf(hex(publicKey))
         .map(({ right, env }) => (env === null ? { right } : { right, env }));
-      return { name, publicKey, sealed, rights };
+      return { name, publicKey, sealed, rights, ...(totp && { totp }) };
     }),
     hosts: [...envMembers(node), ...awaitedHosts(node)]
       .filter(({ meta }) => !isHeld(meta))

@@ -21,6 +21,7 @@ import { readArchive, readHeader, tooNew, unusable, type Header } from './archiv
 import { formatCounts } from './cli/views.ts';
 import { countsOf, putsOf, type Contents } from './contents.ts';
 import { restoredAtPointer, restoredHostPointer } from './schema.ts';
+import { requirementPointer } from '../../daemon/trust/second-factor.ts';
 
 /** Well below the size limit of one edit. */
 const editCharsMax = 512 << 10;
@@ -126,7 +127,12 @@ function describeAdmin({ operators }: Contents, name: string, isNew: boolean): s
 /** Writes the configuration and deploys it. Returns a note if that needs a second operator. */
 export async function restoreConfiguration(
   context: OperationContext,
-  { fields, hosts, createdMs }: Pick<Contents, 'fields' | 'hosts' | 'createdMs'>,
+  {
+    fields,
+    hosts,
+    createdMs,
+    totpRequirement: value = 'off',
+  }: Pick<Contents, 'totpRequirement' | 'fields' | 'hosts' | 'createdMs'>,
 ): Promise<readonly string[]> {
   context.progress('restoring the configuration');
   const node = nodeOf(context);
@@ -140,6 +146,8 @@ export async function restoreConfiguration(
   let chars = 0;
   const batches = Map.groupBy(fields, (one) => Math.floor((chars += one.length) / editCharsMax));
   await editDocument(context, { message, puts: origin });
+  const required: LeafPut = { object: 'settings', pointer: requirementPointer, value };
+  if (value !== 'off') await editDocument(context, { message, puts: [required] }, 'cluster');
   for (const batch of batches.values()) {
     context.signal.throwIfAborted();
     await editDocument(context, { message, puts: batch.map(putsOf).flatMap(withoutHostState) });

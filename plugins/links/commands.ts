@@ -22,6 +22,8 @@ export default section('cluster', {
       'Run this in the later cluster, such as production, and `trellis link allow` in the other one. ' +
       'Each ADDRESS is a host of the other cluster, with port 8443 by default. Run the command again to replace the addresses.',
     ...changesLinks,
+    isClusterWide: true,
+    audited: ['addresses', 'cluster'],
     answer: typed<LinkChanged>(),
     positionals: [
       nameArg,
@@ -52,6 +54,8 @@ export default section('cluster', {
     about:
       'The other cluster can also download the images and files of these changes. Anything else requires the passphrase of an operator of this cluster.',
     ...changesLinks,
+    isClusterWide: true,
+    audited: ['cluster'],
     answer: typed<LinkChanged>(),
     positionals: [nameArg, { name: 'ID', param: 'cluster', pattern }],
     flags: [dryRunFlag],
@@ -75,6 +79,7 @@ export default section('cluster', {
     summary: 'Remove an outgoing or incoming link',
     about: 'Changes that were already promoted keep running.',
     ...changesLinks,
+    isClusterWide: true,
     answer: typed<LinkChanged>(),
     positionals: [nameArg],
     flags: [dryRunFlag],

@@ -107,6 +107,7 @@ export default section('hosts', {
     about:
       'Booting writes to no disk, and your DHCP server keeps assigning addresses. The first use offers to make this host a provisioner and to build a system.',
     ...slow,
+    audited: ['macs', 'subnet', 'range'],
     answer: typed<MetalAnswer>(),
     flags: [
       forFlag,
@@ -179,6 +180,7 @@ export default section('hosts', {
     about:
       "Compare the ID with the one on the machine's screen. A disk with data is written only if --erase names it; --yes does not imply that.",
     ...slow,
+    audited: ['ids', 'address', 'disk', 'erase', 'diskless', 'clone'],
     answer: typed<InstallAnswer>(),
     positionals: [{ ...machineArg, param: 'ids', isMany: true, isOptional: true, countMax: 256 }],
     flags: [
@@ -251,6 +253,7 @@ export default section('hosts', {
     about:
       'The clone gets its own name, address and keys, and no containers. The source may keep running if its pool is on btrfs or XFS.',
     ...slow,
+    audited: ['id', 'address'],
     answer: typed<InstallAnswer>(),
     positionals: [hostArg, machineArg],
     flags: [...newHostFlags, ...followFlags],
@@ -260,6 +263,7 @@ export default section('hosts', {
   'hw reboot': command({
     summary: 'Restart a machine that has booted from the network',
     ...acts,
+    audited: ['id'],
     answer: typed<MetalAnswer>(),
     positionals: [machineArg],
     examples: ['trellis hw reboot k7m2-9xqa'],
@@ -267,6 +271,7 @@ export default section('hosts', {
   'hw forget': command({
     summary: "Withdraw a machine's approval, and restart it",
     ...acts,
+    audited: ['id'],
     answer: typed<MetalAnswer>(),
     positionals: [machineArg],
     examples: ['trellis hw forget k7m2-9xqa'],
@@ -304,6 +309,7 @@ export default section('hosts', {
     ...mutation('admin'),
     withoutEnv: true,
     positionals: [{ name: 'MAC', param: 'mac', max: 17 }],
+    audited: ['mac'],
     answer: typed<MetalAnswer>(),
   }),
   'system build': command({

@@ -94,6 +94,7 @@ export default section('desired state', {
       'trellis channel add phone --type ntfy',
       'trellis channel add team --type mail --to ops@example.com --severity bad --after 30m',
     ],
+    audited: ['to', 'from'],
     answer: typed<ChannelAdded>(),
     view: addedText,
     handler: () => import('./cli/add.ts'),

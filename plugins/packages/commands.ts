@@ -27,6 +27,7 @@ export default section('desired state', {
     ],
     examples: ['trellis import postgres --dry-run'],
     call: 'package/import',
+    audited: ['name'],
     answer: typed<ApplyAnswer>(),
     // The plan's warnings already name the objects that are no longer in the package.
     view: (answer, context) => applyReport({ ...answer, absent: [] }, context),

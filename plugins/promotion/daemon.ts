@@ -1,5 +1,4 @@
 /** Promotes changes between environments. */
-import { ClusterError } from '../../daemon/errors.ts';
 import { handle } from '../../daemon/operations/handle.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
@@ -7,11 +6,11 @@ import { laterOf } from './chain.ts';
 import commands from './commands.ts';
 import { blobsIn } from './model/fields.ts';
 import { ledgerOf, openEditsOf } from './model/ledger.ts';
-import { changeOperations, mayView } from './operations/changes.ts';
+import { changeOperations } from './operations/changes.ts';
 import { differences } from './operations/differences.ts';
 import { promote } from './operations/promote.ts';
 import { revert } from './operations/revert.ts';
-import { assertExists } from '../../daemon/operations/environments/access.ts';
+import { assertExists, forbidden, mayView } from '../../daemon/operations/environments/access.ts';
 
 /** The images and files of this many of the newest changes are kept even if the last environment has them. */
 const keptChanges = 10;
@@ -25,11 +24,7 @@ export default definePlugin({
       const node = nodeOf(context);
       for (const name of [first, second]) {
         assertExists(node, name);
-        if (!mayView(context, name))
-          throw new ClusterError('FORBIDDEN', {
-            operator: context.caller.session?.operator ?? '(none)',
-            action: `view ${name}`,
-          });
+        if (!mayView(context, name)) throw forbidden(context, `view ${name}`);
       }
       const isViewer = [first, second].some((env) => context.at(env).isViewer === true);
       return differences(node.at(first).envView(), node.at(second).envView(), isViewer);

@@ -9,7 +9,7 @@ import { previousName, previousOf } from './chain.ts';
 import { parseChangeFile } from './model/change-file.ts';
 import { ledgerOf } from './model/ledger.ts';
 import { type Offer, offerSchema } from './model/records.ts';
-import { assertCanActIn } from '../../daemon/operations/environments/access.ts';
+import { assertCanActIn, forbidden, mayView } from '../../daemon/operations/environments/access.ts';
 import { isLink, pullBlobs, pullFeed } from '../links/service.ts';
 
 export interface Source {
@@ -39,6 +39,10 @@ export async function openSource(
   if (isLink(node, name)) return await linkSource(context, tools, name);
   assertCanActIn(node, name);
   const source = context.at(name);
+  // An operator can read whatever they deploy. Only the previous environment offers its changes to this one.
+  const isReadable = context.isViewer === true ? mayView(context, name) : source.isViewer !== true;
+  if (!isReadable && name !== previousName(node))
+    throw forbidden(context, `read the changes of environment ${name}`);
   return {
     ...localSource(context, name, ledgerOf(nodeOf(source).envView()).active),
     context: source,

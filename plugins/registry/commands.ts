@@ -14,6 +14,7 @@ export default section('looking', {
       { name: 'DIGEST', param: 'digest', pattern: [/^sha256:[0-9a-f]{64}$/] },
     ],
     flags: [dryRunFlag],
+    audited: ['image', 'digest'],
     answer: typed<ImageRow>(),
   }),
 });

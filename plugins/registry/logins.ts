@@ -3,6 +3,7 @@ import type { SessionId } from '../../crdt/ids.ts';
 import type { Exchange } from '../../daemon/api/mount.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { hashToken, randomToken } from '../../daemon/trust/text-forms.ts';
+import { totpRequirement } from '../../daemon/trust/second-factor.ts';
 
 /** Checking a passphrase is slow, so its result is used for this long. */
 const reuseMs = 600_000;
@@ -13,15 +14,19 @@ type Login = Promise<{ readonly session: SessionId }>;
 export function basicLogins({ member, clock }: HostContext) {
   const salt = randomToken(16);
   const recent = new Map<string, { hash: string; login: Login }>();
-  return async ({ request, address, bus }: Exchange) => {
+  return async ({ request, address, bus, countLogin }: Exchange) => {
     const encoded = /^Basic (.+)$/i.exec(request.headers.authorization ?? '')?.[1] ?? '';
     const [, operator, passphrase] =
       /^([^:]+):(.+)$/.exec(Buffer.from(encoded, 'base64').toString()) ?? [];
     if (passphrase === undefined) return null;
-    const [key, hash] = [`${address} ${operator}`, hashToken(salt + passphrase)];
+    // A new passphrase or second factor is a new record, which ends the reuse.
+    const records = member.roster.operators().filter(({ name }) => name === operator);
+    const state = JSON.stringify([records, totpRequirement(member.node.reader('cluster'))]);
+    const [key, hash] = [`${address} ${operator}`, hashToken(salt + state + passphrase)];
     const known = recent.get(key);
     const session = known?.hash === hash && member.sessions.get((await known.login).session);
     if (session) return session;
+    countLogin();
     const call = { group: 'operator', command: 'login', params: { operator, passphrase } };
     const login = bus.run(call, { via: 'https', session: null, address }) as Login;
     // A wrong passphrase replaces the entry too. Otherwise guesses could be compared with it without any rate limit.

@@ -43,9 +43,13 @@ export function registryMount(host: HostContext, uploads: Uploads): Mount {
     response.removeHeader('WWW-Authenticate');
     const [, path, kind, item = ''] = route.exec(url.pathname) ?? [];
     const isRead = kind !== 'blobs/uploads' && ['GET', 'HEAD'].includes(request.method!);
-    const action = `${isRead ? 'pull' : 'push'} images`;
-    if (!host.member.mayAct(session, isRead ? 'viewer' : 'operator', node.env))
-      throw new ClusterError('FORBIDDEN', { operator: session.operator, action });
+    const [command, access] = isRead
+      ? (['pull', 'viewer'] as const)
+      : (['push', 'operator'] as const);
+    exchange.bus.authorize(
+      { group: 'image', command, access, isMutation: !isRead },
+      { via: 'https', session },
+    );
     if (url.pathname === '/v2/') return sendJson(response, 200, {});
     const name = `${url.hostname}/${path}`;
     if (path === undefined || imageNameError(name) !== null)
@@ -74,6 +78,9 @@ export function registryMount(host: HostContext, uploads: Uploads): Mount {
 
 /** Replaces advice that names flags of the CLI, which `docker push` does not have. */
 function forDockerClient(error: ClusterError, env: string): ClusterError {
+  if (error.code === 'TOTP_REQUIRED' || error.code === 'TOTP_NOT_ENABLED')
+    error.message =
+      'this operator needs a second factor, which Docker cannot send; use `trellis image push`, or another operator';
   const { previous, isDirectEdit } = error.details;
   if (error.code !== 'UNTESTED_CHANGE' && isDirectEdit !== true) return error;
   const update = 'trellis service update SERVICE --image IMAGE';

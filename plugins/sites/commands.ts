@@ -197,6 +197,7 @@ export default section('sites', {
       'trellis site add example.com/api --service api --tls off',
       'trellis site add :5432 --service db --allow 10.0.0.0/8',
     ],
+    audited: ['port', 'domain', 'aliases', 'allow'],
     answer: typed<SiteAddAnswer>(),
     view: views.siteAdded,
     confirm: async (run) => (await import('./cli/site-confirm.ts')).previewSiteAdd(run),
@@ -285,6 +286,7 @@ export default section('sites', {
     privilege: 'depends',
     isMutation: false,
     withoutEnv: true,
+    audited: ['adopted'],
     answer: typed<BalancerTrial>(),
   }),
   'lb adopt': command({
@@ -304,6 +306,7 @@ export default section('sites', {
       expectedPlanParam,
     ],
     examples: ['trellis lb adopt', 'trellis lb adopt --host h2 --off'],
+    audited: ['file'],
     answer: typed<EditAnswer>(),
     view: edited,
     confirm,

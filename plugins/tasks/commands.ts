@@ -140,6 +140,7 @@ export default section('hosts', {
       'trellis task run --role web --wait -- df -h /',
       "trellis task run --host '*' --serial --dry-run -- apt-get update",
     ],
+    audited: ['where', 'again', 'id'],
     answer: typed<TaskRunAnswer>(),
     messages: typed<TaskOutput>(),
     handler: () => import('./cli/run.ts'),
@@ -170,6 +171,7 @@ export default section('hosts', {
     positionals: [idArg],
     flags: [hostsFlag],
     examples: ['trellis task stop 7f3a91c2'],
+    audited: ['id'],
     answer: typed<TaskList>(),
     view: taskTable,
     isFailure: ({ tasks }) => tasks.some(({ state }) => state === 'unknown'),
@@ -190,6 +192,7 @@ export default section('hosts', {
         isRequired: true,
       },
     ],
+    audited: ['id'],
     answer: typed<HostTask>(),
   }),
   'task report': command({
@@ -212,6 +215,7 @@ export default section('hosts', {
     ...stops,
     ...local,
     positionals: [idArg],
+    audited: ['id'],
     answer: typed<HostTask>(),
   }),
 });

@@ -46,6 +46,7 @@ export default section('cluster', {
       'automatically, and the upgrade stops. To resume it, run the command again on any host.\n\n' +
       'Hosts must be installed from a bundle and use systemd. Others are skipped with advice, and the command then exits with code 1.',
     ...edits,
+    audited: ['to'],
     answer: typed<UpgradeAnswer>(),
     privilege: 'depends',
     timeLimitMs: 600_000,
@@ -114,6 +115,7 @@ export default section('cluster', {
   'upgrade approve': command({
     summary: "Approve another operator's upgrade, in an environment that requires approval",
     ...edits,
+    audited: ['id'],
     answer: typed<UpgradeAnswer>(),
     access: 'operator',
     positionals: [

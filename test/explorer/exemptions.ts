@@ -10,6 +10,7 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
       'logout',
       'display *',
       'operator *',
+      'totp *',
       'link *',
       'plan approve',
       'plan withdraw',

@@ -309,11 +309,10 @@ class Daemon {
   }
 }
 
-function mayAct(node: TrellisNode, { id }: EditSession, right: Right, env: string): boolean {
+function mayAct(node: TrellisNode, { id }: EditSession, right: Right, env: string | null): boolean {
   const { roster } = node.replica;
   const signer = roster.signer(id);
-  const need = { right, env: right === 'admin' ? null : env };
-  return signer !== null && roster.authorization().mayAct(signer, need);
+  return signer !== null && roster.authorization().mayAct(signer, { right, env });
 }
 
 function accessOf(

@@ -6,7 +6,10 @@ import type { TestCluster } from './cluster.ts';
 export const domain = 'trellis.test';
 
 /** The first host must have the role `lb`. It keeps the certificate in /root/site.crt and /root/site.key. */
-export async function publishApi(cluster: TestCluster): Promise<void> {
+export async function publishApi(
+  cluster: TestCluster,
+  flags: readonly string[] = [],
+): Promise<void> {
   const first = cluster.bed.host(0);
   await first.mustExec(`set -e; cd /root
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=${domain} \\
@@ -17,7 +20,17 @@ export async function publishApi(cluster: TestCluster): Promise<void> {
     host.writeFile(bundle, host.readFile(bundle) + pem);
     host.writeFile(`/etc/docker/certs.d/${domain}/ca.crt`, pem);
   }
-  await cluster.json(0, ['site', 'add', domain, '--service', 'trellis', '--tls', 'own', '--yes']);
+  await cluster.json(0, [
+    'site',
+    'add',
+    domain,
+    '--service',
+    'trellis',
+    '--tls',
+    'own',
+    '--yes',
+    ...flags,
+  ]);
   await eventually(() => first.mustExec(`curl -fsS https://${domain}/healthz`), {
     withinMs: 60_000,
     everyMs: 250,

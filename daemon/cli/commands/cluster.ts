@@ -57,6 +57,14 @@ const metaFlag = {
   summary: 'Host metadata that `placement.where` can match (repeatable)',
 } as const;
 
+export const codeFlag = {
+  name: 'code',
+  kind: 'string',
+  value: 'CODE',
+  summary: 'Code from your authenticator app, or a recovery code (prompted for if needed)',
+  max: 100,
+} as const;
+
 export const clusterCommands = section('cluster', {
   daemon: {
     summary: 'Run the daemon in the foreground',
@@ -181,6 +189,7 @@ export const clusterCommands = section('cluster', {
       'trellis init --name shop --env prod --operator ada',
       'trellis init --restore shop.backup --host-name h1',
     ],
+    audited: ['recoveryFile', 'restore'],
     answer: typed<InitOutcome>(),
     handler: () => import('../handlers/init.ts'),
   }),
@@ -255,6 +264,7 @@ export const clusterCommands = section('cluster', {
     ],
     call: 'invite/create',
     otherEnv: 'unchecked',
+    audited: ['form', 'addrs'],
     answer: typed<InviteAnswer>(),
     handler: () => import('../handlers/invite.ts'),
   }),
@@ -335,6 +345,7 @@ export const clusterCommands = section('cluster', {
       'trellis join --code-file invite.json',
       'trellis join --peer 10.0.0.1:8443 --ca-file ca.pem --code-file code',
     ],
+    audited: ['peers'],
     answer: typed<JoinOutcome>(),
     handler: () => import('../handlers/join.ts'),
   }),
@@ -374,6 +385,7 @@ export const clusterCommands = section('cluster', {
         isName: true,
       },
       passphraseFile,
+      codeFlag,
     ],
     examples: ['trellis login', 'trellis login --operator ada --passphrase-file pass'],
     call: 'operator/login',
@@ -420,6 +432,7 @@ export const clusterCommands = section('cluster', {
     ],
     examples: ['trellis logout', 'trellis logout --all'],
     call: 'operator/logout',
+    audited: ['login'],
     answer: typed<LogoutAnswer | OwnLogoutAnswer>(),
     view: loggedOut,
   }),

@@ -235,6 +235,7 @@ export const desiredCommands = section('desired state', {
       'trellis apply -f site.yaml --wait --timeout 60s',
     ],
     call: 'desired/apply',
+    audited: ['fileName', 'firstRole', 'directory', 'profiles'],
     answer: typed<ApplyAnswer>(),
     view: applyReport,
     handler: () => import('../handlers/apply.ts'),
@@ -353,6 +354,7 @@ export const desiredCommands = section('desired state', {
       serviceTimeoutFlag,
     ],
     examples: ['trellis plan apply 3c0ffee12345'],
+    audited: ['id'],
     answer: typed<PlanAnswer>(),
     view: planApplied,
   }),
@@ -457,6 +459,7 @@ export const desiredCommands = section('desired state', {
     confirm: async (run) => (await import('../confirm.ts')).previewUndo(run),
   }),
   'file put': command({
+    audited: ['hash'],
     summary: 'Upload packed files to the cluster for services to use',
     ...mutation('operator'),
     positionals: [{ name: 'HASH', param: 'hash', pattern: [/^[0-9a-f]{64}$/] }],

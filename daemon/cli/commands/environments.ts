@@ -30,6 +30,7 @@ export const environmentCommands = section('leases', {
       dryRunFlag,
     ],
     examples: ['trellis env create staging --before prod', 'trellis env create qa --after staging'],
+    isClusterWide: true,
     answer: typed<EnvCreated>(),
     view: (data) =>
       [
@@ -50,6 +51,7 @@ export const environmentCommands = section('leases', {
     ],
     flags: [dryRunFlag],
     examples: ['trellis env chain qa staging prod'],
+    isClusterWide: true,
     answer: typed<ChainAnswer>(),
     view: chainLine,
   }),
@@ -61,6 +63,7 @@ export const environmentCommands = section('leases', {
     positionals: [{ ...nameArg, complete: 'env' }],
     flags: [dryRunFlag],
     examples: ['trellis env rm qa', 'trellis env rm staging --json'],
+    isClusterWide: true,
     answer: typed<ChainAnswer>(),
     view: (data) => `removed the environment\n${chainLine(data)}`,
   }),

@@ -145,6 +145,7 @@ export const hostCommands = section('hosts', {
       'trellis host set h2 dc=',
       'trellis host set h2 --frozen on',
     ],
+    audited: ['pairs'],
     answer: typed<EditAnswer>(),
     view: edited,
   }),
@@ -167,6 +168,7 @@ export const hostCommands = section('hosts', {
     positionals: [hostArg, { name: 'ADDRESS', param: 'address' }],
     flags: [dryRunFlag],
     examples: ['trellis host reconnect h2 192.168.7.12'],
+    audited: ['address'],
     answer: typed<ReconnectAnswer>(),
     view: ({ host, wasConnected }) =>
       wasConnected ? `${host} is already connected` : `connected to ${host}`,

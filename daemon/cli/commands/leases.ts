@@ -237,6 +237,7 @@ export const leaseCommands = section('leases', {
       },
     ],
     examples: ['trellis lease force-active db', 'trellis lease force-active db --yes --confirm db'],
+    audited: ['confirm'],
     answer: typed<MoveAnswer>(),
     view: moveSummary,
     handler: () => import('../handlers/force.ts'),
@@ -284,6 +285,7 @@ export const leaseCommands = section('leases', {
       },
       profileFlag,
     ],
+    audited: ['name'],
     answer: typed<LockTicket>(),
   }),
   'env ls': command({
@@ -331,6 +333,7 @@ export const leaseCommands = section('leases', {
       'forwards to, and `dns.local ADDRESSES` existing servers for the hosts to use instead; `time` and `mail` have the same keys.\n\n' +
       '`logs.keep 14d`, `logs.size 300Mi` and `logs.role ROLE` set the retention of the stored log and the hosts that copy it. ' +
       '`syslog.role ROLE` receives syslog on port 514, and `syslog.upstream HOST:PORT` forwards the log over TCP.\n\n' +
+      '`paths.allow DIRECTORIES` replaces the list of host directories that operators who are not admins may use, besides /srv/trellis. `paths.allow default` empties it.\n\n' +
       '`host-lifetime 90d` raises an alert for each host that joined longer ago than that and is due for rebuilding. `host-lifetime off` ends this.\n\n' +
       '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL` and `acme.profile NAME` control where and how certificates are ordered. ' +
       '`acme.dnsHook PROGRAM` names a program that sets DNS records for wildcard certificates, and `acme.dnsSecret NAME` a secret with KEY=value lines for its environment. ' +
@@ -347,6 +350,7 @@ export const leaseCommands = section('leases', {
           'auto-apply',
           'failover',
           'approval',
+          'paths.allow',
           'level',
           'window',
           'reboots',
@@ -418,6 +422,7 @@ export const leaseCommands = section('leases', {
       confirmFlag('the environment name', 63),
     ],
     examples: ['trellis env force-voters --voters h1 --dead h2,h3 --yes --confirm default'],
+    audited: ['confirm'],
     answer: typed<ForceVotersAnswer>(),
     view: ({ env, voters }) => `the voters of ${env} are now ${voters.join(', ')}`,
     handler: () => import('../handlers/force.ts'),

@@ -149,6 +149,7 @@ export const serviceCommands = section('services', {
       'trellis service scale site 4',
       'trellis service scale agent 1 --per-host',
     ],
+    audited: ['count'],
     answer: typed<EditAnswer>(),
     view: serviceChanged,
   }),

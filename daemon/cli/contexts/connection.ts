@@ -55,15 +55,22 @@ export async function identify(
       { timeoutMs: responseMsMax },
     )) as InfoAnswer;
   } catch (error) {
-    if (error instanceof ClusterError && error.code === 'LOGIN_REQUIRED') return null;
-    throw new Error(failureOf(error), { cause: error });
+    if (!(error instanceof ClusterError && error.code === 'LOGIN_REQUIRED'))
+      throw new Error(failureOf(error), { cause: error });
+    // Check this before a login sends the passphrase. Earlier releases do not name their environment.
+    assertEnvironment(error.details['env'] ?? env, env);
+    return null;
   }
   if (!info?.isMember) throw new Error(info?.trouble ?? 'the host is not in a cluster');
   if (clusterId !== '' && info.clusterId !== clusterId)
     throw new Error(`the host belongs to another cluster, ${info.clusterName}`);
-  if (env !== '' && info.env !== env)
-    throw new Error(`the host is in environment ${info.env}, not in ${env}`);
+  assertEnvironment(info.env, env);
   return info;
+}
+
+function assertEnvironment(actual: unknown, wanted: string): void {
+  if (wanted !== '' && actual !== wanted)
+    throw new Error(`the host is in environment ${String(actual)}, not in ${wanted}`);
 }
 
 function failureOf(error: unknown): string {

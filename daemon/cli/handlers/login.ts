@@ -1,4 +1,4 @@
-/** Implements `trellis login`, which uses an operator's passphrase to unlock their signing key on this host. */
+/** Implements `trellis login` and `trellis totp disable`, which ask for the passphrase and, if needed, for a code. */
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
 import type { Run } from '../spec.ts';
 import { ClusterError } from '../../errors.ts';
@@ -9,10 +9,20 @@ import { callOperation, show } from '../show.ts';
 export async function run(run: Run): Promise<number> {
   const { passphraseFile: _, ...params } = run.params;
   const fromFile = passphraseFromFile(run);
-  const isAsked = fromFile === null && run.terminal.isInTty;
+  const isAsked =
+    fromFile === null && run.terminal.isInTty && run.command.call === 'operator/login';
   if (isAsked && params['operator'] === undefined) await assertOneOperator(run);
   const passphrase = fromFile ?? (await knownPassphrase(run));
-  show(run, await callOperation(run, { ...params, passphrase }), loggedIn);
+  const answer = await callOperation(run, { ...params, passphrase }).catch(
+    async (error: unknown) => {
+      if (!(error instanceof ClusterError) || error.code !== 'TOTP_REQUIRED') throw error;
+      error.message += ', with --code';
+      if (!run.terminal.isInTty) throw error;
+      const code = await run.terminal.ask('Code from your authenticator app, or a recovery code: ');
+      return await callOperation(run, { ...params, passphrase, code });
+    },
+  );
+  show(run, answer, run.command.view ?? loggedIn);
   return 0;
 }
 

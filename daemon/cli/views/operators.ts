@@ -3,6 +3,7 @@ import type {
   LoginLinkAnswer,
   LoginsAnswer,
   OperatorRow,
+  TotpStatus,
 } from '../../operations/operators/operator-answers.ts';
 import type { RevertAnswer } from '../../operations/history/history-answers.ts';
 import type {
@@ -163,4 +164,17 @@ export function formatPermissions(rights: OperatorRightsAnswer['rights']): strin
   return rights
     .map(({ right, env = null }) => (env === null ? right : `${right} in ${env}`))
     .join(', ');
+}
+
+export function totpStatus({ required, operators }: TotpStatus, { style }: ViewContext): string {
+  const rows = operators.map(({ name, isEnabled, isRequired, recoveryCodes }) => [
+    name,
+    isEnabled
+      ? `on (recovery codes left: ${recoveryCodes})`
+      : isRequired
+        ? 'off; cannot log in over HTTPS until they run `trellis totp enable`'
+        : 'off',
+  ]);
+  const who = { off: 'nobody', admins: 'admins', all: 'all operators' }[required];
+  return `${table(['OPERATOR', 'SECOND FACTOR'], rows, style)}required for ${who}`;
 }

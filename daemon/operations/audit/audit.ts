@@ -13,7 +13,10 @@ import type { HostTools } from '../tools.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
 import { handle } from '../handle.ts';
 
-export function auditOperations(tools: HostTools): readonly Operation[] {
+export function auditOperations(
+  tools: HostTools,
+  all: () => readonly Operation[],
+): readonly Operation[] {
   return [
     handle(commands.audit, (context, { env, host: name, ...params }) => {
       if (name !== undefined) {
@@ -23,13 +26,16 @@ export function auditOperations(tools: HostTools): readonly Operation[] {
         if (host.id !== node.self.host)
           return runOn(context, host, call) as Promise<readonly AuditRow[]>;
       }
-      return (params.strangers === true ? unauthenticatedRows : auditRows)(tools, params.max);
+      return params.strangers === true
+        ? unauthenticatedRows(tools, params.max)
+        : auditRows(tools, params.max, all());
     }),
     handle(commands['audit seen'], (_context, { node }) => tools.auditHeadsOf(node as NodeId)),
   ];
 }
 
-function auditRows(tools: HostTools, max: number): readonly AuditRow[] {
+function auditRows(tools: HostTools, max: number, all: readonly Operation[]): readonly AuditRow[] {
+  const byName = new Map(all.map((one) => [`${one.group}/${one.command}`, one]));
   return tools.auditLines(max).map((line) => ({
     at: isoOf(line.atWallMs),
     seq: line.seq,
@@ -37,8 +43,8 @@ function auditRows(tools: HostTools, max: number): readonly AuditRow[] {
     via: line.via,
     group: line.group,
     command: line.command,
-    // Redact the parameters again when reading the log, because older releases logged complete command lines.
-    params: auditedParams(line.params),
+    // Redact the parameters again when reading the log, because older releases logged more of them.
+    params: auditedParams(line.params, byName.get(`${line.group}/${line.command}`)?.publicParams),
     result: line.outcome,
   }));
 }

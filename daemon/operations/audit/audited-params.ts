@@ -1,31 +1,38 @@
 /**
- * Redacts parameters for the audit log. Every viewer of this host can read the log, so it must not contain free text
- * that could include passwords. A command is reduced to its program name and word count, and a file to its length.
+ * Redacts parameters for the audit log. Every viewer of this host can read the log, so it contains only the text that a
+ * command declares as public.
  */
 import { count } from '../../../crdt/listed.ts';
 
 const secretName = /pass|secret|token|code|key|seed|recovery|credential/i;
-/** Parameters that contain free text, which is redacted regardless of its length. */
-const textNames: ReadonlySet<string> = new Set(['text', 'environment']);
+/** What an earlier redaction has left, which is kept when the log is read. */
+const placeholder = /^([\w./+-]{1,64} |\(a program\) )?\(\d+ (characters|items|fields|words?)\)$/;
 const auditedTextMax = 64;
 const auditedFieldsMax = 20;
 
-/** Keeps short values of non-sensitive parameters and replaces all other values with a placeholder. Idempotent. */
-export function auditedParams(params: unknown): Record<string, unknown> {
+/** Keeps flags and short public values, and replaces all others with a placeholder. Idempotent. */
+export function auditedParams(
+  params: unknown,
+  publicParams?: ReadonlySet<string>,
+): Record<string, unknown> {
   if (typeof params !== 'object' || params === null) return {};
   const out: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(params).slice(0, auditedFieldsMax))
-    out[name.slice(0, auditedTextMax)] = auditedParam(name, value);
+    out[name.slice(0, auditedTextMax)] = auditedParam(
+      name,
+      value,
+      publicParams?.has(name) === true,
+    );
   return out;
 }
 
-function auditedParam(name: string, value: unknown): unknown {
-  if (secretName.test(name)) return '(hidden)';
-  // A URL may have a password before its host.
-  if (name === 'url' && typeof value === 'string' && value.includes('@')) return '(hidden)';
-  if (name === 'cmd' && Array.isArray(value)) return auditedCommand(value);
-  const isText = textNames.has(name) && typeof value === 'string' && !value.startsWith('(');
-  return isText ? `(${value.length} characters)` : auditedValue(value);
+function auditedParam(name: string, value: unknown, isPublic: boolean): unknown {
+  if (isPublic || typeof value === 'boolean' || value === null) return auditedValue(value);
+  if (Array.isArray(value))
+    return name === 'cmd' ? auditedCommand(value) : `(${value.length} items)`;
+  // The length of a short text would help to guess it.
+  const isSummarized = typeof value === 'object' || String(value).length > auditedTextMax;
+  return isSummarized ? auditedValue(value) : placeholder.test(String(value)) ? value : '(hidden)';
 }
 
 /** Summarizes a command as 'psql (2 words)'. A first word that contains `=` sets a variable, so it is hidden. */
@@ -41,14 +48,20 @@ function auditedCommand(words: readonly unknown[]): string {
  */
 export function withoutSecret(text: string): string {
   const [name = ''] = text.split('=', 1);
-  return name.length < text.length && secretName.test(name) ? `${name}=(hidden)` : text;
+  return name.length < text.length && isSecretName(name) ? `${name}=(hidden)` : text;
 }
 
 function auditedValue(value: unknown): unknown {
+  // A URL may have a password before its host, or a token in its query.
+  if (typeof value === 'string' && /:[^/]*@(?!sha256:)|:\/\/.*[@?]/.test(value)) return '(hidden)';
   if (typeof value === 'string')
     return value.length <= auditedTextMax ? withoutSecret(value) : `(${value.length} characters)`;
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value) && value.length <= 10 && value.every((item) => typeof item === 'string'))
     return value.map(auditedValue);
   return Array.isArray(value) ? `(${value.length} items)` : `(${Object.keys(value).length} fields)`;
+}
+
+export function isSecretName(name: string): boolean {
+  return secretName.test(name);
 }

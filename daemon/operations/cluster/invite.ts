@@ -34,8 +34,15 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import type { InviteDefaults } from '../operation-hooks.ts';
 import { onlyMatch } from '../only-match.ts';
 import { heldKey, heldLevel } from '../../../crdt/held-hosts.ts';
-import { assertCanActIn, assertLatest, canActIn } from '../environments/access.ts';
+import {
+  assertCanActIn,
+  assertLatest,
+  canActIn,
+  forbidden,
+  mayView,
+} from '../environments/access.ts';
 import { apiDomains } from '../../../crdt/addresses/api-site.ts';
+import { settingsOfRoles } from '../../../crdt/privileges/settings.ts';
 
 /** Maximum number of peers listed in a join command. The new host tries them in order. */
 const commandPeersMax = 5;
@@ -62,14 +69,15 @@ export function inviteOperations(deps: InviteDeps): readonly Operation[] {
   const { lifecycle } = deps;
   return [
     inviteCreate(deps),
-    handle(clusterCommands['invite ls'], ({ clock }) => {
+    handle(clusterCommands['invite ls'], (context) => {
+      const { clock } = context;
       const cluster = clusterOf(lifecycle);
       const { roster } = cluster;
       const creatorOf = creatorLookup(cluster);
       const hostsOf = invitedHosts(cluster, clock.wallMs());
       return roster
         .invites()
-        .filter(({ issuers }) => issuers === undefined)
+        .filter(({ issuers, env }) => issuers === undefined && mayView(context, env))
         .toSorted((a, b) => b.expiresAt - a.expiresAt)
         .map((record) => ({
           id: record.id,
@@ -188,10 +196,11 @@ function assertMayInvite(node: NodeApi, uses: number): void {
 }
 
 function refusePrivilegedRoles(node: NodeApi, roles: readonly string[], operator: string): void {
-  const [privilege] = privilegesOfRoles(roles, (kind) => [
+  const ofObjects = privilegesOfRoles(roles, (kind) => [
     ...objectsOf(node.envView(), kind).values(),
     ...listedIn(node.committedPlan()?.inputs ?? {}, kind),
   ]);
+  const [privilege] = [...ofObjects, ...settingsOfRoles(roles, node.reader(`env/${node.env}`))];
   if (privilege === undefined) return;
   const action = `invite a host with a role that grants privileges (${privilege})`;
   throw new ClusterError('FORBIDDEN', { operator, action });
@@ -235,6 +244,7 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
     const cluster = clusterOf(lifecycle);
     const nowMs = (): number => context.clock.wallMs();
     const invite = findInvite(cluster.roster, given.id);
+    if (!mayView(context, invite.env)) throw forbidden(context, `view ${invite.env}`);
     const reported = new Set<string>();
     const progress = await until(context, {
       timeoutMs: given.timeoutMs,

@@ -2,6 +2,7 @@
 import { clusterDoc, isBefore, storedChain } from '../../../crdt/environments.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
+import type { OperationContext } from '../operation.ts';
 
 export function assertExists(node: NodeApi, env: string): void {
   if (node.environments().includes(env)) return;
@@ -44,4 +45,16 @@ export function assertLatest(node: NodeApi, action: string): void {
   if (env === undefined || env === node.homeEnv) return;
   const reason = 'only the last environment of the chain may do that';
   throw new ClusterError('WRONG_ENVIRONMENT', { home: node.homeEnv, action, reason, env });
+}
+
+/** Whether the caller may read an environment. The local socket can read all of them. */
+export function mayView(context: OperationContext, env: string): boolean {
+  return context.caller.via === 'socket' || env === context.node?.env || context.may('viewer', env);
+}
+
+export function forbidden(
+  { caller }: Pick<OperationContext, 'caller'>,
+  action: string,
+): ClusterError {
+  return new ClusterError('FORBIDDEN', { operator: caller.session?.operator ?? '(none)', action });
 }

@@ -29,7 +29,7 @@ import { approvalSetting } from '../planning/approval-setting.ts';
 import { parseWindowSetting } from './window-setting.ts';
 import type { EnvSetting } from '../operation-hooks.ts';
 import { editSettings } from './edit-settings.ts';
-import { assertExists, isHome } from './access.ts';
+import { assertExists, isHome, mayView } from './access.ts';
 
 const coreKeys = ['voters', 'frozen', 'auto-apply', 'level', 'window'] as const;
 const failoverSetting: EnvSetting = {
@@ -69,7 +69,9 @@ export const envOperations: readonly Operation[] = [
     const node = nodeOf(context, given);
     const all = node.environments();
     const names = new Set([...node.chain().filter((name) => all.includes(name)), ...all]);
-    return [...names].map((name) => envRow(leaseWorld(context.at(name), {})));
+    return [...names]
+      .filter((name) => mayView(context, name))
+      .map((name) => envRow(leaseWorld(context.at(name), {})));
   }),
   handle(commands['env show'], (context, { name, env }) => {
     const node = memberOf(context, { env });

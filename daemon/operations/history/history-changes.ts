@@ -7,7 +7,7 @@ import type { NodeApi, PastChange, PastEdit } from '../../node-api.ts';
 import type { HistoryRow, ValueChange } from './history-answers.ts';
 import type { Subjects, Field } from './subjects.ts';
 import { isShownLeaf } from '../../../crdt/kinds/shown-leaves.ts';
-import { auditedParams } from '../audit/audited-params.ts';
+import { isSecretName } from '../audit/audited-params.ts';
 
 /** Maximum number of changes shown per edit. */
 const changesShownMax = 50;
@@ -114,7 +114,7 @@ const hidden = '(hidden)';
 /** Matches metadata fields, whose names are chosen by users. */
 const metadata = /^\/(hosts\/[^/]+\/meta|placement\/where)\//;
 const setting =
-  /^\/((hosts|images|exposed|numbers|addresses|acks|seenBy)\/.*|reboots\/(release|window)|approval|approvesChanges|direct|autoApply|failover|voters|frozen|needs|window)$/s;
+  /^\/((hosts|images|exposed|numbers|addresses|acks|seenBy)\/.*|reboots\/(release|window)|paths\/allow|approval|approvesChanges|direct|autoApply|failover|voters|frozen|needs|window)$/s;
 
 /**
  * Whether the history hides a value. Every viewer of this host can read the history, so like the audit log it hides
@@ -130,9 +130,7 @@ export function isSecret({ object, pointer, value }: LeafPut): boolean {
 }
 
 function hasSecretName(pointer: string): boolean {
-  if (!metadata.test(pointer)) return false;
-  const name = segmentsOf(pointer).at(-1) ?? '';
-  return auditedParams({ [name]: true })[name] !== true;
+  return metadata.test(pointer) && isSecretName(segmentsOf(pointer).at(-1) ?? '');
 }
 
 /** Hides or truncates a value for display. Null is returned unchanged, because an unset field is not a secret. */

@@ -22,6 +22,7 @@ import { resumeLaterStorage } from '../data/resumed-storage.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { formatUndoChange, formatKeptField } from './format-change.ts';
 import { parsePartMessage } from '../../../crdt/older-reasons.ts';
+import { mayView } from '../environments/access.ts';
 
 /** The maximum number of history entries listed when old and new values are included. */
 const valuedEntriesMax = 500;
@@ -37,12 +38,13 @@ type HistoryParams = ParamsOf<typeof desiredCommands.history, typeof filterShape
 export const historyOperations: readonly Operation[] = [
   handle(desiredCommands.history, {
     params: filterShape,
-    run: (context, given) => list(nodeOf(context, given), given),
+    run: list,
   }),
   handle(desiredCommands['history undo'], undo),
 ];
 
-async function list(node: NodeApi, given: HistoryParams): Promise<HistoryRow[]> {
+async function list(context: OperationContext, given: HistoryParams): Promise<HistoryRow[]> {
+  const node = nodeOf(context, given);
   const { values, max } = given;
   if (values && max > valuedEntriesMax)
     throw new ClusterError('INVALID', {
@@ -56,9 +58,9 @@ async function list(node: NodeApi, given: HistoryParams): Promise<HistoryRow[]> 
   for (const edit of editsBefore(node, given.before)) {
     if (rows.length >= max) break;
     await turn(subjects === null ? 0 : edit.opCount);
+    if (edit.doc.startsWith('env/') && !mayView(context, edit.doc.slice('env/'.length))) continue;
     if (filter?.isMeant(edit) === false) continue;
     const row = rowOf(node, edit);
-    // Omit the values of changes made in other environments, which the caller's permission does not cover.
     const isValued = values && subjects !== null && edit.doc === envDoc(node);
     if (!isValued) {
       rows.push(row);

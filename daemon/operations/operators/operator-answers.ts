@@ -76,3 +76,30 @@ export interface LogoutAnswer {
   /** After the logout, the operator that commands on this host's local socket run as, or null if none is logged in. */
   readonly next?: string | null;
 }
+
+export interface TotpStatus {
+  /** Who needs a second factor to log in over HTTPS. */
+  readonly required: 'off' | 'admins' | 'all';
+  readonly operators: readonly {
+    readonly name: string;
+    readonly isEnabled: boolean;
+    readonly isRequired: boolean;
+    /** The number of unused recovery codes. */
+    readonly recoveryCodes: number;
+  }[];
+}
+
+export interface TotpSetup {
+  /** Identifies this secret for `totp enable`. */
+  readonly setup: string;
+  /** The secret in Base32, for an authenticator app. */
+  readonly secret: string;
+  readonly url: string;
+  /** The URL as a QR code, with one string per row, in which 1 is dark. */
+  readonly qr: readonly string[];
+}
+
+export interface TotpEnabled {
+  readonly operator: string;
+  readonly recoveryCodes: readonly string[];
+}

@@ -16,6 +16,8 @@ import type { LoginAnswer } from './operator-answers.ts';
 import { linkMsMax, LoginLinks } from '../../trust/login-links.ts';
 import { isoOf } from '../format-time.ts';
 import type { Clock } from '../../ports.ts';
+import { CodeVerifier } from '../../trust/second-factor.ts';
+import { loginWithCode, totpOperations } from './totp.ts';
 
 export interface OperatorDeps {
   readonly lifecycle: Lifecycle;
@@ -26,14 +28,17 @@ export interface OperatorDeps {
 
 export function operatorOperations(deps: OperatorDeps): readonly Operation[] {
   const links = new LoginLinks(deps.clock);
+  const codes = new CodeVerifier(deps.clock);
   const logIn = throttledLogin(deps, 'LOGIN_REFUSED');
   const enter = throttledLogin(deps, 'OPERATOR_CODE_REFUSED');
   return [
     handle(clusterCommands.login, {
       params: { passphrase: passphraseParam },
-      run: ({ caller }, { operator = null, passphrase }) =>
+      run: ({ caller }, { operator = null, passphrase, code }) =>
         logIn(caller, operator ?? '', (cluster, isKept) =>
-          cluster.login({ operator, passphrase, isKept }),
+          isKept
+            ? cluster.login({ operator, passphrase, isKept })
+            : loginWithCode(cluster, codes, { operator, passphrase, code }),
         ),
     }),
     handle(operatorCommands['operator enter'], {
@@ -48,6 +53,7 @@ export function operatorOperations(deps: OperatorDeps): readonly Operation[] {
     }),
     link(deps, links),
     redeem(deps, links),
+    ...totpOperations(deps.lifecycle, codes),
     ...loginsOperations(deps.lifecycle, deps.tokens),
     handle(clusterCommands.whoami, ({ node, caller: { session, via } }) => {
       if (node !== null) refuseRemoved(node);

@@ -34,6 +34,7 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { reportBypass, approverWarnings } from '../planning/approval.ts';
 import { isHome } from '../environments/access.ts';
 import type { NodeApi } from '../../node-api.ts';
+import { warningMark } from '../wire.ts';
 
 const rights = ['viewer', 'operator', 'admin'] as const;
 export const passphraseParam = z.string().min(1).max(1_024);
@@ -227,6 +228,10 @@ async function renewKey(
     });
   }
   const { operator } = session;
+  if (operatorsNamed(cluster, operator).some(({ totp }) => totp !== undefined))
+    context.progress(
+      `${warningMark}the second factor ends with the old key; run \`trellis totp enable\` again`,
+    );
   const made = await createOperator({
     clusterId,
     name: operator,
@@ -384,8 +389,8 @@ function operatorsNamed({ roster }: ClusterAccess, name: string): readonly Opera
   return roster.operators().filter((one) => one.name === name);
 }
 
-/** Finds the single active operator with this name, in order to grant them a permission. */
-function operatorNamed(cluster: ClusterAccess, name: string): OperatorRecord {
+/** Finds the single active operator with this name. */
+export function operatorNamed(cluster: ClusterAccess, name: string): OperatorRecord {
   const [found, another] = operatorsNamed(cluster, name);
   if (another !== undefined) {
     throw new ClusterError('CONFLICT', {

@@ -62,7 +62,9 @@ async function acknowledge(
     });
   const chosen =
     given.id === undefined
-      ? [...all.values()].filter(({ isSeen }) => !isSeen)
+      ? [...all.values()].filter(
+          ({ id, isSeen }) => !isSeen && (context.isAdmin === true || !id.startsWith('privilege:')),
+        )
       : withAlerts(all, chosenOne(all, given.id));
   const at = Math.round(context.clock.wallMs());
   const puts = chosen

@@ -11,7 +11,9 @@ import { begin, hasEnded, lastOperator, type Session } from '../data/session.ts'
 import { Problem } from '../parts/problem.tsx';
 import { bound, submitting } from '../parts/forms.ts';
 
-export function Login() {
+function useLogin() {
+  const code = useSignal('');
+  const needsCode = useSignal(false);
   const operator = useSignal(lastOperator());
   const passphrase = useSignal('');
   const problem = useSignal<string | null>(null);
@@ -23,18 +25,26 @@ export function Login() {
     const name = operator.value.trim();
     try {
       const given = { passphrase: passphrase.value, ...(name === '' ? {} : { operator: name }) };
-      begin(await call<Session>('operator/login', given));
+      begin(await call<Session>('operator/login', { ...given, code: code.value }));
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
+      code.value = '';
+      needsCode.value = error.code === 'TOTP_REQUIRED' || error.code === 'TOTP_REFUSED';
+      if (error.code === 'TOTP_REQUIRED') return;
       const isNameless = error.code === 'INVALID' && name === '';
       problem.value = isNameless
         ? 'This cluster has several operators. Enter your operator name.'
         : error.message;
-      passphrase.value = '';
+      if (!needsCode.value) passphrase.value = '';
     } finally {
       isBusy.value = false;
     }
   };
+  return { operator, passphrase, code, needsCode, problem, isBusy, submit };
+}
+
+export function Login() {
+  const { operator, passphrase, code, needsCode, problem, isBusy, submit } = useLogin();
   const Around = hasEnded.value ? LoginDialog : LoginPage;
   return (
     <Around>
@@ -63,6 +73,12 @@ export function Login() {
             {...bound(passphrase)}
           />
         </label>
+        {needsCode.value && (
+          <label>
+            Authenticator or recovery code
+            <input ref={focus} autocomplete="one-time-code" required {...bound(code)} />
+          </label>
+        )}
         <button type="submit" class="main" disabled={isBusy.value || isRedeemingCode.value}>
           {isBusy.value || isRedeemingCode.value ? 'Logging in…' : 'Log in'}
         </button>
@@ -72,6 +88,10 @@ export function Login() {
       </form>
     </Around>
   );
+}
+
+function focus(input: HTMLElement | null): void {
+  input?.focus();
 }
 
 function LoginPage({ children }: { readonly children: ComponentChildren }) {

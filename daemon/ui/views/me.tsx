@@ -17,6 +17,7 @@ import { useLinkTarget } from '../parts/link-target.ts';
 import { OperatorButton } from '../parts/operator-button.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { theme, type Theme } from '../theme.ts';
+import { SecondFactor } from './second-factor.tsx';
 
 const themes: Readonly<Record<Theme, string>> = {
   system: 'System default',
@@ -40,6 +41,7 @@ export function Me() {
         </button>
       </div>
       <Logins />
+      <SecondFactor operator={own.operator} />
       <Displays />
       <Preferences />
     </>

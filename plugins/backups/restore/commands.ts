@@ -78,6 +78,7 @@ export const restoreCommands = section('leases', {
       'trellis backup restore shop',
       'trellis backup restore shop --from 4f2a91c7 --as shop-monday',
     ],
+    audited: ['from'],
     answer: typed<RestoreAnswer>(),
     view: restoreSummary,
     confirm: async (run) => {
@@ -101,6 +102,7 @@ export const restoreCommands = section('leases', {
         pattern: [/^\d{1,10}:\d{1,10}:[0-7]{1,4}$/, 'must have the form UID:GID:MODE'],
       },
     ],
+    audited: ['id', 'root'],
     answer: typed<{ readonly snapshot?: string; readonly quarantined?: string }>(),
   }),
 });

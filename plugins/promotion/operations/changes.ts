@@ -17,6 +17,7 @@ import { settingPut, type Entry } from '../model/records.ts';
 import { newOffer, promotersOf, publish, refuseTakenName } from './publish.ts';
 import { findOffer, select, waitingIn } from './select.ts';
 import { stateFinder, statesIn } from './states.ts';
+import { forbidden, mayView } from '../../../daemon/operations/environments/access.ts';
 
 const unpublished = '(unpublished)';
 
@@ -39,13 +40,6 @@ export const changeOperations: readonly Operation[] = [
     return editDocument(context, { message: `remove change ${name}`, puts });
   }),
 ];
-
-/** Root on a member can read every environment's configuration. */
-export function mayView(context: OperationContext, env: string): boolean {
-  return (
-    context.caller.via === 'socket' || env === nodeOf(context).env || context.may('viewer', env)
-  );
-}
 
 /** Returns the environments of the chain that the caller may see, or only the caller's if it is not in the chain. */
 function visible(context: OperationContext): readonly NodeApi[] {
@@ -175,11 +169,7 @@ function show(
     ...fieldRows(compose([...included, change].map(({ fields }) => fields)), isHidden),
   };
   if (format === undefined) return details;
-  if (isHidden)
-    throw new ClusterError('FORBIDDEN', {
-      operator: context.caller.session?.operator ?? '(none)',
-      action: 'export a change, which may contain passwords',
-    });
+  if (isHidden) throw forbidden(context, 'export a change, which may contain passwords');
   return { ...details, text: formatChangeFile(change, included, format) };
 }
 

@@ -100,7 +100,8 @@ export async function deploy(
     values: isViewer ? rows.map(({ name, state }) => ({ name, state })) : rows,
     questions,
     warnings: [...(review.warnings ?? []), ...newObjectWarnings(node, merged.writes, stays)],
-    digest: digestOf([...merged.writes]),
+    // A hash of a hidden value would let a viewer test guesses.
+    digest: digestOf([...(isViewer ? merged.writes.keys() : merged.writes)]),
     plan: null,
     hash: null,
     dryRun: given.dryRun,

@@ -15,6 +15,9 @@ import { stopStartCommands, usersOf } from '../service.ts';
 import { withRestart } from './restarts.ts';
 import type { StorageMoveAnswer } from './storage-answers.ts';
 import { withPluginError } from './storage-plugin.ts';
+import { forbidden } from '../../../daemon/operations/environments/access.ts';
+import { isAllowedPath } from '../../../crdt/privileges/host-paths.ts';
+import { resolveLinks } from '../../shared/resolve-links.ts';
 
 export function moveOperation(tools: HostTools): Operation {
   return handle(commands['storage move'], async (context, given): Promise<StorageMoveAnswer> => {
@@ -27,6 +30,13 @@ export function moveOperation(tools: HostTools): Operation {
       const call = { group: 'storage', command: 'move', params: { name, to, dryRun, here: true } };
       return (await runOn(context, host, call)) as StorageMoveAnswer;
     }
+    const real = await resolveLinks(to);
+    if (
+      context.isAdmin !== true &&
+      to !== storage.path &&
+      !isAllowedPath(real, node.envView().allowedPaths)
+    )
+      throw forbidden(context, `move data to ${to}, which is outside paths.allow`);
     const onStep = (text: string): void => context.progress(text);
     const options = { dryRun, signal: context.signal, onStep };
     const work = () =>

@@ -2,7 +2,11 @@
  * `trellis storage …`: shows where each storage is active and how far behind its replicas are, initializes storage from
  * one host's files, and manages quarantined data.
  */
-import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
+import {
+  escapesThroughLink,
+  isAllowedPath,
+  needsAdmin,
+} from '../../../crdt/privileges/host-paths.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { beginLeaf } from '../../../crdt/kinds/storage.ts';
@@ -35,16 +39,26 @@ import { diskProblemAt } from '../host/storage-paths.ts';
 import { inspectPath } from '../host/files.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { assertMayInitialize } from '../service.ts';
+import { forbidden } from '../../../daemon/operations/environments/access.ts';
+import { resolveLinks } from '../../shared/resolve-links.ts';
 
 export function storageOperations(tools: HostTools): readonly Operation[] {
   return [
     handle(commands['storage ls'], (context, given) => storageRows(leaseWorld(context, given))),
     handle(commands['storage look'], {
       privilege: ({ path }) => (needsAdmin(path) ? `list the system directory ${path}` : null),
-      run: async (_context, { path }) => {
+      run: async (context, { path }) => {
         const problem = storagePathProblem(path);
         if (problem !== null)
           throw new ClusterError('INVALID', { reason: `path ${path} ${problem}` });
+        const { storage, allowedPaths } = nodeOf(context).envView();
+        const isOpen =
+          storage.values().some((one) => one.path === path) || isAllowedPath(path, allowedPaths);
+        if (
+          context.isAdmin !== true &&
+          (!isOpen || (await escapesThroughLink(path, resolveLinks, allowedPaths)))
+        )
+          throw forbidden(context, `list ${path}, which is outside paths.allow`);
         // Read the path directly, because other hosts need the answer even while this host's plugins are starting.
         const diskProblem = await diskProblemAt(path);
         return { ...(await inspectPath(path)), ...(diskProblem !== null && { diskProblem }) };

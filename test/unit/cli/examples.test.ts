@@ -49,6 +49,7 @@ const needRealHost =
 
 /** Examples that do not exit with 0 here, with their expected exit code or error code. The first match applies. */
 const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
+  [/^totp (disable|reset)/, 'CONFLICT'],
   // These commands wait for something that never happens here, until they are interrupted.
   [/^(invite (--wait|watch)|logs .*-f\b|events -f|live|job run|site add (example|:5432))/, 130],
   [/^logs site --attempt/, 1],

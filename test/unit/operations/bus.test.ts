@@ -341,15 +341,18 @@ describe('running operations', () => {
 
   test('omits secrets and large values from audited parameters', () => {
     expect(
-      auditedParams({
-        passphrase: 'x',
-        code: 'y',
-        caPem: 'z'.repeat(500),
-        roles: ['a'],
-        count: 3,
-        env: { A: 'secret' },
-        issuingKey: 'k',
-      }),
+      auditedParams(
+        {
+          passphrase: 'x',
+          code: 'y',
+          caPem: 'z'.repeat(500),
+          roles: ['a'],
+          count: 3,
+          env: { A: 'secret' },
+          issuingKey: 'k',
+        },
+        new Set(['roles', 'count']),
+      ),
     ).toEqual({
       passphrase: '(hidden)',
       code: '(hidden)',
@@ -365,18 +368,19 @@ describe('running operations', () => {
       environment: { PGPASSWORD: 'pw' },
       text: 'services: { a: { env: { PW: pw } } }',
     };
-    const kept = auditedParams(typed);
+    const declared = new Set(['service', 'pairs']);
+    const kept = auditedParams(typed, declared);
     expect(kept).toEqual({
       service: 'db',
       cmd: 'psql (2 words)',
       environment: '(1 fields)',
-      text: '(36 characters)',
+      text: '(hidden)',
     });
-    expect(auditedParams(kept)).toEqual(kept);
+    expect(auditedParams(kept, declared)).toEqual(kept);
     expect(auditedParams({ cmd: ['PGPASSWORD=pw'] })).toEqual({ cmd: '(a program) (1 word)' });
-    const pairs = auditedParams({ pairs: ['zone=b', 'api-token=x=y'] });
+    const pairs = auditedParams({ pairs: ['zone=b', 'api-token=x=y'] }, declared);
     expect(pairs).toEqual({ pairs: ['zone=b', 'api-token=(hidden)'] });
-    expect(auditedParams(pairs)).toEqual(pairs);
+    expect(auditedParams(pairs, declared)).toEqual(pairs);
   });
 });
 

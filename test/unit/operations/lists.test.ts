@@ -33,7 +33,7 @@ const tools = {
 } as Partial<HostTools> as HostTools;
 const all = [
   ...applyOperations,
-  ...auditOperations(tools),
+  ...auditOperations(tools, () => []),
   ...conflictsOperations,
   ...imageOperations,
   ...namesOperations,

@@ -50,6 +50,7 @@ test.each([
   ['lb/adopt', { file: '/srv/mine/haproxy.cfg' }, 'run a configuration file as root'],
   ['lb/adopt', { dryRun: true }, 'run a configuration file as root'],
   ['storage/look', { path: '/root/.ssh' }, 'list the system directory /root/.ssh'],
+  ['storage/look', { path: '/mnt/pool' }, 'outside paths.allow'],
 ])('denies an operator %s %j and audits the attempt', async (name, params, reason) => {
   const { run, audited } = caller('operator');
   await expect(run(name, params)).rejects.toMatchObject({
@@ -63,7 +64,7 @@ test('lets an admin test a file, with an audit entry, and an operator list a dat
   const admin = caller('admin');
   expect(await admin.run('lb/try', { adopted: '/etc/haproxy/haproxy.cfg' })).toBe('tried');
   expect(admin.audited).toMatchObject([{ command: 'try', outcome: 'ok' }]);
-  const path = '/srv/trellis-test-missing';
+  const path = '/srv/trellis/test-missing';
   const contents = await caller('operator').run('storage/look', { path });
   // `diskProblem` depends on this machine's mounts.
   expect(contents).toMatchObject({ hasFiles: false, full: [] });
@@ -142,4 +143,16 @@ test.each([
   expect(answer).not.toContain('s3cret');
   if (name === 'desired/export')
     expect(JSON.stringify(await caller('operator', node).run(name, params))).toContain('s3cret');
+});
+
+test('audits no text of a parameter that is not declared public', async () => {
+  const { run, audited } = caller('viewer');
+  const params = { role: 'web', envFile: btoa('A=b'), newParameter: 'hunter22', pin: 1234 };
+  await expect(run('package/import', params)).rejects.toMatchObject({ code: 'FORBIDDEN' });
+  expect(audited[0]?.params).toEqual({
+    role: 'web',
+    envFile: '(hidden)',
+    newParameter: '(hidden)',
+    pin: '(hidden)',
+  });
 });

@@ -28,8 +28,8 @@ async function registryOf(chain: Chained) {
   const uploads = new Uploads({ blobs, clock, log }, join(dir, 'digests.json'));
   chain.world.services.set('blobs', blobs).set(uploadsKey, uploads);
   const session = chain.world.session({});
-  const { node } = chain.world.host(0);
-  const member = { node, mayAct: () => true, sessions: { get: () => session } };
+  const { node, roster } = chain.world.host(0);
+  const member = { node, roster, sessions: { get: () => session } };
   const timers = { setTimer: () => undefined };
   const host = { member, blobs, log, clock: timers } as unknown as HostContext;
   const mount = registryMount(host, uploads);
@@ -45,7 +45,12 @@ async function registryOf(chain: Chained) {
     command === 'login'
       ? { session: session.id }
       : chain.call(`${group}/${command}`, params as object);
-  const exchange = { address: '127.0.0.1', bus: { run }, allowUpload: () => undefined };
+  const exchange = {
+    address: '127.0.0.1',
+    bus: { run, authorize: () => true },
+    countLogin: () => undefined,
+    allowUpload: () => undefined,
+  };
   const server = createServer(
     (asked, response) => void mount({ ...exchange, request: asked, response }),
   );

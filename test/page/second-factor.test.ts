@@ -1,0 +1,40 @@
+/** Tests setting up, requiring, using and removing a second factor in the web UI. */
+import { base32nopad } from '@scure/base';
+import { expect, onTestFinished, test } from 'vitest';
+import { totpCode } from '../../daemon/trust/second-factor.ts';
+import { launch, pageOf } from './browser.ts';
+import { passphrase } from './create-cluster.ts';
+import { PageWorld } from './world.ts';
+
+test('a login asks for a code once the operator has set up a second factor', async () => {
+  const world = await PageWorld.make('shop', { hostCount: 1, roles: [], startWallMs: Date.now() });
+  onTestFinished(() => world.stop());
+  await using browser = await launch();
+  const { page, go } = await pageOf(browser, { world, base: await world.open() });
+  const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
+  await go('me');
+  await page.getByLabel('Required for').selectOption('all');
+  await page.getByText('could not log in over HTTPS again').waitFor();
+  expect(await page.getByLabel('Required for').inputValue()).toBe('off');
+  await page.getByLabel('Your passphrase').fill(passphrase);
+  await press('Set up');
+  const secret = base32nopad.decode(await page.getByText(/^[A-Z2-7]{32}$/).innerText());
+  const code = () => totpCode(secret, world.clock.wallMs());
+  await page.getByLabel('Code', { exact: true }).fill(code());
+  await press('Enable');
+  const [recovery = ''] = (await page.locator('[role=status] pre').innerText()).split('\n');
+  await press('Log out');
+  await page.getByLabel('Passphrase', { exact: true }).fill(passphrase);
+  await press('Log in');
+  await page.getByLabel('Authenticator or recovery code').fill('12345');
+  await press('Log in');
+  await page.getByText('code is wrong').waitFor();
+  await page.getByLabel('Authenticator or recovery code').fill(recovery);
+  await press('Log in');
+  await page.getByText('Recovery codes left: 9').waitFor();
+  await page.getByLabel('Your passphrase').fill(passphrase);
+  await page.getByLabel('Code', { exact: true }).fill(code());
+  await press('Disable');
+  await page.getByRole('button', { name: 'Set up' }).waitFor();
+  expect(await world.call('totp/status')).toMatchObject({ operators: [{ isEnabled: false }] });
+});
