@@ -11,6 +11,8 @@ import type { Restic } from './restic/restic.ts';
 import { secretsOf, type RepositorySpec } from './schema/kind.ts';
 import { parseLocation, type Location } from './schema/location.ts';
 
+export { unverifiedHost } from './schema/location.ts';
+
 export const backupsKey: PluginKey<Backups> = 'backup-repositories';
 
 export interface Backups {

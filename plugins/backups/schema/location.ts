@@ -33,6 +33,17 @@ export function parseLocation(url: string): Location | { readonly fault: string 
   return { kind: 'sftp', user, host: host.replaceAll(/[[\]]/g, ''), port };
 }
 
+/** Returns the host of a repository whose server does not have to prove its identity, or null. */
+export function unverifiedHost(repository: {
+  readonly url: string;
+  readonly hostKey?: string | undefined;
+}): string | null {
+  const { url, hostKey } = repository;
+  if (/^s3:http:\/\//i.test(url)) return s3.exec(url)?.groups?.['host'] ?? null;
+  const location = parseLocation(url);
+  return 'host' in location && hostKey === undefined ? location.host : null;
+}
+
 export function locationError(url: string): string | null {
   const location = parseLocation(url);
   return 'fault' in location ? location.fault : null;

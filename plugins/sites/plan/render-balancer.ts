@@ -26,6 +26,7 @@ import type { LiveInstance } from '../../../daemon/plan/render/render-input.ts';
 import { isWildcard, isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
+import { unverifiedHost } from '../../backups/service.ts';
 import { apiPool } from './api-pool.ts';
 
 /**
@@ -222,6 +223,9 @@ function withSiteRequests(instance: DesiredInstance, all: SiteRequests): Desired
 function siteNames(sites: readonly ResolvedSite[], around: RenderContext): readonly SiteName[] {
   const hasProxy = around.document.siteSettings?.trust !== undefined;
   const addresses = new Map<string, string | null>();
+  const servers = unverifiedServers(around);
+  const isReserved = (name: string): boolean =>
+    servers.some((host) => (isWildcard(name) ? host.endsWith(name.slice(1)) : host === name));
   return sites.flatMap((one) => {
     const { place, tls, role } = one;
     // Resolve only domains that Trellis serves completely. Skip sites with a path, since the rest of the domain may be
@@ -229,11 +233,24 @@ function siteNames(sites: readonly ResolvedSite[], around: RenderContext): reado
     if (place.kind === 'tcp' || place.path !== '' || (tls === 'off' && hasProxy)) return [];
     const address = addresses.get(role) ?? nearest(role, around);
     addresses.set(role, address);
-    const names = domainsOf(one).filter((name) => !isAddressName(name));
+    const names = domainsOf(one).filter((name) => !isAddressName(name) && !isReserved(name));
     const floating = around.committed.inputs.roles.find(({ name }) => name === role)?.address;
     const more = floating === undefined ? {} : { floating };
     return address === null ? [] : names.map((name) => ({ name, address, ...more }));
   });
+}
+
+/** Lists the servers that an admin has configured and that hosts trust by name alone, so no site may stand in for them. */
+function unverifiedServers({ document, committed }: RenderContext): readonly string[] {
+  const repositories = [
+    ...document.repositories.values(),
+    ...(committed.inputs.repositories ?? []),
+  ];
+  return [
+    document.syslogUpstream?.host,
+    ...(document.servers ?? []).flatMap(({ upstream }) => upstream.map(({ host }) => host)),
+    ...repositories.map(unverifiedHost),
+  ].flatMap((host) => host?.toLowerCase().replace(/\.$/, '') ?? []);
 }
 
 /**
