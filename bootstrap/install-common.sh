@@ -247,8 +247,9 @@ undo_staging() {
 
 # unpack ARCHIVE: extracts into $staging/trellis. The archive is kept so that this host can serve it to joining hosts.
 unpack() {
-  tar -xzf "$1" -C "$staging" 2>"$work/tar" && [ -f "$staging/trellis/VERSION" ] ||
+  tar --no-same-owner -xzf "$1" -C "$staging" 2>"$work/tar" && [ -f "$staging/trellis/VERSION" ] ||
     fail 2 "${2:-the bundle} is not a complete Trellis bundle, or the disk is full: $(tail -n 1 "$work/tar")"
+  chmod -R ug-s,go-w "$staging/trellis"
   mv "$1" "$staging/trellis/bundle.tar.gz"
 }
 

@@ -20,7 +20,7 @@ export class BundleVariants {
     const variants = new BundleVariants();
     try {
       await layOut(`${variants.#dir}/trellis`, marker);
-      await variants.#shell('tar -c trellis/lib/node | gzip -1 >node.tar.gz');
+      await variants.#shell('tar -c --mode=go-w trellis/lib/node | gzip -1 >node.tar.gz');
       return variants;
     } catch (error) {
       variants.remove();
@@ -47,7 +47,8 @@ export class BundleVariants {
       JSON.stringify({ version, arch: process.arch, level: knownLevel, content }),
     );
     // Without its end marker, the archive continues in the gzip member that holds the runtime.
-    const programs = 'tar -cb 1 --exclude trellis/lib/node trellis | head -c -1024 | gzip -1';
+    const programs =
+      'tar -cb 1 --mode=go-w --exclude trellis/lib/node trellis | head -c -1024 | gzip -1';
     await this.#shell(`{ ${programs}; cat node.tar.gz; } >${version}.tar.gz`);
     return `${this.#dir}/${version}.tar.gz`;
   }

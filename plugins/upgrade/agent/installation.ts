@@ -8,6 +8,7 @@ import { freeBytes } from '../../../daemon/load/free-bytes.ts';
 import { readJson, readText } from '../../shared/atomic-file.ts';
 import { launch } from '../../shared/launcher.ts';
 import { runTool } from '../../shared/tools.ts';
+import { addedEntries, archiveProblem } from '../archive-listing.ts';
 import { formatBuild, parseBuildId, type BuildId } from '../builds.ts';
 
 const installedPrefix = '/usr/local/lib/trellis';
@@ -54,6 +55,8 @@ export class Installation {
     if (free < freeBytesMin)
       throw new Error(`${this.#prefix} has ${inMiB(free)} free, but needs ${inMiB(freeBytesMin)}`);
     const archive = await download();
+    const problem = await archiveProblem(archive, signal);
+    if (problem !== null) throw new Error(`the bundle was refused: ${problem}`);
     const staging = await mkdtemp(join(this.#prefix, '.new-'));
     try {
       const unpacked = join(staging, 'trellis');
@@ -120,7 +123,7 @@ function directoryName({ version, content }: BuildId): string {
 
 async function isIntact(dir: string, { content }: BuildId): Promise<boolean> {
   const listed = parseBuildId(readJson(join(dir, 'bundle.json')))?.content;
-  const added = ['bundle.json', 'bundle.tar.gz', 'cache'];
+  const added = ['bundle.json', ...addedEntries];
   return listed === content && (await contentHash(dir, added)) === content;
 }
 

@@ -12,20 +12,28 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { runningBuild } from '../../../daemon/running-build.ts';
 import { readText } from '../../shared/atomic-file.ts';
 import { launch } from '../../shared/launcher.ts';
-import { parseBuildId, type BuildId } from '../builds.ts';
+import { archiveProblem } from '../archive-listing.ts';
+import { parseBuildId } from '../builds.ts';
+import type { Target } from '../request.ts';
 
 const bundleBytesMax = 512 << 20;
 
 export interface Bundle {
-  readonly build: BuildId;
+  readonly build: Target;
   readonly arch: string;
   /** The path of the archive, or null for the build that this host runs. */
   readonly file: string | null;
 }
 
 /** Returns the bundle for each CPU architecture. Without files, that is the build that this host runs. */
-export async function bundlesByArch(files: readonly string[]): Promise<Map<string, Bundle>> {
-  const bundles = files.length === 0 ? [ownBundle()] : await Promise.all(files.map(readBundle));
+export async function bundlesByArch(
+  files: readonly string[],
+  signal: AbortSignal,
+): Promise<Map<string, Bundle>> {
+  const bundles =
+    files.length === 0
+      ? [ownBundle()]
+      : await Promise.all(files.map((file) => readBundle(file, signal)));
   const byArch = new Map(bundles.map((bundle) => [bundle.arch, bundle]));
   if (byArch.size === bundles.length) return byArch;
   throw new ClusterError('INVALID', { reason: '--to takes only one bundle per CPU architecture' });
@@ -41,7 +49,7 @@ function ownBundle(): Bundle {
   });
 }
 
-async function readBundle(file: string): Promise<Bundle> {
+async function readBundle(file: string, signal: AbortSignal): Promise<Bundle> {
   const invalid = (reason: string) => new ClusterError('FILE_INVALID', { file, reason });
   if (!isAbsolute(file)) throw invalid('the path must be absolute');
   const info = await stat(file).catch((error: unknown) => {
@@ -50,19 +58,18 @@ async function readBundle(file: string): Promise<Bundle> {
   });
   if (!info.isFile() || info.size > bundleBytesMax)
     throw invalid(`a bundle is a regular file of at most ${inMiB(bundleBytesMax)}`);
+  const { sha256 } = await archiveAt(file);
   const sum = await readText(`${file}.sha256`);
-  if (
-    sum !== null &&
-    /\b[0-9a-f]{64}\b/.exec(sum.toLowerCase())?.[0] !== (await archiveAt(file)).sha256
-  )
+  if (sum !== null && /\b[0-9a-f]{64}\b/.exec(sum.toLowerCase())?.[0] !== sha256)
     throw invalid(`it does not match the checksum in ${file}.sha256`);
   const limits = { timeoutMs: 120_000, charsMax: 64 << 10 };
-  const { stdout, code } = await launch('tar', ['-xzOf', file, 'trellis/bundle.json'], limits);
+  const { stdout } = await launch('tar', ['-xzOf', file, 'trellis/bundle.json'], limits);
   const manifest = parseJson(stdout);
   const build = parseBuildId(manifest);
   if (build === null) throw invalid('expected a bundle, such as trellis-VERSION-linux-x64.tar.gz');
-  if (code !== 0) throw invalid('the archive is incomplete or damaged');
-  return { build, arch: textOr(fieldsOf(manifest)['arch']), file };
+  const problem = await archiveProblem(file, signal);
+  if (problem !== null) throw invalid(problem);
+  return { build: { ...build, blob: sha256 }, arch: textOr(fieldsOf(manifest)['arch']), file };
 }
 
 function parseJson(text: string): unknown {

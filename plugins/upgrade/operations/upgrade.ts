@@ -42,7 +42,7 @@ export function upgradeOperations(tools: HostTools): readonly Operation[] {
         const members = selected(node, given.hosts).filter(
           ({ host }) => given.all || given.hosts?.length || host.id === selfHost(node).id,
         );
-        const bundles = await bundlesByArch(given.to);
+        const bundles = await bundlesByArch(given.to, context.signal);
         const builds = new Map([...bundles].map(([arch, { build }]) => [arch, build]));
         return await request(context, members, {
           ...given,
@@ -142,9 +142,12 @@ async function request(
   const names = listed([...chosen.keys()].map(({ host }) => host.name));
   const message = `${editPrefix}${isRollback ? ' rollback' : ''} of ${names}`;
   tryDocument(context, { message, puts: [setting(requestPointer, '')] });
-  if (options.dryRun) return { id: null, plan, warnings };
+  if (options.dryRun)
+    return { id: null, plan: [...plan, ...describeArchives(chosen.values())], warnings };
   const stored = new Map<BuildId, Target>();
   for (const build of new Set(chosen.values())) stored.set(build, await options.store(build));
+  const archives = describeArchives(stored.values());
+  for (const line of archives) context.progress(line);
   const earlier = membersInOrder(node, null).map(({ fact }) => fact?.step?.atMs ?? 0);
   const text = formatRequest({
     atMs: Math.max(Math.round(context.clock.wallMs()), ...earlier.map((atMs) => atMs + 1)),
@@ -154,7 +157,14 @@ async function request(
     targets: new Map([...chosen].map(([{ host }, build]) => [host.id, stored.get(build)!])),
   });
   await editDocument(context, { message, puts: [setting(requestPointer, text)] });
-  return { id: requestId(text), plan, warnings };
+  return { id: requestId(text), plan: [...plan, ...archives], warnings };
+}
+
+function describeArchives(targets: Iterable<Target>): readonly string[] {
+  const lines = [...targets].flatMap(({ blob, ...build }) =>
+    blob === undefined ? [] : `the bundle of ${formatBuild(build)} has the SHA-256 ${blob}`,
+  );
+  return [...new Set(lines)];
 }
 
 /** Puts a host that is already switching first, then hosts that do not vote, and this host last. */
@@ -230,6 +240,7 @@ async function approve(
   const plan = hosts.flatMap(({ name, build, target }) =>
     target === null ? [] : `${name}: ${build} -> ${target}`,
   );
+  plan.push(...describeArchives(latestUpgrade(node)!.targets.values()));
   if (given.dryRun) return { id: null, plan, warnings: [] };
   const message = `${editPrefix} ${id.slice(0, 8)} approved`;
   await editDocument(context, { message, puts: [setting(approvedPointer, id)] });

@@ -33,9 +33,9 @@ export function publishStep(
   publishBuild(world, index, state === 'done' ? { step, content } : { step });
 }
 
-export function writeBundle(dir: string, name: string, manifest: object): string {
+export function writeBundle(dir: string, name: string, manifest: object, mode = 'go-w'): string {
   mkdirSync(`${dir}/trellis`, { recursive: true });
   writeFileSync(`${dir}/trellis/bundle.json`, JSON.stringify({ arch: 'x64', ...manifest }));
-  execFileSync('tar', ['-czf', name, 'trellis'], { cwd: dir });
+  execFileSync('tar', [`--mode=${mode}`, '-czf', name, 'trellis'], { cwd: dir });
   return `${dir}/${name}`;
 }

@@ -6,8 +6,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { pluginChecks } from '../../../daemon/health/checks.ts';
 import type { UpgradeAnswer, UpgradeStatus } from '../../../plugins/upgrade/answers.ts';
 import { chooseUpgrade } from '../../../plugins/upgrade/operations/select.ts';
-import { latestUpgrade, parseRequest } from '../../../plugins/upgrade/request.ts';
-import { approvedPointer } from '../../../plugins/upgrade/schema.ts';
+import { formatRequest, latestUpgrade, parseRequest } from '../../../plugins/upgrade/request.ts';
+import { approvedPointer, requestPointer } from '../../../plugins/upgrade/schema.ts';
 import { membersInOrder, turnBlocker } from '../../../plugins/upgrade/status.ts';
 import { ben, turnOn, twoOperatorWorld } from '../../page/approving.ts';
 import type { PageWorld } from '../../page/world.ts';
@@ -23,6 +23,7 @@ import {
 const dir = mkdtempSync(`${tmpdir()}/trellis-upgrade-`);
 const bundle = writeBundle(dir, 'next.tar.gz', next);
 const all = [0, 1, 2];
+const checksum = expect.stringMatching(/SHA-256 [0-9a-f]{64}$/);
 let world: PageWorld;
 
 beforeAll(async () => {
@@ -69,7 +70,7 @@ describe('the plan of an upgrade', () => {
     for (const index of all) publishBuild(world, index, index === 2 ? fact : {});
     spread();
     const { plan, warnings } = await preview({});
-    expect(plan.map((line) => line.split(' ')[0])).toEqual(['h2:', 'h1:', 'observe']);
+    expect(plan.map((line) => line.split(' ')[0])).toEqual(['h2:', 'h1:', 'observe', 'the']);
     expect(warnings).toEqual([expect.stringMatching(new RegExp(`^h3 is skipped: .*${advice}`))]);
   });
 
@@ -77,7 +78,7 @@ describe('the plan of an upgrade', () => {
     for (const index of all) publishBuild(world, index, { isGuardCurrent: index !== 1 });
     spread();
     const { plan } = await preview({ to: [writeBundle(dir, 'same', current)], observeMs: 0 });
-    expect(plan).toEqual([`h2: complete the switch to ${current.version} (cccccccc)`]);
+    expect(plan).toEqual([`h2: complete the switch to ${current.version} (cccccccc)`, checksum]);
   });
 
   test('downgrades a host only to a bundle that was named', async () => {
@@ -89,7 +90,7 @@ describe('the plan of an upgrade', () => {
     const candidate = { ...member, fact: { ...member.fact!, version: `${next.version}-rc.1` } };
     expect(choose(next, candidate)).toBe(next);
     const { plan } = await preview({ to: [writeBundle(dir, 'older', previous)], observeMs: 0 });
-    expect(plan).toEqual(all.map(() => expect.stringContaining('a downgrade')));
+    expect(plan).toEqual([...all.map(() => expect.stringContaining('a downgrade')), checksum]);
   });
 
   test.each([{ level: 7 }, { version: '0.2.0+abc' }])(
@@ -115,13 +116,17 @@ describe('the plan of an upgrade', () => {
       `\uFEFF${sum.toUpperCase()}\r\n`,
     ]) {
       writeFileSync(`${file}.sha256`, text);
-      expect((await preview({ to: [file], observeMs: 0 })).plan).toHaveLength(3);
+      expect((await preview({ to: [file], observeMs: 0 })).plan.slice(3)).toEqual([
+        expect.stringContaining(sum),
+      ]);
     }
   });
 
   test('is refused for a file that is not a bundle, and for an operator', async () => {
     const escaping = writeBundle(dir, 'bad', { ...next, version: '../../bin' });
     const [cut, other] = [writeBundle(dir, 'cut', next), writeBundle(dir, 'other', next)];
+    const writable = writeBundle(dir, 'writable', next, 'o+w');
+    await expect(preview({ to: [writable] })).rejects.toThrow('unsafe mode');
     truncateSync(cut, statSync(cut).size - 4);
     await expect(preview({ to: [cut] })).rejects.toThrow('incomplete or damaged');
     writeFileSync(`${other}.sha256`, `${'0'.repeat(64)}  other\n`);
@@ -183,6 +188,21 @@ describe('hosts', () => {
     spread();
     expect((await status()).state).toBe('running');
   });
+});
+
+test('the approver sees the whole SHA-256 of the archive', async () => {
+  const { node } = world.host(0);
+  const blob = 'b'.repeat(64);
+  const targets = new Map([[node.self.host, { ...next, blob }]]);
+  const value = formatRequest({ ...latestUpgrade(node)!, targets });
+  const puts = [{ object: 'settings', pointer: requestPointer, value } as const];
+  node.edit(world.session({}), 'env/prod', { message: 'upgrade', puts }, () => {});
+  spread();
+  const { id } = await status();
+  for (const dryRun of [true, false]) {
+    const { plan } = await world.call<UpgradeAnswer>('upgrade/approve', { id, dryRun }, ben);
+    expect(plan.at(-1)).toContain(blob);
+  }
 });
 
 test('an invalid request is ignored', () => {
