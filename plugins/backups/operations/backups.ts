@@ -14,6 +14,7 @@ import { agentKey, checkPercent, loadActions } from '../tasks/agent.ts';
 import type { BackupList, BackupResult, CheckResult, ResumeResult } from '../answers.ts';
 import commands from '../commands.ts';
 import { callWithSecrets, optionsOf } from './forward.ts';
+import { ListingQueue } from './listing-queue.ts';
 import { failure } from '../restic/errors.ts';
 import { pauseMessage, pauseOf, tasksOf, type Task } from '../tasks/status.ts';
 import { reportStep } from '../../../daemon/operations/progress.ts';
@@ -21,10 +22,11 @@ import { reportStep } from '../../../daemon/operations/progress.ts';
 const planWaitMs = 3_000;
 
 export function backupOperations(tools: HostTools): readonly Operation[] {
+  const listings = new ListingQueue();
   return [
     handle(commands['backup run'], (context, given) => run(context, tools, given)),
     handle(commands['backup resume'], (context, given) => resume(context, tools, given)),
-    handle(commands['backup ls'], (context, given) => list(context, tools, given)),
+    handle(commands['backup ls'], (context, given) => list(context, tools, listings, given)),
     handle(commands['backup check'], async (context, { name, readData, here, env }) => {
       const task = await checkTask(context, env, name);
       if (!here)
@@ -146,6 +148,7 @@ async function resume(
 async function list(
   context: OperationContext,
   tools: HostTools,
+  listings: ListingQueue,
   given: ParamsOf<(typeof commands)['backup ls']>,
 ): Promise<BackupList> {
   const node = nodeOf(context, given);
@@ -156,7 +159,10 @@ async function list(
     const task = await checkTask(context, given.env, repository);
     if (!given.here) return await ask(repository);
     const restic = await tools.plugin(agentKey).resticFor(task.repository);
-    const all = await (await loadActions()).list(restic, node, optionsOf(context));
+    const actions = await loadActions();
+    const all = await listings.run(repository, () =>
+      actions.list(restic, node, optionsOf(context)),
+    );
     const backups = all.filter((one) => storage === undefined || one.storage === storage);
     return { backups, unreadable: [] };
   }

@@ -14,10 +14,10 @@ export function optionsOf(context: OperationContext): ResticOptions {
     if (text !== last) context.progress(text);
     last = text;
   };
-  return { signal: context.signal, progress };
+  return { signal: context.signal, progress, mayInstall: context.isViewer !== true };
 }
 
-/** Calls an operation with `here` on this host, and then on the others, until one has the secrets and the directory. */
+/** Calls an operation with `here` on this host, and then on the others, until one has the secrets, directory and programs. */
 export async function callWithSecrets<Answer>(
   context: OperationContext,
   operation: string,
@@ -38,7 +38,7 @@ export async function callWithSecrets<Answer>(
       const code = error instanceof ClusterError ? error.code : '';
       const isLoginNeeded = code === 'LOGIN_REQUIRED';
       if (
-        !['secret', 'unmounted'].includes(problem ?? '') &&
+        !['secret', 'unmounted', 'program'].includes(problem ?? '') &&
         code !== 'HOST_UNREACHABLE' &&
         !isLoginNeeded
       )

@@ -65,8 +65,8 @@ const causes = {
   },
 } satisfies Record<string, Cause>;
 
-/** `secret` means that this host lacks the value of a secret, and `paused` that an operator must confirm the data. */
-export type Problem = keyof typeof causes | 'secret' | 'paused' | 'other';
+/** `secret` and `program` mean that this host lacks one, and `paused` that an operator must confirm the data. */
+export type Problem = keyof typeof causes | 'secret' | 'program' | 'paused' | 'other';
 
 export function problemIn(output: string): keyof typeof causes | 'other' {
   const names = Object.keys(causes) as (keyof typeof causes)[];

@@ -8,13 +8,12 @@ import { readText } from '../../shared/atomic-file.ts';
 import { programPath } from '../../shared/install-package.ts';
 import { problemIn, resticError } from './errors.ts';
 import { abandonedHostname, mayUnlockAsSystem, withHostname } from './locks.ts';
-import { prepare, sshLog, type ResticHost, type Setup } from './setup.ts';
+import { prepare, sshLog, type ResticHost, type Setup, type SetupOptions } from './setup.ts';
 import type { RepositorySpec } from '../schema/kind.ts';
 
-export interface ResticOptions {
+export interface ResticOptions extends SetupOptions {
   /** Stops restic, and makes the call reject with the signal's reason. There is no other timeout. */
   readonly signal: AbortSignal;
-  readonly progress?: (text: string) => void;
   /** The working directory. restic sees it as `as`, a name that stays the same even if the directory changes. */
   readonly cwd?: { readonly path: string; readonly as: string };
   readonly input?: Uint8Array;
@@ -69,7 +68,7 @@ export class Restic {
     await mkdir(runDir, { recursive: true, mode: 0o700 });
     const dir = await mkdtemp(join(runDir, 'restic-'));
     try {
-      const setup = await prepare(this.#host, this.repository, dir, options.progress ?? (() => {}));
+      const setup = await prepare(this.#host, this.repository, dir, options);
       const result = await runUnlocked(
         hostId,
         await withAlias(setup, runDir, options),

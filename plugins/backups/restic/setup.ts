@@ -20,6 +20,12 @@ export interface ResticHost {
   readonly stateDir: string;
 }
 
+export interface SetupOptions {
+  readonly progress?: (text: string) => void;
+  /** Whether missing programs are installed. Defaults to true. */
+  readonly mayInstall?: boolean;
+}
+
 export interface Setup {
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
@@ -34,12 +40,12 @@ export const sshLog = 'ssh.log';
 /** Installations run one after another. */
 let installing: Promise<unknown> = Promise.resolve();
 
-async function requireProgram(program: string, progress: (text: string) => void): Promise<void> {
+async function requireProgram(program: string, options: SetupOptions): Promise<void> {
   if (programPath(program) !== undefined) return;
   const todo = `install it with: ${installCommand([program])}`;
-  if (!canInstall())
-    throw failure('other', `${program} is needed for backups but is not installed`, todo);
-  progress(`installing ${program}`);
+  if (options.mayInstall === false || !canInstall())
+    throw failure('program', `${program} is needed for backups but is not installed`, todo);
+  options.progress?.(`installing ${program}`);
   const done = installing.then(() => installPackage(program));
   installing = done;
   const line = await done;
@@ -67,7 +73,7 @@ export async function prepare(
   host: ResticHost,
   repository: RepositorySpec,
   dir: string,
-  progress: (text: string) => void,
+  options: SetupOptions,
 ): Promise<Setup> {
   const { name, url, passwordSecret, credentialsSecret } = repository;
   const location = parseLocation(url) as Location;
@@ -82,8 +88,8 @@ export async function prepare(
     ...envOf(parsePassword(password), passwordSecret),
     ...envOf(parseCredentials(location.kind, credentials), credentialsSecret),
   };
-  await requireProgram('restic', progress);
-  if (location.kind === 'sftp') await requireProgram('ssh', progress);
+  await requireProgram('restic', options);
+  if (location.kind === 'sftp') await requireProgram('ssh', options);
   await mkdir(host.stateDir, { recursive: true, mode: 0o700 });
   const { AWS_DEFAULT_REGION: _region, ...hidden } = secrets;
   return {
