@@ -14,9 +14,14 @@ export interface ListenerOptions {
   readonly intake: Intake;
   /** The message ID of this environment's own lines. They are ignored, because they would circulate forever. */
   readonly ownMessageId: string;
+  /** How long a TCP connection may be silent. */
+  readonly idleMs?: number;
 }
 
 const connectionsMax = 64;
+const connectionsPerAddressMax = 8;
+/** It is long, because some senders lose a message before they notice that the connection was closed. */
+const idleMsDefault = 3_600_000;
 const networksFreshMs = 10_000;
 
 /** Listens, and rejects when a socket fails or the signal aborts. */
@@ -24,11 +29,15 @@ export async function listenForSyslog(options: ListenerOptions, stop: AbortSigna
   const ended = new AbortController();
   const signal = AbortSignal.any([stop, ended.signal]);
   const senderOf = attachedSenders();
+  const senders = new Map<Socket, string>();
   const tcp = createServer({ keepAlive: true, keepAliveInitialDelay: 60_000 }, (socket) => {
     const sender = senderOf(socket.remoteAddress ?? '');
-    if (sender === null) socket.destroy();
-    else
-      readStream(options, sender, socket, AbortSignal.any([signal])).catch(() => socket.destroy());
+    const count = [...senders.values()].filter((one) => one === sender).length;
+    if (sender === null || count >= connectionsPerAddressMax) return void socket.destroy();
+    senders.set(socket, sender);
+    socket.once('close', () => senders.delete(socket));
+    socket.setTimeout(options.idleMs ?? idleMsDefault, () => socket.destroy());
+    readStream(options, sender, socket, AbortSignal.any([signal])).catch(() => socket.destroy());
   });
   tcp.maxConnections = connectionsMax;
   try {
