@@ -5,7 +5,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { reasonOf } from '../../daemon/errors.ts';
 import { every } from '../../daemon/every.ts';
 import { isoOf } from '../../daemon/operations/format-time.ts';
@@ -27,6 +27,7 @@ const copiesMax = 7;
 const checkMs = 5_000;
 const retryMs = { min: 5_000, max: 3_600_000 };
 const stepMsMax = 600_000;
+const outputCharsMax = 64 << 10;
 
 /** A failed backup is retried after as long as it has been failing, which doubles the delay. */
 export function isDue(attempt: Attempt | undefined, nowMs: number): boolean {
@@ -146,16 +147,17 @@ export class ClusterBackups {
     const program = node.envView().backupCommand ?? '';
     const limits = { signal, timeoutMs: stepMsMax, charsMax: 16 << 20 };
     const { code, stderr } = await launch(program, [file], limits);
-    if (code === 0) return;
-    // Every viewer can read the status, and the output of such a program often has credentials.
-    this.#context.log.warn('cluster-backup.command-failed', { output: stderr.slice(-2_000) });
+    // The output often has credentials, so it belongs in neither the status nor the log.
+    const output = join(dirname(this.#stateFile), 'command-output.txt');
+    if (code === 0) return rmSync(output, { force: true });
+    await writeFileAtomic(output, stderr.slice(-outputCharsMax), 0o600);
     const how =
       code === null
         ? `failed (${stderr})`
         : code === 127
           ? 'was not found'
           : `exited with code ${code}`;
-    throw new Error(`${program} ${how} on ${self}; its output is in the daemon's log`);
+    throw new Error(`${program} ${how} on ${self}; its error output is in ${output}`);
   }
 
   async #attempt(target: string, act: (signal: AbortSignal) => Promise<void>): Promise<boolean> {

@@ -1,5 +1,9 @@
-import { describe, expect, test } from 'vitest';
-import { isDue } from '../../../plugins/cluster-backup/daily.ts';
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { systemClock } from '../../../daemon/clock.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
+import { ClusterBackups, isDue } from '../../../plugins/cluster-backup/daily.ts';
 import hooks from '../../../plugins/cluster-backup/hooks.ts';
 import { commandPointer, dailyPointer } from '../../../plugins/cluster-backup/schema.ts';
 import { dayMs, topic, type Attempt } from '../../../plugins/cluster-backup/status.ts';
@@ -60,4 +64,25 @@ describe('the daily backup', () => {
     const h1 = [{ ...good('host', 0), goodMs: 9e15 }];
     expect(findings({ [dailyPointer]: true }, { h1 }, 9)).toEqual([]);
   });
+});
+
+test('the output of a failed backup.command goes only to a private file', async () => {
+  const stateDir = mkdtempSync(`${tmpdir()}/trellis-daily-`);
+  onTestFinished(() => rmSync(stateDir, { recursive: true }));
+  writeFileSync(`${stateDir}/send`, '#!/bin/sh\necho hunter2 >&2; exit 7\n', { mode: 0o755 });
+  const node = new FakeNode(['h1']);
+  const puts = [
+    { object: 'settings', pointer: commandPointer, value: `${stateDir}/send` } as const,
+  ];
+  node.edit(session, 'env/prod', { message: 'settings', puts }, () => undefined);
+  const logged: unknown[] = [];
+  const log = { warn: (...entry: unknown[]) => logged.push(entry) };
+  const context = { member: { node }, store: { stateDir }, clock: systemClock, log };
+  const backups = new ClusterBackups(context as unknown as HostContext);
+  // The command does not read the archive.
+  Object.assign(backups, { create: () => Promise.resolve() });
+  const { attempts } = await backups.run(['command']);
+  expect(JSON.stringify([attempts, logged])).not.toContain('hunter2');
+  const file = attempts.at(-1)!.failure!.reason.split(' ').at(-1)!;
+  expect([readFileSync(file, 'utf8'), statSync(file).mode & 0o777]).toEqual(['hunter2\n', 0o600]);
 });
