@@ -95,6 +95,10 @@ export class BootAgent implements Boots {
     return (await this.#witness.refusalOf(asker, proof))?.slice(0, refusalCharsMax) ?? null;
   }
 
+  isProven(asker: NodeId, proof: Uint8Array): boolean {
+    return this.#witness.isProven(asker, proof);
+  }
+
   onAccepted(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);

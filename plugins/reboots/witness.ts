@@ -13,7 +13,7 @@ import { quarantineReason } from '../clones/service.ts';
 import { isAccepted, Ledger, type Verdict } from './protocol/ledger.ts';
 import { hasQuorum, openProof, voteBytes, type Asker, type Proof } from './protocol/proof.ts';
 import { networksMax, tagOf, type Claim } from './protocol/records.ts';
-import { urgencyOf } from './protocol/rules.ts';
+import { acceptedByOthers, conflictOf, urgencyOf } from './protocol/rules.ts';
 import { bootStatus, bootsTopic, modeOf, ackOf, type BootsFact } from './status.ts';
 import { problemText, rebootText, refusalText } from './wording.ts';
 
@@ -57,9 +57,23 @@ export class Witness {
     const outcome = await this.#check(asker, bytes);
     if ('refusal' in outcome) return outcome.refusal;
     if (!outcome.isEnforced) return null;
+    return this.#quorumProblem(asker, outcome.proof);
+  }
+
+  isProven(asker: NodeId, bytes: Uint8Array): boolean {
+    const { node } = this.#options;
+    const host = envMembers(node).find((one) => one.node === asker);
+    const proof = openProof(systemCrypto, this.#asker(asker), node.self.node, bytes);
+    if (host === undefined || proof === null) return false;
+    const { policy, reports, withheld } = bootStatus(node, host);
+    const conflict = conflictOf(proof.claim, acceptedByOthers(reports, policy.ack), policy.ack);
+    return (withheld ?? conflict ?? this.#quorumProblem(asker, proof)) === null;
+  }
+
+  #quorumProblem(asker: NodeId, proof: Proof): string | null {
     const voters = this.#options.voters();
     if (voters === null) return 'the vault host does not know the voters yet';
-    if (voters.length === 0 || hasQuorum(systemCrypto, this.#asker(asker), outcome.proof, voters))
+    if (voters.length === 0 || hasQuorum(systemCrypto, this.#asker(asker), proof, voters))
       return null;
     return 'no quorum of voters has accepted its boot yet: run `trellis env show`';
   }

@@ -77,8 +77,9 @@ export function judge(
   const witnessed = rebootsIn(others.filter(({ isOwn }) => !isOwn)).find(
     ({ tag }) => tag === tagOf(boot),
   );
-  const added =
-    isNew && previous.id !== boot.id ? [witnessed ?? rebootOf(previous, request, policy)] : [];
+  const observed = isNew && previous.id !== boot.id ? [rebootOf(previous, request, policy)] : [];
+  // Any member can publish a record, so each witness decides by itself whether the boot is held.
+  const added = observed.map((one) => ({ ...(witnessed ?? one), isHeld: one.isHeld }));
   const all = [...entry.reboots.filter(({ tag }) => !ack.seen.includes(tag)), ...added];
   // Each kind has its own limit, so that expected reboots cannot push out the others.
   const reboots = all.filter(

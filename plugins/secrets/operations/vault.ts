@@ -5,6 +5,7 @@ import { handle } from '../../../daemon/operations/handle.ts';
 import { memberOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { Limiter } from '../../docker/queues.ts';
 import commands from '../commands.ts';
 import { createEntry } from '../vault/entry.ts';
 import { secretStoreKey } from '../vault/secret-store.ts';
@@ -13,11 +14,18 @@ import type { VaultAnswer } from './answers.ts';
 import { vaultHosts } from '../service.ts';
 import { isOnline } from '../../../crdt/model.ts';
 
+/** More than the number of empty values that fit into one of the batches that hosts send. */
+const valuesPerCallMax = 2_000;
+/** New values are unused until their edit is written, so this leaves room for two of the largest changes. */
+const unusedMax = { count: 10_000, bytes: 128 << 20 };
+
 const name = z.string().max(200);
 const value = z.base64().max(Math.ceil(secretBytesMax / 3) * 4);
 const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'base64');
 
 export function vaultOperations(tools: HostTools): readonly Operation[] {
+  // Concurrent calls would all pass the limit before any of them has stored its values.
+  const storing = new Limiter(1);
   return [
     handle(commands['secret vault'], (context, given) => {
       const node = memberOf(context, given);
@@ -42,9 +50,9 @@ export function vaultOperations(tools: HostTools): readonly Operation[] {
     }),
     handle(commands['secret store'], {
       params: {
-        secrets: z.array(
-          z.object({ name, salt: z.base64().length(44), value, isVolatile: z.boolean() }),
-        ),
+        secrets: z
+          .array(z.object({ name, salt: z.base64().length(44), value, isVolatile: z.boolean() }))
+          .max(valuesPerCallMax),
       },
       run: async (_context, { secrets }) => {
         const entries = secrets.map((one) =>
@@ -53,12 +61,16 @@ export function vaultOperations(tools: HostTools): readonly Operation[] {
         const volatile = new Set(
           entries.flatMap(({ id }, i) => (secrets[i]?.isVolatile ? id : [])),
         );
-        await tools.plugin(secretStoreKey).add(entries, volatile);
+        await storing.run(() => tools.plugin(secretStoreKey).add(entries, volatile, unusedMax));
         return entries.map(({ id }) => id);
       },
     }),
     handle(commands['secret compare'], {
-      params: { secrets: z.array(z.object({ name, version: z.string().max(32), value })) },
+      params: {
+        secrets: z
+          .array(z.object({ name, version: z.string().max(32), value }))
+          .max(valuesPerCallMax),
+      },
       run: (_context, { secrets }) =>
         secrets.map((one) =>
           tools.plugin(secretStoreKey).hasValue(one.version, bytesOf(one.value)),

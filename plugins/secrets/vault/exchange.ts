@@ -7,7 +7,7 @@ import { envMembers } from '../../../daemon/exclusive/members.ts';
 import { sendRequest, serveRequests, type Streams } from '../../../daemon/net/requests.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { Clock, Log } from '../../../daemon/ports.ts';
-import { withheldReason, type Boots } from '../../reboots/service.ts';
+import { needsProofToOpen, withheldReason, type Boots } from '../../reboots/service.ts';
 import { bytesSchema, entryForHost, entrySchema, versionOf, type Entry } from './entry.ts';
 import type { Memory } from './memory.ts';
 import { entriesFor, versionsInUse } from './needs.ts';
@@ -19,10 +19,14 @@ const filesMax = 500;
 const exchangeMsMax = 5_000;
 /** A host may know a new plan before the vault host does. A request is reported only if it is still wrong after this time. */
 const reportAfterMs = 10_000;
+/** A host that has just booted or been acknowledged needs a moment to collect its votes. */
+const votesWaitMs = 3_000;
+const votesRetryMs = 200;
 
 const requestSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('values'), ids: z.string().array().max(idsMax), proof: bytesSchema }),
   z.object({ kind: z.literal('headers') }),
+  z.object({ kind: z.literal('proof') }),
   z.object({
     kind: z.literal('open'),
     keys: z.object({ name: z.string(), key: bytesSchema }).array().max(filesMax),
@@ -33,6 +37,7 @@ const valuesSchema = z.object({
   entries: entrySchema.array().max(idsMax),
   refusal: z.string().max(400).optional(),
 });
+const proofSchema = z.object({ proof: bytesSchema }).or(z.object({ refusal: z.string().max(400) }));
 const headersSchema = z.object({ name: z.string(), header: bytesSchema }).array().max(filesMax);
 
 type Request = z.infer<typeof requestSchema>;
@@ -77,7 +82,7 @@ export class Exchange {
 
   /**
    * Opens a host's vault files with the key of an operator or the recovery key. The key stays on this host, which sees
-   * only the headers of the files. Rejects if the host is unreachable.
+   * only the headers of the files. Rejects if the host is unreachable, or its boot is not accepted.
    */
   async open(host: NodeId, seed: Uint8Array): Promise<void> {
     const headers = await this.#ask(host, { kind: 'headers' }, headersSchema);
@@ -88,7 +93,22 @@ export class Exchange {
     );
     // The others were encrypted before this operator was added, or the operator is only a viewer.
     const keys = results.flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
-    if (keys.length > 0) await this.#ask(host, { kind: 'open', keys }, z.unknown());
+    if (keys.length === 0) return;
+    await this.#requireAcceptedBoot(host);
+    await this.#ask(host, { kind: 'open', keys }, z.unknown());
+  }
+
+  async #requireAcceptedBoot(host: NodeId): Promise<void> {
+    const { node, clock } = this.#options;
+    if (host === node.self.node || !needsProofToOpen(node)) return;
+    const endMs = clock.monotonicMs() + votesWaitMs;
+    for (;;) {
+      const reply = await this.#ask(host, { kind: 'proof' }, proofSchema);
+      if ('proof' in reply && this.#options.boots().isProven(host, reply.proof)) return;
+      if (clock.monotonicMs() >= endMs)
+        throw new Error(`no quorum of voters has accepted the boot of node ${host}`);
+      await new Promise<void>((resolve) => clock.setTimer(votesRetryMs, resolve));
+    }
   }
 
   async #ask<Reply>(
@@ -113,6 +133,7 @@ export class Exchange {
     const asker = envMembers(node).find((host) => host.node === from);
     if (request.kind === 'values')
       return asker === undefined ? { entries: [] } : await this.#release(asker, request);
+    if (request.kind === 'proof') return await this.#options.boots().proofFor(from);
     if (withheldReason(node, node.self.host) !== null) return [];
     if (request.kind === 'headers')
       return (await files.headers((one) => !memory.has(one))).slice(0, filesMax);

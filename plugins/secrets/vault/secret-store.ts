@@ -11,7 +11,7 @@ import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { Timer } from '../../../daemon/ports.ts';
 import type { PluginKey } from '../../api.ts';
-import { bootsKey } from '../../reboots/service.ts';
+import { bootsKey, withheldReason } from '../../reboots/service.ts';
 import { vaultKey, type Vault, vaultHosts } from '../service.ts';
 import { BootCopies } from './boot-copies.ts';
 import { entryForHost, isAuthentic, versionOf, type Entry } from './entry.ts';
@@ -30,7 +30,7 @@ import {
   unknownVault,
   type SecretsFact,
 } from './status.ts';
-import { VaultFiles } from './vault-files.ts';
+import { VaultFiles, type Amount } from './vault-files.ts';
 import type { Reason } from '../../../crdt/reason.ts';
 
 export const secretStoreKey: PluginKey<SecretStore> = vaultKey as string;
@@ -109,11 +109,23 @@ export class SecretStore implements Vault {
   }
 
   /** Adds new values to the vault, even while it is closed. They are on disk when the promise resolves. */
-  async add(entries: readonly Entry[], volatile: ReadonlySet<string>): Promise<void> {
+  async add(
+    entries: readonly Entry[],
+    volatile: ReadonlySet<string>,
+    unusedMax?: Amount,
+  ): Promise<void> {
+    const { count, bytes } = this.#files.unused(versionsInUse(this.#node));
+    if (unusedMax !== undefined && (count >= unusedMax.count || bytes >= unusedMax.bytes))
+      throw new ClusterError('CONFLICT', {
+        reason: `the vault is full, because it holds ${count} values that no secret uses`,
+        todo: 'try again when they have been deleted, which takes a day',
+      });
     const isSafe = (await this.#memory.prepare()) === null;
     // Memory comes first, because values that are only on disk and not in use yet may be discarded.
     for (const entry of entries) if (isSafe || !volatile.has(entry.id)) this.#memory.put(entry);
-    await this.#files.add(entries).catch((error: unknown) => {
+    const unstored = new Map(entries.map((entry) => [entry.id, entry]));
+    for (const id of this.#files.versions()) unstored.delete(id);
+    await this.#files.add([...unstored.values()]).catch((error: unknown) => {
       if (!['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
       const self = this.#node.hosts().find(({ id }) => id === this.#node.self.host);
       const dir = `the vault on ${self?.name ?? 'this host'}`;
@@ -144,7 +156,9 @@ export class SecretStore implements Vault {
 
   /** Opens the vault on this host and on every vault host that needs it. Never rejects, so that the login succeeds. */
   async #open(seed: Uint8Array): Promise<void> {
-    const locked = hostStatuses(this.#node).filter(({ locked }) => locked > 0);
+    const locked = hostStatuses(this.#node).filter(
+      ({ host, locked }) => locked > 0 && withheldReason(this.#node, host.id) === null,
+    );
     const others = (this.hosts() ?? []).filter(
       (host) => isOnline(host) && locked.some((one) => one.host.id === host.id),
     );

@@ -26,6 +26,11 @@ const indexSchema = z.object({
 
 type Index = z.infer<typeof indexSchema>;
 
+export interface Amount {
+  readonly count: number;
+  readonly bytes: number;
+}
+
 export class VaultFiles {
   readonly #dir: string;
   readonly #recipients: () => readonly Uint8Array[];
@@ -49,6 +54,14 @@ export class VaultFiles {
 
   versions(): ReadonlySet<string> {
     return new Set([...this.#files.values()].flatMap(({ versions }) => versions));
+  }
+
+  /** Measures the values that are not in use. Each counts as an equal share of its file. */
+  unused(inUse: ReadonlyMap<string, unknown>): Amount {
+    const sizes = [...this.#files.values()].flatMap(({ versions, bytes }) =>
+      versions.flatMap((one) => (inUse.has(one) ? [] : bytes / versions.length)),
+    );
+    return { count: sizes.length, bytes: sizes.reduce((sum, size) => sum + size, 0) };
   }
 
   /** Stores values. They are on disk when the promise resolves. */

@@ -119,6 +119,10 @@ services: { app: { role: web, image: demo/app:1, secrets: [key] } }`;
     return this.#witnesses.get(vault)!.refusalOf(this.node.host(boot.name).node, proof);
   }
 
+  isProven(boot: TestBoot, verifier: string, proof = this.proof(boot, verifier)): boolean {
+    return this.#witnesses.get(verifier)!.isProven(this.node.host(boot.name).node, proof);
+  }
+
   withheld(name: string): string | null {
     return withheldReason(this.node, this.node.host(name).id);
   }

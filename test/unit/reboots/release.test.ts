@@ -249,3 +249,31 @@ it('nothing is recorded below feature level 7, and the boot that follows is not 
   await cluster.ask(boot, ['h1', 'h3']);
   expect([await cluster.refusal(boot), await cluster.notes('h2')]).toEqual([null, []]);
 });
+
+it("a member's record of a reboot does not lift `release ask`", async () => {
+  const cluster = await BootCluster.create(4, 'volatile');
+  const { voters } = cluster;
+  await cluster.ask(cluster.current.get('h2')!, ['h4']);
+  cluster.voters = ['h4'];
+  const boot = await cluster.boot('h2');
+  cluster.voters = voters;
+  await cluster.run('env/set', { key: 'release', value: 'ask' });
+  await cluster.ask(boot);
+  expect(await cluster.refusal(boot)).toContain('until an operator approves');
+});
+
+it('a login trusts only the current boot with a quorum, also after a power failure', async () => {
+  const cluster = await BootCluster.create(4, 'volatile');
+  const old = cluster.current.get('h2')!;
+  expect(cluster.isProven(old, 'h4')).toBe(true);
+  expect(cluster.isProven({ ...old, votes: new Map() }, 'h4')).toBe(false);
+  expect(cluster.isProven(old, 'h4', cluster.proof(old, 'h1'))).toBe(false);
+  await cluster.run('env/set', { key: 'release', value: 'ask' });
+  for (const name of cluster.current.keys()) await cluster.boot(name);
+  const boot = cluster.current.get('h2')!;
+  expect(cluster.isProven(boot, 'h4')).toBe(false);
+  await cluster.alerts();
+  await cluster.run('alert/ack', { all: true });
+  await cluster.ask(boot);
+  expect([boot, old].map((one) => cluster.isProven(one, 'h4'))).toEqual([true, false]);
+});

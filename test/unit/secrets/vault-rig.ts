@@ -34,9 +34,12 @@ export class VaultRig {
   readonly refused = new Set<string>();
   /** The hosts whose guard does not respond. */
   readonly withoutGuard = new Set<string>();
+  /** The hosts against which h1 has published an alarm that they ignore themselves. */
+  readonly alarmed = new Set<string>();
   readonly events: string[] = [];
   /** How far the hosts' clocks have been advanced. */
   skippedMs = 0;
+  proofsChecked = 0;
   readonly timers = { set: 0, fired: 0 };
   readonly hosts = ['h1', 'h2', 'h3', 'h4'].map((name) => {
     const key = newKey();
@@ -95,6 +98,10 @@ export class VaultRig {
     this.#view = { ...this.#empty, secrets: new Map(this.#view.secrets).set(name, secret) };
   }
 
+  enforceBoots(needs: number): void {
+    this.#view = { ...this.#view, needs, release: 'once' };
+  }
+
   async start(...names: string[]): Promise<void> {
     for (const name of names) {
       this.host(name).liveness = 'alive';
@@ -136,18 +143,31 @@ export class VaultRig {
     rmSync(this.dir, { recursive: true, force: true });
   }
 
+  #alarmsSeenBy(name: string): readonly object[] {
+    const { node: owner } = this.host('h1');
+    const boot = { id: 'boot', number: 1, key: owner, isClean: false, networks: [] };
+    const alarm = { reason: 'second-key', boot, atMs: 0, ackMs: 0 };
+    const others = [...this.alarmed].filter((one) => one !== name);
+    const entries = Object.fromEntries(others.map((id) => [id, { boot, reboots: [], alarm }]));
+    return [{ owner, value: { v: 1, key: owner, entries } }];
+  }
+
   #node(name: string) {
     const self = this.host(name);
     return {
       env: 'prod',
       homeEnv: 'prod',
       self: { host: name, node: self.node },
-      hosts: () => this.hosts,
+      hosts: () => [...this.hosts],
       envView: () => this.#view,
       committedPlan: () => this.#plan,
       conflicts: () => [],
       facts: (topic: string) =>
-        topic === 'secrets' ? [...this.#facts].map(([owner, value]) => ({ owner, value })) : [],
+        topic === 'secrets'
+          ? [...this.#facts].map(([owner, value]) => ({ owner, value }))
+          : topic === 'boots'
+            ? this.#alarmsSeenBy(name)
+            : [],
       fact: () => null,
       publishFact: (_topic: string, value: SecretsFact) => this.#facts.set(self.node, value),
       onChange: (listener: () => void) => {
@@ -166,6 +186,10 @@ export class VaultRig {
         Promise.resolve(
           this.refused.has(Buffer.from(proof).toString()) ? 'its boot is not accepted' : null,
         ),
+      isProven: (_asker: string, proof: Uint8Array) => {
+        this.proofsChecked++;
+        return !this.refused.has(Buffer.from(proof).toString());
+      },
       onAccepted: () => () => undefined,
     };
     const roster = {

@@ -8,6 +8,7 @@ import { sendRequest, serveRequests, type Streams } from '../../../daemon/net/re
 import { createEntry } from '../../../plugins/secrets/vault/entry.ts';
 import { eventually } from '../../await.ts';
 import { filesWithValue } from '../../testbed/find-value.ts';
+import { SecretsCluster } from './cluster.ts';
 import { VaultRig, newKey } from './vault-rig.ts';
 
 const vault = ['h1', 'h2', 'h3'];
@@ -107,6 +108,51 @@ describe('the vault', { timeout: 120_000 }, () => {
     await rig.login('h4', rig.operators[0]!);
     expect(vault.map((host) => valueOn(host, secret))).toEqual(['one', 'one', 'one']);
     expect(rig.stores.get('h4')!.source.missing([secret])).toEqual(['db']);
+  });
+
+  test.each([
+    ['has an alarm', 7, true, false],
+    ['cannot prove its boot', 8, false, false],
+    ['may run the previous release', 7, false, true],
+  ])('decides at login whether to open a host that %s', async (_, level, hasAlarm, isOpened) => {
+    const { version } = await rig.put('db', 'one', 'db');
+    await areStored(vault, 1);
+    await rebootVault(1);
+    rig.enforceBoots(level);
+    rig.refused.add('h3');
+    if (hasAlarm) rig.alarmed.add('h3');
+    await rig.login('h4', rig.recovery);
+    const isOpen = (host: string): boolean =>
+      rig.stores.get(host)!.hasValue(version, Buffer.from('one')) === true;
+    expect(vault.map(isOpen)).toEqual([true, true, isOpened]);
+  });
+
+  test('opens after a power failure if the votes arrive during the login', async () => {
+    await rig.put('db', 'one', 'db');
+    await areStored(vault, 1);
+    await rebootVault(1);
+    rig.enforceBoots(8);
+    for (const host of vault) rig.refused.add(host);
+    const login = rig.login('h4', rig.recovery);
+    await until(() => expect(rig.proofsChecked).toBeGreaterThanOrEqual(3));
+    rig.refused.clear();
+    await login;
+    await areStored(vault, 1);
+  });
+
+  test.each([
+    { count: 1, bytes: Infinity },
+    { count: Infinity, bytes: 1_000 },
+  ])('limits the values that no secret uses to %o, and stores each value once', async (limit) => {
+    const [first, second] = ['a', 'b'].map((name) =>
+      createEntry(name, randomBytes(1_000), randomBytes(32)),
+    );
+    const store = rig.stores.get('h1')!;
+    await store.add([first!], new Set(), limit);
+    await expect(store.add([second!], new Set(), limit)).rejects.toThrow('the vault is full');
+    rig.declare('a', first!.id);
+    for (const entry of [first!, second!]) await store.add([entry], new Set(), limit);
+    expect(vaultFiles('h1')).toHaveLength(2);
   });
 
   test('no longer opens for a removed operator, but does for a new one and for the recovery key', async () => {
@@ -247,3 +293,18 @@ test('a volatile value stays off the disk until the change that makes it persist
   await rig.powerCut('h4');
   expect(readdirSync(join(rig.dir, 'h4', 'state'))).not.toContain('values.age');
 });
+
+test('one call stores a limited number of values, which is enough for the largest import', async () => {
+  const cluster = new SecretsCluster();
+  const entry = {
+    name: 'a',
+    salt: randomBytes(32).toString('base64'),
+    value: '',
+    isVolatile: false,
+  };
+  const secrets = Array.from({ length: 2_001 }, () => entry);
+  await expect(cluster.run('secret/store', { secrets })).rejects.toThrow(/2,?000/);
+  const values = Array.from({ length: 1_000 }, (_, index) => [`s${index}`, 'x']);
+  await cluster.run('secret/import', { secrets: Object.fromEntries(values) });
+  expect(cluster.vault.values.size).toBe(1_000);
+}, 120_000);
