@@ -219,7 +219,8 @@ export class TunnelAgent {
         'run it as root, or run `trellis env set network.encrypt off`',
       );
     const range = rangeOf(this.#context.member.node);
-    const { address, peers } = assignAddresses(self, members, range, this.#state.now);
+    const { needs } = this.#context.member.node.envView();
+    const { address, peers } = assignAddresses(self, members, range, this.#state.now, needs);
     if (address !== null && address === this.#state.now.address) return { address, peers };
     await this.#remove();
     if (address === null)
@@ -295,9 +296,11 @@ export class TunnelAgent {
     this.#update({ state: 'up', indirect, seen, peerCount: peers.length });
     const current = { ...self, tunnel: this.#fact };
     const ids = new Set(peers.map(({ id }) => id));
+    const { needs } = this.#context.member.node.envView();
     const next = checked.map((peer) => {
       const other = byId.get(peer.id)!;
-      const relay = other.tunnel === noTunnel ? peer.relay : relayOf(current, other, members);
+      const relay =
+        other.tunnel === noTunnel ? peer.relay : relayOf(current, other, members, needs);
       return { ...peer, relay: ids.has(relay ?? '') ? relay : null };
     });
     this.#update({

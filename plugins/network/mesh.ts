@@ -1,5 +1,6 @@
 /** Derives addresses, endpoints and relays from the status that hosts publish. No side effects. */
 import { isHostAddress } from '../../crdt/addresses/host-address.ts';
+import { octetsOf } from '../../crdt/addresses/networks.ts';
 import {
   defaultRange,
   freeTunnelAddress,
@@ -14,6 +15,8 @@ import {
   tunnelTopic,
   type TunnelFact,
 } from '../../crdt/facts/tunnel-fact.ts';
+import { isHeld } from '../../crdt/held-hosts.ts';
+import { firstLevel } from '../../crdt/levels.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { addressPort } from '../../daemon/net/format-address.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
@@ -40,6 +43,8 @@ export const overheadBytes = 80;
 /** Jumbo frames rarely reach beyond one network. */
 const usualMtu = 1_500 - overheadBytes;
 const endpointsMax = 8;
+/** The first feature level at which all hosts compare addresses by their alias blocks, and none uses a held relay. */
+const strictLevel = 8;
 
 /** Returns the environment's members in the order in which they joined. */
 export function membersOf(node: Pick<NodeApi, 'hosts' | 'fact'>): readonly Member[] {
@@ -76,6 +81,7 @@ export function assignAddresses(
   members: readonly Member[],
   range: string,
   stored: { readonly address: string | null; readonly peers: readonly Peer[] },
+  level: number = firstLevel,
 ): { readonly address: string | null; readonly peers: readonly Peer[] } {
   const known = new Map(stored.peers.map((peer) => [peer.id, peer]));
   const taken = new Set<string>();
@@ -85,14 +91,22 @@ export function assignAddresses(
     const { id, tunnel } = member;
     const claim = tunnel === noTunnel ? (known.get(id) ?? tunnel) : tunnel;
     const { key, address } = id === self.id ? { key: tunnel.key, address: stored.address } : claim;
-    if (address === null || !overlaps(range, address) || taken.has(address) || taken.has(key))
-      continue;
-    taken.add(address).add(key);
+    if (address === null || !overlaps(range, address)) continue;
+    const claimed = level < strictLevel ? address : firstWithSameAliases(range, address);
+    if (taken.has(claimed) || taken.has(key)) continue;
+    taken.add(claimed).add(key);
     if (id === self.id) own = address;
     else if (isRemote(self, member))
       peers.push({ endpoint: null, relay: null, ...known.get(id), id, key, address });
   }
   return { address: own ?? freeTunnelAddress(range, self.id, taken), peers };
+}
+
+/** Returns the lowest address in `range` with the same last 12 bits, which select the block of aliases. */
+function firstWithSameAliases(range: string, address: string): string {
+  const [a, b, c] = octetsOf(range.split('/')[0]!)!;
+  const [, , high, low] = octetsOf(address)!;
+  return [a, b, c! | (high! & 15), low].join('.');
 }
 
 /** `observed` are endpoints at which other members reach the peer. `connected` are the addresses of its daemon. */
@@ -126,11 +140,17 @@ export function isDirect(a: Member, b: Member): boolean {
  * Returns the ID of the member that carries a pair's traffic, if any. Both ends must make the same choice, because
  * WireGuard accepts a source address from only one peer. A peer without a daemon cannot change its choice.
  */
-export function relayOf(self: Member, peer: Member, members: readonly Member[]): string | null {
+export function relayOf(
+  self: Member,
+  peer: Member,
+  members: readonly Member[],
+  level: number = firstLevel,
+): string | null {
   if (peer.liveness === 'dead') return peer.tunnel.relays[self.id] ?? null;
   if (isDirect(self, peer)) return null;
   const isDead = ({ liveness }: Member): number => Number(liveness === 'dead');
   const [relay] = members
+    .filter(({ meta }) => level < strictLevel || !isHeld(meta))
     .filter(
       (one) =>
         one.id !== self.id && one.id !== peer.id && isDirect(self, one) && isDirect(peer, one),

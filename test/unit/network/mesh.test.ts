@@ -5,12 +5,13 @@ import {
   freeTunnelAddress,
 } from '../../../crdt/addresses/tunnel-address.ts';
 import { noTunnel, readTunnelFact } from '../../../crdt/facts/tunnel-fact.ts';
+import { heldKey } from '../../../crdt/held-hosts.ts';
 import { Session } from '../../../plugins/network/host/session.ts';
 import { assignAddresses, relayOf, type Member } from '../../../plugins/network/mesh.ts';
 import { settingParsers } from '../../../plugins/network/schema.ts';
 
 const member = (id: string, tunnel = {}, liveness = 'alive') =>
-  ({ id, liveness, tunnel: { ...noTunnel, state: 'up', key: id, ...tunnel } }) as Member;
+  ({ id, liveness, meta: {}, tunnel: { ...noTunnel, state: 'up', key: id, ...tunnel } }) as Member;
 const address = '10.212.0.1';
 
 test('1,000 hosts get distinct blocks of aliases', () => {
@@ -26,6 +27,29 @@ test('the newer of two members with the same address picks again', () => {
   );
   expect(older).toEqual({ address, peers: [] });
   expect(newer!.address).not.toBe(address);
+});
+
+test('from level 8, two members cannot have the same block of aliases', () => {
+  const preferred = freeTunnelAddress(defaultRange, 'new', new Set())!;
+  const twin = preferred.replace(/\d+(?=\.\d+$)/, (high) => String(Number(high) + 16));
+  const members = [member('old', { address: twin }), member('new', { address: preferred })];
+  const assign = (self: Member, level: number) =>
+    assignAddresses(
+      self,
+      members,
+      defaultRange,
+      { address: self.tunnel.address, peers: [] },
+      level,
+    );
+  expect(assign(members[0]!, 8)).toEqual({ address: twin, peers: [] });
+  expect(aliasBlockOf(assign(members[1]!, 8).address!)).not.toBe(aliasBlockOf(twin));
+  expect(assign(members[1]!, 7).address).toBe(preferred);
+});
+
+test('from level 8, a held host is not a relay', () => {
+  const [x, y] = [member('x', { indirect: ['y'] }), member('y')];
+  const all = [x, y, { ...member('a'), meta: { [heldKey]: 'yes' } }, member('b')];
+  expect([7, 8].map((level) => relayOf(x, y, all, level))).toEqual(['a', 'b']);
 });
 
 test('a missing status keeps a peer, and a removal deletes it', () => {
