@@ -75,6 +75,7 @@ it('when the serving host dies, the web UI offers another host and keeps a half-
   await cluster.bed.host(0).powerCut();
   await page.getByText('h1 is not responding').waitFor({ timeout: 30_000 });
   expect(await page.getByLabel('Roles', { exact: true }).inputValue()).toBe('web, cache');
+  page.once('dialog', (dialog) => void dialog.accept());
   await page.getByRole('link', { name: 'Open h2' }).click();
   await page.waitForURL(addressOf(1, 'hosts/invite'));
   await logIn(page);

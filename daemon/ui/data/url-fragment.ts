@@ -9,6 +9,11 @@ import { importDrafts } from './drafts.ts';
 import { page } from './base-path.ts';
 import { begin, beginDisplay, session, type Session } from './session.ts';
 
+const draftsQuestion =
+  'This link fills in forms with unsaved input. Accept it only if you have just switched here from another host of this cluster.';
+const displayQuestion =
+  'This link replaces your session in this tab with a wall display. Continue?';
+
 /** The error message if the login code was rejected, or null. */
 export const loginCodeError = signal<string | null>(null);
 /** True while a login code is being verified. */
@@ -23,10 +28,13 @@ export function followFragment(): void {
 function takeFragment(): void {
   const given = new URLSearchParams(location.hash.slice(1));
   if (location.hash !== '') history.replaceState(null, '', location.pathname + location.search);
-  importDrafts(given.get('drafts'));
+  const drafts = given.get('drafts');
+  if (drafts !== null && confirm(draftsQuestion)) importDrafts(drafts);
   const display = given.get('display');
   const isOnWall = location.pathname === `${page}kiosk` && session.peek() === null;
-  if (display !== null || isOnWall) beginDisplay(display);
+  const isLoggedIn = (session.peek()?.operator ?? '') !== '';
+  if (isOnWall || (display !== null && (!isLoggedIn || confirm(displayQuestion))))
+    beginDisplay(display);
   const code = given.get('code');
   if (code !== null) void redeem(code);
 }

@@ -1,0 +1,37 @@
+/** Tests what a link can change without the user's consent. */
+import { afterAll, expect, test, vi } from 'vitest';
+import { FakeStorage } from './fake-storage.ts';
+
+const location = { pathname: '/ui/', search: '', hash: '' };
+for (const name of ['sessionStorage', 'localStorage']) vi.stubGlobal(name, new FakeStorage());
+vi.stubGlobal('location', location);
+vi.stubGlobal('history', { replaceState: () => undefined });
+vi.stubGlobal('addEventListener', () => undefined);
+const { draft } = await import('../../../daemon/ui/data/drafts.ts');
+const { begin, session } = await import('../../../daemon/ui/data/session.ts');
+const { followFragment } = await import('../../../daemon/ui/data/url-fragment.ts');
+
+afterAll(() => void vi.unstubAllGlobals());
+
+function open(hash: string, isConfirmed: boolean): void {
+  location.hash = hash;
+  vi.stubGlobal('confirm', () => isConfirmed);
+  followFragment();
+}
+
+test('a link fills in a form only after a confirmation', () => {
+  open('#drafts=[["file","text"]]', false);
+  expect(draft('file').value).toBe('');
+  open('#drafts=[["file","text"]]', true);
+  expect(draft('file').value).toBe('text');
+});
+
+test("a display link needs a confirmation only to replace an operator's session", () => {
+  open('#display=hall', false);
+  expect(session.value?.token).toBe('hall');
+  begin({ token: 'own', operator: 'anna', session: 'own', expiresAt: '' });
+  open('#display=junk', false);
+  expect(session.value?.token).toBe('own');
+  open('#display=hall', true);
+  expect(session.value?.token).toBe('hall');
+});
