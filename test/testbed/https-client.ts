@@ -27,7 +27,7 @@ export async function httpsClient(host: LocalHost, ca: string, cluster: string):
   return (route, given, json = {}) =>
     new Promise((resolve, reject) => {
       const [method, path] = route.split(' ');
-      const done = (status: number, body: string): void =>
+      const finish = (status: number, body: string): void =>
         resolve({ status, body, code: /"error":\{"code":"(\w+)"/.exec(body)?.[1] ?? '' });
       const headers = { 'content-type': 'application/json', ...(given as object) };
       request({ socketPath: `${host.rootPath}/run/https.sock`, agent, method, path, headers })
@@ -35,12 +35,12 @@ export async function httpsClient(host: LocalHost, ca: string, cluster: string):
         .on(
           'upgrade',
           (_, socket, head) =>
-            void text(socket).then((rest) => done(101, String(head) + rest), reject),
+            void text(socket).then((rest) => finish(101, String(head) + rest), reject),
         )
         .on('response', (response) => {
           if (response.headers['content-type'] !== 'text/event-stream')
-            return void text(response).then((body) => done(response.statusCode!, body), reject);
-          done(response.statusCode!, '');
+            return void text(response).then((body) => finish(response.statusCode!, body), reject);
+          finish(response.statusCode!, '');
           response.destroy();
         })
         .end(method === 'GET' || 'upgrade' in headers ? undefined : JSON.stringify(json));

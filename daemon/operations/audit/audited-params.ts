@@ -30,9 +30,12 @@ function auditedParam(name: string, value: unknown, isPublic: boolean): unknown 
   if (isPublic || typeof value === 'boolean' || value === null) return auditedValue(value);
   if (Array.isArray(value))
     return name === 'cmd' ? auditedCommand(value) : `(${value.length} items)`;
+  if (typeof value === 'object') return auditedValue(value);
+  if (typeof value !== 'string') return '(hidden)';
   // The length of a short text would help to guess it.
-  const isSummarized = typeof value === 'object' || String(value).length > auditedTextMax;
-  return isSummarized ? auditedValue(value) : placeholder.test(String(value)) ? value : '(hidden)';
+  return value.length > auditedTextMax || placeholder.test(value)
+    ? auditedValue(value)
+    : '(hidden)';
 }
 
 /** Summarizes a command as 'psql (2 words)'. A first word that contains `=` sets a variable, so it is hidden. */
