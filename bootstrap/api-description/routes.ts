@@ -39,7 +39,7 @@ export function routePaths(
       'Get the Prometheus metrics of this daemon and of its environment',
       {
         200: text('text/plain', 'Metrics in the Prometheus text format, version 0.0.4.'),
-        ...errorResponsesFor(401, 500),
+        ...errorResponsesFor(401, 403, 500),
       },
       { security: [{ bearer: [] }] },
     ),
@@ -93,7 +93,7 @@ function eventStream(event: Schema | undefined): Path {
           'Server-sent events, each with an `id`, its kind as `event`, and this object as JSON in `data`. A keep-alive comment is sent every 15 seconds.',
         content: { 'text/event-stream': { schema: event } },
       },
-      ...errorResponsesFor(401, 409, 500, 503),
+      ...errorResponsesFor(401, 403, 409, 500, 503),
     },
     { security: [{ bearer: [] }] },
   );

@@ -2,7 +2,6 @@
 import { labelPattern, labelRule } from '../file/field-reader.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import { hash32 } from '../hash32.ts';
-import type { Service } from '../objects.ts';
 import { scalarText } from './nodes.ts';
 import type { Variables } from './variables.ts';
 
@@ -16,7 +15,10 @@ export const projectsDir = '/srv/trellis';
 export function isComposeService({
   source,
   follows,
-}: Pick<Service, 'source' | 'follows'>): boolean {
+}: {
+  readonly source: string;
+  readonly follows?: string | undefined;
+}): boolean {
   return follows !== undefined && follows === source;
 }
 

@@ -119,7 +119,7 @@ export function subnetGrants(subnets: Readonly<Record<string, string>>): readonl
   );
 }
 
-/** Hosts that were installed over the network trust the packages that are served on this port of their loopback. */
+/** Hosts that were installed over the network trust the packages that are served on this privileged loopback port. */
 export const mirrorPort = 744;
 
 export function mirrorPortGrants(port: unknown, _: unknown, rules: Rules): readonly Grant[] {

@@ -84,6 +84,12 @@ export interface OperationHooks {
   validate?(context: OperationContext, after: PlanInputs, fileName: string): Promise<void>;
   /** Waits until the plugin's objects in an applied file are working. */
   waitUntilReady?(context: OperationContext, file: DesiredFile, timeoutMs: number): Promise<void>;
+  /** Waits until requests from outside reach services that are running. */
+  waitUntilReachable?(
+    context: OperationContext,
+    services: readonly string[],
+    timeoutMs: number,
+  ): Promise<void>;
   /** Waits until the hosts have applied an undone change. `before` is the configuration that it replaced. */
   waitAfterUndo?(context: OperationContext, before: EnvView, timeoutMs: number): Promise<void>;
   /** Describes the access that a removed operator still has, with the command that `operator rm` offers to run. */

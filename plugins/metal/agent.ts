@@ -12,7 +12,8 @@ import { Partitions } from './systems/partitions.ts';
 import { Readiness } from './systems/readiness.ts';
 import { Updater, type UpdateProgress } from './systems/updater.ts';
 import type { MetalFact } from './records.ts';
-import { metalTopic, mirrorPort } from './constants.ts';
+import { metalTopic } from './constants.ts';
+import { mirrorPort } from '../../crdt/privileges/containers.ts';
 import { completeMirror, mirroredVersions, readPackages } from './systems/mirror.ts';
 import { listenHttp, sendFile } from './file-server.ts';
 

@@ -1,7 +1,5 @@
 export const metalTopic = 'metal';
 export const bootPort = 7443;
-/** A privileged port on loopback, so that no other user can offer packages while the daemon is stopped. */
-export { mirrorPort } from '../../crdt/privileges/containers.ts';
 export const kernelOptions =
   'console=ttyS0,115200 console=tty0 quiet panic=5 systemd.gpt_auto=0 systemd.ssh_auto=0';
 /** The files in partition A or B. */

@@ -18,8 +18,8 @@ const downMax = 3;
 const overflowId = 'more-findings';
 
 export interface Item extends Entry {
-  /** `missed` is a finding that ended before it could be delivered. */
-  readonly reason: 'new' | 'worse' | 'repeat' | 'resolved' | 'missed';
+  /** `missed` is a finding that ended before it could be delivered, and `better` one that outlasts its outage. */
+  readonly reason: 'new' | 'worse' | 'better' | 'repeat' | 'resolved' | 'missed';
   readonly todo: string;
 }
 
@@ -167,7 +167,7 @@ function existence(findings: readonly Finding[]): (entry: Entry) => boolean {
 function firing(
   finding: Finding,
   last: Entry | undefined,
-  { channel, wallMs }: QueueInput,
+  { channel, wallMs, findings }: QueueInput,
 ): Item | null {
   const { id, rank, todo, since, down } = finding;
   const severity = finding.severity === 'bad' ? 'bad' : 'warn';
@@ -188,6 +188,14 @@ function firing(
   const { sinceMs } = last;
   if (rank < last.rank || (rank === last.rank && severity === 'bad' && last.severity === 'warn'))
     return { ...item, reason: 'worse', sinceMs };
+  const isDown = (name: string): boolean => findings.some((one) => one.down?.includes(name));
+  if (down === undefined && last.down?.some(isDown) === false)
+    return {
+      ...item,
+      text: `${item.text} (no longer down: ${last.down.join(', ')})`,
+      reason: 'better',
+      sinceMs,
+    };
   return wallMs - last.sentMs >= (channel.repeatMs ?? Infinity)
     ? { ...item, reason: 'repeat', sinceMs }
     : null;
@@ -195,7 +203,7 @@ function firing(
 
 function holdMs({ reason }: Item, { channel }: QueueInput): number {
   if (reason === 'new') return channel.afterMs;
-  if (reason === 'worse') return Math.min(channel.afterMs, 30_000);
+  if (reason === 'worse' || reason === 'better') return Math.min(channel.afterMs, 30_000);
   return reason === 'resolved' ? quietMs : 0;
 }
 

@@ -22,6 +22,17 @@ export default defineHooks({
     const names = sites.map(({ name }) => name);
     return waitForSites(context, names, timeoutMs);
   },
+  waitUntilReachable: (context, services, timeoutMs) => {
+    const own = [...nodeOf(context).envView().sites.values()].filter(({ service }) =>
+      services.includes(service),
+    );
+    return waitForSites(
+      context,
+      own.map(({ name }) => name),
+      timeoutMs,
+      { isServiceOnly: true },
+    );
+  },
   waitAfterUndo: async (context, before, timeoutMs) => {
     if (before.sites.size > 0 || nodeOf(context).envView().sites.size > 0)
       await waitForBalancers(context, timeoutMs);

@@ -23,7 +23,7 @@ export function eventLine(event: EventRow, style: Style): string {
  */
 export function briefEvent(event: EventRow, titles: ReadonlyMap<string, string>): EventRow | null {
   const [group, action] = event.kind.split('.');
-  if (group !== 'lease') return event;
+  if (group !== 'lease') return event.kind === 'names.changed' ? null : event;
   const kind = `placement.${action}`;
   const effect = effects.get(event.kind);
   if (effect === undefined) return event.severity === 'info' ? null : { ...event, kind };

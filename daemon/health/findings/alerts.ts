@@ -100,7 +100,7 @@ function eventFinding(kind: string, events: readonly EventRow[]): Draft {
     subject: listed([...new Set(events.map(({ host }) => host))]),
     objects: objectRefs('event', events.map(eventName)),
     text: events.at(-1)?.text ?? '',
-    todo: 'run `trellis events` for details',
+    todo: 'this past event is listed for a minute; `trellis events` shows what followed',
     since: events[0]?.at ?? null,
   };
 }

@@ -76,7 +76,7 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
     : steps.size > 0
       ? withMore([...steps], stepsMax).join('; ')
       : (own?.todo ??
-        `check its power and network; its services recover when it is back. If it is permanently lost: ${hostRemovalAdvice(seen.world, name)}`);
+        `check its power and network${still.length > 0 ? '; its services recover when it is back' : ''}. If it is permanently lost: ${hostRemovalAdvice(seen.world, name)}`);
   const roles = seen.roles.filter(
     (role) => role.hosts.includes(name) && isShortByDeath(role, host.dead),
   );

@@ -200,7 +200,7 @@ function evaluateRunning(seen: SeenInstance, name: string): Verdict {
  */
 function evaluateIdle({ idlePort }: SeenInstance, name: string): Verdict {
   const todo =
-    'unless it is still starting, correct `ports` in its file, or the port that the application listens on';
+    'unless it is still starting, correct `ports` in its file, or the port that the application listens on, at 0.0.0.0';
   return { ...running, code: 'port', cause: `${name} is running, but ${idlePort}`, todo };
 }
 

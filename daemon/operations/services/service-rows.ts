@@ -5,7 +5,6 @@ import type { Placement } from '../../../crdt/plan.ts';
 import { hostNames } from '../../host-names.ts';
 import { knownRuns } from '../../jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { ChangeAnswer } from './rollout-answers.ts';
 import { activeRollouts } from './rollout-progress.ts';
 import type { InstanceRow, ServiceRow } from './service-answers.ts';
 import { unplaceableEntry } from '../../plan/explain/unplaced-services.ts';
@@ -88,7 +87,7 @@ export function serviceStatuses(
       );
     })
     .toSorted((a, b) => compareText(a.row.name, b.row.name));
-  const changed = withChanges(statuses, activeRollouts(node));
+  const changed = withChanges(statuses, node);
   return withDependencies(changed, node.envView().services, exclusive);
 }
 
@@ -105,15 +104,17 @@ function restoredImages(node: NodeApi): ReadonlyMap<string, string> {
 }
 
 /** Adds the rollout progress to the status of services that have no other problem. */
-function withChanges(
-  statuses: readonly ServiceStatus[],
-  changes: ReadonlyMap<string, ChangeAnswer>,
-): ServiceStatus[] {
+function withChanges(statuses: readonly ServiceStatus[], node: NodeApi): ServiceStatus[] {
+  const changes = activeRollouts(node);
+  const isOver = (name: string): boolean =>
+    node.committedPlan()?.inputs.changes?.find(({ former }) => former.name === name)?.isDone ===
+    true;
   return statuses.map((status) => {
     const change = changes.get(status.row.name);
     if (change === undefined || change.state === 'done') return status;
     const { row } = status;
-    if (row.condition !== 'running' && row.condition !== 'starting') {
+    // A rollback that has ended does not explain a later outage.
+    if (row.condition !== 'running' && (row.condition !== 'starting' || isOver(row.name))) {
       if (change.dataWarning === undefined) return { ...status, change };
       // The old version may be failing because of the migrated data.
       const cause = `${row.cause ?? `${row.name} is ${row.condition}`}; ${change.dataWarning}`;

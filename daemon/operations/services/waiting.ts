@@ -25,6 +25,8 @@ import { backgroundWork } from '../../health/checks.ts';
 import { alertsOfAll, serviceAlertKind } from '../../health/alerts/alert.ts';
 import { hasWarning, isServiceHealthy } from './health-classes.ts';
 import { isStillCreating } from '../../../crdt/older-reasons.ts';
+import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { waitMsDefault } from '../../cli/flags.ts';
 
 /** How long services must stay up after they start, unless `--watch` says otherwise. */
 export const watchMsDefault = 5_000;
@@ -89,11 +91,18 @@ export async function waitForServices(context: OperationContext, wanted: Wait): 
     if (failed.length > 0) throw await failureOf(context, failed);
     isSure = wanted.watchMs === 0 || !(await ends.discoverExits(namesNow()));
   }
-  for (const { row, change } of serviceStatuses(node)) {
-    if (wanted.services?.includes(row.name) === false) continue;
+  const own = serviceStatuses(node).filter(
+    ({ row }) => wanted.services?.includes(row.name) !== false,
+  );
+  for (const { row, change } of own) {
     if (hasWarning(row)) context.progress(`${row.cause}: ${row.todo}`);
     if (change?.isHeld === true) context.progress(change.cause ?? '');
   }
+  const running = own.flatMap(({ row }) =>
+    row.condition === 'running' && row.healthy > 0 ? row.name : [],
+  );
+  for (const hooks of wanted.watchMs > 0 ? operationHooks : [])
+    await hooks.waitUntilReachable?.(context, running, leftMs() ?? waitMsDefault);
 }
 
 /** The state of one `--wait` call between polls: the progress already printed and the failures seen. */

@@ -98,7 +98,7 @@ export class Restarts {
     if (history.shortRuns >= shortRunsMax)
       history.failure = {
         code: 'exited',
-        text: `it ended ${history.shortRuns} times within ${startPeriodMs} ms of its start`,
+        text: `it ended ${history.shortRuns} times, each within ${startPeriodMs / 1_000} s of its start`,
       };
   }
 

@@ -7,7 +7,7 @@ import type { DesiredInstance } from '../../api.ts';
 import type { Engine } from '../engine/engine.ts';
 import { describeExit } from '../status/exit-reasons.ts';
 import { runProbe } from '../status/health.ts';
-import { listenMsMax, portsToServe } from '../status/listeners.ts';
+import { describeProblem, listenMsMax, portsToServe } from '../status/listeners.ts';
 import { healthCheckOutput, summarizeOutput } from '../containers/container-state.ts';
 import { lastOutput } from '../logs/sessions.ts';
 import { listenersOf } from '../status/tcp-list.ts';
@@ -60,11 +60,10 @@ export async function checkReadiness(
   const hasEndedWell = !isRunning && state.ExitCode === 0 && mayEnd;
   // A container that should listen on a port is not ready once it has exited, even with code 0.
   const isDone = hasEndedWell && awaitedPorts(instance, expected).length === 0;
-  const fault = isRunning
-    ? notReadyReason(instance, info, expected)
-    : describeContainerExit(engine, info);
+  const found = isRunning
+    ? await checkRunning(instance, info, expected)
+    : { fault: isDone ? null : await describeContainerExit(engine, info) };
   return {
-    fault: isDone ? null : await fault,
     isRunning,
     isDone,
     isFinal: !isRunning && !isDone && (hasEndedWell || instance.whenEnded === 'never'),
@@ -72,6 +71,7 @@ export async function checkReadiness(
     restarts,
     isOver: !isRunning && !state.Restarting && !isDone,
     startedAt: state.StartedAt,
+    ...found,
   };
 }
 
@@ -82,28 +82,40 @@ function allowedMsOf({ health }: DesiredInstance, { State }: ContainerInspectInf
   return status === 'none' && health === undefined ? listenMsMax : 0;
 }
 
-async function notReadyReason(
+async function checkRunning(
   instance: DesiredInstance,
   info: ContainerInspectInfo,
   expected: Expected,
-): Promise<string | null> {
+): Promise<Pick<ReadinessCheck, 'fault' | 'allowedMs'>> {
   const { address } = expected;
   const { Id: id, State: state } = info;
   const target = targetOf(instance, { id, address, startedMs: Date.parse(state.StartedAt) });
-  if (target !== null) return await runProbe(target);
+  if (target !== null) return { fault: await runProbe(target) };
   const { Status: health = 'none' } = state.Health ?? {};
-  if (health === 'healthy') return null;
-  if (health !== 'none')
-    return summarizeOutput(healthCheckOutput(info) ?? 'its health check has not completed yet');
-  const ports = awaitedPorts(instance, expected);
-  const open = ports.length === 0 ? null : await openPorts(id, state.Pid);
-  if (open === null) return null;
+  if (health !== 'none' && health !== 'healthy')
+    return {
+      fault: summarizeOutput(healthCheckOutput(info) ?? 'its health check has not completed yet'),
+    };
+  const declared = awaitedPorts(instance, expected);
+  const before = declared.filter((port) => expected.ports.includes(port));
+  // A health check runs inside the container, so it can pass although no load balancer reaches it.
+  const ports = health === 'healthy' ? sitePorts(instance) : before.length > 0 ? before : declared;
+  const open = ports.length === 0 ? null : await listenersOf(procDir, state.Pid, id);
+  if (open === null) return { fault: null };
+  const missing = ports.filter((port) => !open.some((one) => one.port === port && !one.isLocal));
   // A process does not have to listen on every port that it declares.
-  const needed = ports.filter((port) => expected.ports.includes(port));
-  const missing = needed.length === 0 ? ports : needed.filter((port) => !open.includes(port));
-  const isOpen =
-    needed.length === 0 ? ports.some((port) => open.includes(port)) : missing.length === 0;
-  return isOpen ? null : `nothing listens on port ${missing[0]}`;
+  const needsAll = health === 'none' && before.length > 0;
+  if (missing.length < (needsAll ? 1 : ports.length)) return { fault: null };
+  const isMistake = open.some(({ port, isLocal }) =>
+    isLocal ? missing.includes(port) : health === 'healthy',
+  );
+  return { fault: describeProblem(missing, open), allowedMs: isMistake ? 0 : listenMsMax };
+}
+
+/** Leaves out a container that may forward connections without listening. */
+function sitePorts({ siteRequests = {}, settings }: DesiredInstance): readonly number[] {
+  const mayForward = settings?.privileged === true || settings?.capAdd !== undefined;
+  return mayForward ? [] : Object.keys(siteRequests).map(Number);
 }
 
 /**

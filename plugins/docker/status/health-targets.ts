@@ -65,9 +65,10 @@ export class HealthTargets {
       const hasCheck = check !== undefined || seen.engineHealth !== 'none';
       const { ports: own = [] } = made ?? {};
       const isServing = beside === null;
-      const ports = hasCheck || !isServing ? [] : portsToServe({ ...instance, ports: own });
+      const ports = isServing ? portsToServe({ ...instance, ports: own }) : [];
       const { id: containerId, startedMs } = seen;
-      if (ports.length > 0) programs.set(instance.instance, { containerId, startedMs, ports });
+      if (ports.length > 0)
+        programs.set(instance.instance, { containerId, startedMs, ports, hasCheck });
       const { siteRequests = {} } = instance;
       const target =
         made === null ? null : targetOf({ ...made, siteRequests }, { ...seen, address });

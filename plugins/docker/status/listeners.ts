@@ -30,6 +30,8 @@ export interface Program {
   readonly startedMs: number;
   /** The TCP ports inside the container. There is at least one. */
   readonly ports: readonly number[];
+  /** Set if the container has a health check. Only a port on its loopback, which the check can reach, is then a fault. */
+  readonly hasCheck?: boolean;
 }
 
 /** The main process of a running container, as reported by the engine. */
@@ -168,7 +170,9 @@ export class Listeners {
       const leastMs = isElsewhere ? listenTimeoutMsMin : listenMsMax;
       const timeoutMs = Math.max(leastMs, 2 * (this.#tookMs.get(instance) ?? 0));
       if (forMs >= timeoutMs) {
-        one.fault = describeProblem(program.ports, open);
+        const isExcused =
+          program.hasCheck && !open.some(({ port }) => program.ports.includes(port));
+        one.fault = isExcused ? null : describeProblem(program.ports, open);
         one.nextMs = this.#options.clock.monotonicMs() + recheckMs;
       }
     }
@@ -190,7 +194,7 @@ function isSame(a: Program, b: Program | undefined): boolean {
 }
 
 /** Describes a listening problem, worded to complete a sentence such as 'site-0 on h1 is running, but …'. */
-function describeProblem(ports: readonly number[], open: readonly Listener[]): string {
+export function describeProblem(ports: readonly number[], open: readonly Listener[]): string {
   const local = open.find(({ port }) => ports.includes(port));
   if (local !== undefined)
     return `port ${local.port} is bound only to 127.0.0.1 and is unreachable from outside the container`;

@@ -13,7 +13,7 @@ import type { SystemVersion } from '../records.ts';
 import { basePackages, onDemandPackages, keptPaths } from './contents.ts';
 import { installedPackages, readPackages } from './mirror.ts';
 import { scriptPath } from '../scripts/run.ts';
-import { mirrorPort } from '../constants.ts';
+import { mirrorPort } from '../../../crdt/privileges/containers.ts';
 import { hasSystemd } from '../../shared/unit.ts';
 import { runTool } from '../../shared/tools.ts';
 import { installPackage, canInstall, programPath } from '../../shared/install-package.ts';

@@ -57,6 +57,7 @@ export function shorten(text: string, bytesMax: number): string {
 const prefixes: Readonly<Record<Item['reason'], string>> = {
   new: '',
   worse: 'Worse: ',
+  better: 'Better: ',
   repeat: 'Still open: ',
   resolved: 'Resolved: ',
   missed: 'Resolved before it could be reported: ',

@@ -2,6 +2,8 @@
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { siteStatuses } from './site-rows.ts';
+import { instanceRows } from '../../../daemon/operations/hosts/host-rows.ts';
+import { activeRollouts } from '../../../daemon/operations/services/rollout-progress.ts';
 
 /** Delay before alerting, because a newly started instance needs time to pass its first health check. */
 const holdMs = 30_000;
@@ -31,9 +33,20 @@ export function siteProblems(node: NodeApi, nowMs: number): readonly Symptom[] {
       subject: `site ${row.name}`,
       objects: objectRefs('site', [row.name]),
       text: `site ${row.name} is unavailable${where}: ${reason}`,
-      todo: `${todo ?? ''}${unchecked?.cause === 'service' ? '; if it is listening, check the firewall and the network of its host' : ''}`,
+      todo: unchecked?.cause === 'service' ? serviceAdvice(node, row.service, todo) : (todo ?? ''),
       holdMs,
       ...(hosts.length > 0 && !served.has(row.service) && { unreachable: row.service }),
     };
   });
+}
+
+function serviceAdvice(node: NodeApi, service: string, general: string | null): string {
+  const idle = instanceRows(node, { service }).find(({ idlePort }) => idlePort !== undefined);
+  const advice =
+    idle === undefined
+      ? `${general}; if it is listening on 0.0.0.0, check the firewall and the network of its host`
+      : `${idle.idlePort}; make ${service} listen on 0.0.0.0 and on the site's port`;
+  return activeRollouts(node).get(service)?.state === 'going'
+    ? `${advice}; or end its update with \`trellis service rollback ${service}\``
+    : advice;
 }

@@ -25,9 +25,9 @@ export async function waitForSites(
   timeoutMs: number,
   /**
    * Set `isPatient` to keep waiting even if a load balancer reports an error, as it does until another service has
-   * released a port that the site needs.
+   * released a port that the site needs. Set `isServiceOnly` to wait only until the load balancers reach the service.
    */
-  { isPatient = false } = {},
+  { isPatient = false, isServiceOnly = false } = {},
 ): Promise<void> {
   if (names.length === 0) return;
   const node = nodeOf(context);
@@ -39,13 +39,15 @@ export async function waitForSites(
     check: () => {
       const own = siteStatuses(node, clock.wallMs()).filter(({ row }) => wanted.has(row.name));
       const nowhere = own.find(({ hosts }) => hosts.length === 0)?.row;
-      if (nowhere !== undefined) throw failed(nowhere.name, nowhere);
+      if (nowhere !== undefined && !isServiceOnly) throw failed(nowhere.name, nowhere);
       missing = own.flatMap(({ one, hosts }) =>
         hosts
           .filter(
             ({ state, cause }) => state !== 'serving' && cause !== 'daemon' && cause !== 'errors',
           )
-          .filter(({ cause }) => cause !== 'service' || one.service?.isEnabled !== false)
+          .filter(({ cause }) =>
+            cause === 'service' ? one.service?.isEnabled !== false : !isServiceOnly,
+          )
           .map((host) => ({ ...host, site: one.site.name })),
       );
       const forMs = clock.monotonicMs() - beganMs;

@@ -6,6 +6,7 @@ import { placeOfSite, type SitePlace } from '../../../crdt/addresses/site-name.t
 import { siteTimeoutMsDefault, type Site } from './site.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
+import { isComposeService } from '../../../crdt/compose/project-name.ts';
 
 /** The role whose hosts serve all sites that do not specify another role. */
 export const balancerRole = 'lb';
@@ -127,7 +128,7 @@ export function portOfSite(
       : all.find(({ name, container }) => name === site.port || String(container) === site.port);
   if (found !== undefined) return found;
   if (all.length === 0)
-    return `service ${service.name} has no TCP port; add one, as in \`ports: [{ name: http, container: 80 }]\``;
+    return `service ${service.name} has no TCP port; add one to its file, as in \`${isComposeService(service) ? 'expose: [80]' : 'ports: [{ name: http, container: 80 }]'}\``;
   const has = all.map(({ name, container }) => `${name} (${container})`).join(', ');
   return site.port === undefined
     ? `service ${service.name} has several ports: ${has}; select one with \`port\``

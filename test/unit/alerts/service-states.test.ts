@@ -73,6 +73,31 @@ describe('a service without a ready instance', () => {
     expect([after(30), after(10)]).toEqual([[], ['web']]);
   });
 
+  test('is reported as better when it is back but its finding remains', () => {
+    world.say('db', { state: 'created' });
+    after(40);
+    const queue = new ChannelQueue();
+    const input = {
+      channel: { severity: 'warn', afterMs: 0 },
+      muted: new Set<string>(),
+      seenByOthers: new Set<string>(),
+      sentByOthersMs: 0,
+      openMax: 10,
+      delayMs: 0,
+      nowMs: 0,
+      wallMs: 0,
+    } as const;
+    const findings = findingsIn(world.look());
+    const entries = queue.look({ ...input, findings, entries: [] }).items;
+    expect(queue.look({ ...input, findings, entries }).items).toEqual([]);
+    const back = findings.map(({ down: _down, outage: _outage, ...rest }) => rest);
+    const { items } = queue.look({ ...input, findings: back, entries });
+    expect(items).toMatchObject([{ reason: 'better', isResolved: false }]);
+    expect(queue.look({ ...input, findings: back, entries: [...entries, ...items] }).items).toEqual(
+      [],
+    );
+  });
+
   test('is not resolved for a channel when only its cause is gone', () => {
     const queue = new ChannelQueue();
     const sent: Item[] = [];

@@ -22,12 +22,13 @@ test('the listings of a repository run one at a time, and only a few may wait', 
 
 test("a viewer's call does not install restic", async () => {
   const dir = mkdtempSync(`${tmpdir()}/trellis-no-restic-`);
+  const { PATH } = process.env;
   onTestFinished(() => {
-    vi.unstubAllEnvs();
+    process.env['PATH'] = PATH;
     rmSync(dir, { recursive: true });
   });
   writeFileSync(`${dir}/apt-get`, '#!/bin/sh\nexit 1\n', { mode: 0o755 });
-  vi.stubEnv('PATH', dir);
+  process.env['PATH'] = dir;
   const secrets = {
     credential: (name: string) => ({ name, version: '', text: 'password', isNeeded: true }),
   };

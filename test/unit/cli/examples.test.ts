@@ -49,6 +49,7 @@ const needRealHost =
 
 /** Examples that do not exit with 0 here, with their expected exit code or error code. The first match applies. */
 const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
+  [/^totp enable/, 'TOTP_REFUSED'],
   [/^totp (disable|reset)/, 'CONFLICT'],
   // These commands wait for something that never happens here, until they are interrupted.
   [/^(invite (--wait|watch)|logs .*-f\b|events -f|live|job run|site add (example|:5432))/, 130],
@@ -176,7 +177,7 @@ test.each(examples)('trellis %s', async (line) => {
     const { output } = await runLine(world, `${typed} --dry-run`);
     expect(output).not.toMatch(/INTERNAL|\[object /);
   }
-  const asksPassphrase = /^(init|login|operator (enter|passwd)|site hash-password)/.test(line);
+  const asksPassphrase = /^(init|login|totp|operator (enter|passwd)|site hash-password)/.test(line);
   const { exit, output } = await runLine(world, typed, {
     ...(asksPassphrase && { answers: [passphrase, passphrase, passphrase] }),
     ...(ending === 130 && { forMs: 2_000 }),

@@ -201,7 +201,7 @@ describe('a process that exits', () => {
     }
     expect(failsFromMs).toBeGreaterThan(25_000);
     expect(failsFromMs).toBeLessThan(40_000);
-    expect(failureAt(nowMs)).toMatch(/10 times within 5000 ms/);
+    expect(failureAt(nowMs)).toMatch(/10 times, each within 5 s/);
     // A new epoch or spec starts without a failure history.
     expect(restarts.failureOf('db-0', { ...attempt, epoch: 5 }, nowMs)).toBeNull();
     expect(restarts.dueMs('db-0', { ...attempt, spec: 's2' }, nowMs)).toBeLessThanOrEqual(nowMs);

@@ -12,6 +12,7 @@ const names = operations.map(({ group, command }) => `${group}/${command}`);
  * handler.
  */
 const internal = new Set([
+  'totp/prepare',
   'audit/seen',
   'backup/download',
   'backup/write',

@@ -1,12 +1,13 @@
 /** Tests what a link can change without the user's consent. */
-import { afterAll, expect, test, vi } from 'vitest';
+import { afterAll, expect, test } from 'vitest';
 import { FakeStorage } from './fake-storage.ts';
 
 const location = { pathname: '/ui/', search: '', hash: '' };
-for (const name of ['sessionStorage', 'localStorage']) vi.stubGlobal(name, new FakeStorage());
-vi.stubGlobal('location', location);
-vi.stubGlobal('history', { replaceState: () => undefined });
-vi.stubGlobal('addEventListener', () => undefined);
+for (const name of ['sessionStorage', 'localStorage'])
+  Reflect.set(globalThis, name, new FakeStorage());
+Reflect.set(globalThis, 'location', location);
+Reflect.set(globalThis, 'history', { replaceState: () => undefined });
+Reflect.set(globalThis, 'addEventListener', () => undefined);
 const { draft } = await import('../../../daemon/ui/data/drafts.ts');
 const { begin, session } = await import('../../../daemon/ui/data/session.ts');
 const { followFragment } = await import('../../../daemon/ui/data/url-fragment.ts');
@@ -15,7 +16,7 @@ afterAll(() => void vi.unstubAllGlobals());
 
 function open(hash: string, isConfirmed: boolean): void {
   location.hash = hash;
-  vi.stubGlobal('confirm', () => isConfirmed);
+  Reflect.set(globalThis, 'confirm', () => isConfirmed);
   followFragment();
 }
 
