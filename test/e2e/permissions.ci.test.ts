@@ -151,7 +151,7 @@ describe.each(callers)('%s', { timeout: 120_000 }, (who) => {
         route.replaceAll(/[*:]/g, 'x'),
         route in mountAccess ? basic(who) : bearer(who),
       );
-      const result = reply.code === 'JOIN_REFUSED' ? 'allowed' : routeOutcome(reply);
+      const result = reply.code === 'INVITE_REFUSED' ? 'allowed' : routeOutcome(reply);
       expect.soft(result, `${route}: ${reply.body.slice(0, 200)}`).toBe(expected(who, needed));
     }
   });
@@ -161,7 +161,7 @@ describe('on a production host', { timeout: 120_000 }, () => {
   test('an admin of staging reads nothing of production', async () => {
     const mark = 'only-in-prod';
     await must('alma', 'host/set', { host: 'h1', pairs: [`rack=${mark}`] });
-    await must('alma', 'config/set', { name: mark, text: mark });
+    await must('alma', 'secret/put', { name: mark, secretValue: 'value' });
     await must('alma', 'display/add', { name: mark });
     await must('alma', 'invite/create', { hostName: mark });
     const readers = async (who: string, params: object): Promise<string[]> => {
