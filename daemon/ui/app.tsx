@@ -15,7 +15,6 @@ import { lazy } from './parts/lazy.tsx';
 import { route, at } from './route.ts';
 import { Hosts } from './views/hosts.tsx';
 import { Kiosk } from './views/kiosk.tsx';
-import { Me } from './views/me.tsx';
 import { Overview } from './views/overview.tsx';
 import { Services } from './views/services.tsx';
 import { pluginPages } from '../../plugins/generated/ui.ts';
@@ -30,7 +29,7 @@ const views: Readonly<Record<string, ComponentType>> = {
   hosts: Hosts,
   leases: lazy(() => import('./views/leases.tsx')),
   map: lazy(() => import('./views/map.tsx')),
-  me: Me,
+  me: lazy(() => import('./views/me.tsx')),
   projects: lazy(() => import('./views/project-edit.tsx')),
   services: Services,
   ...Object.fromEntries(pluginPages.map(({ path, load }) => [path, lazy(load)])),

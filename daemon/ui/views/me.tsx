@@ -26,7 +26,7 @@ const themes: Readonly<Record<Theme, string>> = {
 };
 const loginColumns = ['Operator', 'Host', 'Expires in', 'Details', 'Actions'];
 
-export function Me() {
+export default function Me() {
   const own = session.value;
   if (own === null) return null;
   return (
