@@ -2,7 +2,7 @@
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { siteStatuses } from './site-rows.ts';
-import { instanceRows } from '../../../daemon/operations/hosts/host-rows.ts';
+import { instancesOf } from '../../../daemon/operations/hosts/host-rows.ts';
 import { activeRollouts } from '../../../daemon/operations/services/rollout-progress.ts';
 
 /** Delay before alerting, because a newly started instance needs time to pass its first health check. */
@@ -41,7 +41,10 @@ export function siteProblems(node: NodeApi, nowMs: number): readonly Symptom[] {
 }
 
 function serviceAdvice(node: NodeApi, service: string, general: string | null): string {
-  const idle = instanceRows(node, { service }).find(({ idlePort }) => idlePort !== undefined);
+  const idle = node
+    .hosts()
+    .flatMap((host) => (host.liveness === 'alive' ? instancesOf(node, host).instances : []))
+    .find((one) => one.service === service && one.idlePort !== undefined);
   const advice =
     idle === undefined
       ? `${general}; if it is listening on 0.0.0.0, check the firewall and the network of its host`
