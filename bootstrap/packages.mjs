@@ -56,6 +56,8 @@ export const fullPackages = [
   // The backup tests use real repositories, also over SFTP.
   { name: 'restic', has: () => onPath('restic') },
   { name: 'openssh-client', has: () => onPath('ssh') },
+  // The search for leaked secrets reads the arguments of every program that the daemon starts.
+  { name: 'strace', has: () => onPath('strace') },
   // aiosmtpd receives the mail of the notification tests.
   { name: 'python3-aiosmtpd', has: () => existsSync('/usr/lib/python3/dist-packages/aiosmtpd') },
   // A packet capture shows that traffic between hosts is encrypted.

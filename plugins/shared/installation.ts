@@ -58,14 +58,18 @@ async function install({ program, purpose, units }: Installable): Promise<void> 
   const how = `install it with: ${installCommand([program])}`;
   if (!canInstall())
     throw hostError(`${program} is needed to ${purpose} but is not installed`, how);
-  const lastLine = await installPackage(program);
+  const systemctl = async (...words: string[]): Promise<void> => {
+    for (const unit of hasSystemd() ? units : [])
+      await runTool('systemctl', [...words, '--quiet', unit]);
+  };
+  // Debian starts a server when it is installed, on ports that no firewall rule covers.
+  await systemctl('mask', '--runtime');
+  const lastLine = await installPackage(program).finally(() => systemctl('unmask', '--runtime'));
   if (lastLine !== null)
     throw hostError(
       `failed to install ${program}, which is needed to ${purpose}: ${lastLine}`,
       how,
     );
-  if (!hasSystemd()) return;
   // `disable --now` does not stop a service that has only an init script, such as exim on Debian 12.
-  for (const unit of units)
-    for (const verb of ['stop', 'disable']) await runTool('systemctl', [verb, '--quiet', unit]);
+  for (const verb of ['stop', 'disable']) await systemctl(verb);
 }

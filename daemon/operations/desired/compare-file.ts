@@ -32,6 +32,7 @@ import { readDesiredFile } from './file-reader.ts';
 import { sshPort } from './file-reading.ts';
 import { newFileErrors, setPuts } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 
 const sourceDefault = 'file';
 
@@ -95,7 +96,10 @@ export function compare(
     options: { prune: given.prune, overwrite: given.overwrite },
     newId,
   });
-  if (compared.stale.length > 0) throw staleError(given, compared.stale, view.storage.has(source));
+  const stale = compared.stale.map((one) =>
+    context.isViewer === true ? { ...one, current: hideInLeaf(one.pointer, one.current) } : one,
+  );
+  if (stale.length > 0) throw staleError(given, stale, view.storage.has(source));
   const role = firstRole(node, given.firstRole, newId);
   const own = setPuts(node, compared.edit.puts, given.set);
   const wanted = [...(role?.puts ?? []), ...compared.edit.puts, ...own, ...(given.extraPuts ?? [])];

@@ -113,11 +113,22 @@ export function missingDevice(
 export async function findUnsafeLink(
   mounts: readonly DesiredMount[],
   allowed?: readonly string[],
+  storagePaths: readonly string[] = [],
 ): Promise<string | null> {
   for (const { source } of mounts) {
     if (isSystemPath(source)) continue;
     const real = await resolveLinks(source);
-    if (isSystemPath(real) || (await escapesThroughLink(source, resolveLinks, allowed)))
+    // Any operator can mount a part of a storage, even of one that is outside the allowed directories.
+    const root = storagePaths.find((path) => isAtOrBelow(source, path));
+    const leavesStorage =
+      root !== undefined &&
+      !isAtOrBelow(real, await resolveLinks(root)) &&
+      !isAllowedPath(real, allowed);
+    if (
+      leavesStorage ||
+      isSystemPath(real) ||
+      (await escapesThroughLink(source, resolveLinks, allowed))
+    )
       return `refuses to mount ${source}: it resolves to ${real}, which belongs to the system or is outside paths.allow`;
   }
   return null;

@@ -9,6 +9,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { escapesThroughLink } from '../../../crdt/privileges/host-paths.ts';
 import { runHook } from '../../../plugins/sites/certificates/dns-hook.ts';
 import { makeMountPoint } from '../../../plugins/block/volume-user.ts';
+import { findUnsafeLink } from '../../../plugins/docker/containers/host-resources.ts';
 
 test.each([
   ['/srv/app/keys', { '/srv/app/keys': '/root/.ssh' }, true],
@@ -59,4 +60,13 @@ test('does not mount an iSCSI volume through a link to a system directory', asyn
   expect([await makeMountPoint(join(dir, 'link')), await makeMountPoint(join(dir, 'own'))]).toEqual(
     [false, true],
   );
+});
+
+test("does not mount a link in an admin's storage unless it leads to an allowed directory", async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'trellis-storage-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  symlinkSync('/mnt', join(dir, 'link'));
+  const mounts = [{ source: join(dir, 'link/pool'), target: '/x', isReadOnly: false }];
+  expect(await findUnsafeLink(mounts, [], [dir])).toContain('outside paths.allow');
+  expect(await findUnsafeLink(mounts, ['/mnt/pool'], [dir])).toBeNull();
 });
