@@ -73,6 +73,14 @@ export const copySetsLevel = 8;
 /** The first feature level at which hosts apply `Rules` to the edits that they receive, and check a second factor. */
 export const permissionsLevel = 8;
 
+/** Returns the directories that links may lead to, or undefined while no admin can allow any, so that existing links work. */
+export function linkTargets(view: {
+  readonly needs?: number;
+  readonly allowedPaths?: readonly string[];
+}): readonly string[] | undefined {
+  return levelOf(view.needs) < permissionsLevel ? undefined : (view.allowedPaths ?? []);
+}
+
 interface FieldLevel {
   /** The kind of object that has the field, such as 'service', or 'settings' for an environment setting. */
   readonly of: string;

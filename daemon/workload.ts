@@ -39,6 +39,7 @@ import { defaultConfig } from './config.ts';
 import { scaledTimeouts } from './member/timeouts.ts';
 import { collectBlobs } from './member/blob-collection.ts';
 import { withHostServices } from '../plugins/docker/host-services/plugin.ts';
+import { linkTargets } from '../crdt/levels.ts';
 
 export interface WorkloadOptions extends Omit<
   HostContext,
@@ -121,7 +122,7 @@ export class Workload {
       log,
       blobs,
       secrets: this.find(secretSource)!,
-      allowedPaths: () => member.node.envView().allowedPaths,
+      allowedPaths: () => linkTargets(member.node.envView()),
       stateDir: (plugin) => store.pluginDir(plugin),
       requestReconcile: (plugin, reason) => {
         log.debug('reconcile.requested', { plugin, reason });

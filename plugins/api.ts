@@ -131,7 +131,7 @@ export interface PluginContext {
   readonly blobs: Blobs;
   /** Omitted only where no desired state refers to a secret. */
   readonly secrets?: SecretSource;
-  /** Returns the directories that an admin has allowed operators to use, if any. */
+  /** Returns `linkTargets` of the environment. */
   readonly allowedPaths?: (() => readonly string[] | undefined) | undefined;
   /**
    * Claims an action that only one host in the environment may ever perform, identified by a lease name and a number.

@@ -104,16 +104,16 @@ export function isPublicPath(path: string): boolean {
 /**
  * Whether a path leads, through a symbolic link that a container could have created, to a location that only admins may
  * use. Links above the topmost container-writable directory were made by the administrator and are trusted. `resolve`
- * follows all links in a path.
+ * follows all links in a path. Without `allowed`, every data directory is a permitted target.
  */
 export async function escapesThroughLink(
   given: string,
   resolve: (path: string) => Promise<string>,
-  allowed: readonly string[] = [],
+  allowed?: readonly string[],
 ): Promise<boolean> {
   const parts = normalizePath(given).split('/');
   const prefixes = parts.map((_, at) => parts.slice(0, at + 1).join('/'));
-  const open = prefixes.find((one) => isAllowedPath(one, allowed));
+  const open = allowed && prefixes.find((one) => isAllowedPath(one, allowed));
   const top =
     open ?? prefixes.find((one) => !needsAdmin(one)) ?? prefixes.find((one) => !isSystemPath(one));
   if (top === undefined) return false;

@@ -31,6 +31,7 @@ import {
 import { portalAddress, volumeStorage } from './status.ts';
 import { makeMountPoint, detach, type VolumeUse, VolumeUser } from './volume-user.ts';
 import { rootVolumeFile } from '../../daemon/paths.ts';
+import { linkTargets } from '../../crdt/levels.ts';
 
 const [requestMs, flushMs] = [5_000, 120_000];
 /** The time that a takeover has after the lease has expired, before writes may go on without a lost copy. */
@@ -179,7 +180,7 @@ export class BlockAgent implements LeasedStorage {
     if (this.#support.problem !== problem) this.#context.leases.refresh();
     // Containers are created before their host has the lease, and need the mount point for that.
     for (const { path } of this.#support.problem === null ? own : [])
-      if (!existsSync(path) && (await makeMountPoint(path, node.envView().allowedPaths)))
+      if (!existsSync(path) && (await makeMountPoint(path, linkTargets(node.envView()))))
         this.#context.requestReconcile();
     this.#adoptRootVolume();
     this.ended();
@@ -223,7 +224,7 @@ export class BlockAgent implements LeasedStorage {
           (volume = [...this.#volumes().values()].find((one) => one.id === id) ?? volume),
         ask: (copy, request) => this.ask(copy, { ...request, owner, epoch }, addressOf),
         monotonicMs: () => this.#context.clock.monotonicMs(),
-        allowedPaths: () => this.#context.member.node.envView().allowedPaths,
+        allowedPaths: () => linkTargets(this.#context.member.node.envView()),
         ...use,
       },
       this.#ending.get(id) ?? Promise.resolve(),

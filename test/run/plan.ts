@@ -23,7 +23,7 @@ const batchFilesMax = 60;
 
 /** The assumed duration in seconds of a file that has never run in this clone, by the first of these folders that contains it. */
 const assumedSeconds = {
-  'e2e/quick': 150,
+  'e2e/quick': 95,
   e2e: 200,
   model: 60,
   page: 40,

@@ -36,7 +36,6 @@ export class ContainerResources {
   /** The directory that contains each instance's hosts file. */
   readonly #hostsDir: string;
   readonly #context: PluginContext;
-  #storagePaths: readonly string[] = [];
   /**
    * Caches each instance's complete mount list for its current configuration. The list is computed when the container
    * is created, so that starting it needs no query to Docker.
@@ -68,7 +67,6 @@ export class ContainerResources {
   follow(desired: DesiredView): void {
     this.networks.follow(desired);
     this.networkVolumes.hostName = desired.hostName;
-    this.#storagePaths = (desired.storage ?? []).map(({ path }) => path);
     this.#storage.follow(desired.storage ?? [], desired.instances);
   }
 
@@ -96,7 +94,7 @@ export class ContainerResources {
     const allowed = this.#context.allowedPaths?.();
     const own = hostMounts(instance.settings);
     const detour =
-      (await findUnsafeLink([...(instance.mounts ?? []), ...own], allowed, this.#storagePaths)) ??
+      (await findUnsafeLink([...(instance.mounts ?? []), ...own], allowed)) ??
       (await findExposedPool(own, allowed));
     if (detour !== null) throw conflict(`${this.networks.hostName} ${detour}`, provideTodo);
     const { exclusive } = instance;

@@ -113,15 +113,15 @@ export function missingDevice(
 export async function findUnsafeLink(
   mounts: readonly DesiredMount[],
   allowed?: readonly string[],
-  storagePaths: readonly string[] = [],
 ): Promise<string | null> {
-  for (const { source } of mounts) {
+  for (const { source, part } of mounts) {
     if (isSystemPath(source)) continue;
     const real = await resolveLinks(source);
     // Any operator can mount a part of a storage, even of one that is outside the allowed directories.
-    const root = storagePaths.find((path) => isAtOrBelow(source, path));
+    const root = part?.storage;
     const leavesStorage =
       root !== undefined &&
+      allowed !== undefined &&
       !isAtOrBelow(real, await resolveLinks(root)) &&
       !isAllowedPath(real, allowed);
     if (

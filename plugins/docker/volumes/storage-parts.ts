@@ -25,6 +25,8 @@ import type { Volumes } from './volumes.ts';
 import { volumeParts } from './volume-parts.ts';
 import { discardContainer, removeVolume } from '../engine/calls.ts';
 import type { MountSource } from './mount-source.ts';
+import { hostError } from '../../shared/host-error.ts';
+import { findUnsafeLink } from '../containers/host-resources.ts';
 
 /** The timeout for copying the initial content into a storage subdirectory. */
 const initTimeoutMs = 600_000;
@@ -122,8 +124,12 @@ export class StorageParts implements MountSource {
     }
   }
 
-  async #prepareOne({ source, target, part }: DesiredMount, origin: Origin): Promise<void> {
+  async #prepareOne(mount: DesiredMount, origin: Origin): Promise<void> {
+    const { source, target, part } = mount;
     if (part === undefined) return;
+    // Root is about to write there, and initializing a parent directory may have created a link.
+    const detour = await findUnsafeLink([mount], this.#parts.context.allowedPaths?.());
+    if (detour !== null) throw hostError(`the host ${detour}`, 'remove the link');
     const { begin, storage, isBrought } = part;
     if (isBrought === true && typeof begin === 'object') {
       await this.#makeParents(storage, dirname(source));

@@ -51,7 +51,7 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
         const problem = storagePathProblem(path);
         if (problem !== null)
           throw new ClusterError('INVALID', { reason: `path ${path} ${problem}` });
-        const { storage, allowedPaths } = nodeOf(context).envView();
+        const { storage, allowedPaths = [] } = nodeOf(context).envView();
         const isOpen =
           storage.values().some((one) => one.path === path) || isAllowedPath(path, allowedPaths);
         if (

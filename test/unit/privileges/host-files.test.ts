@@ -2,7 +2,15 @@
  * Tests that hosts do not follow links out of data directories, and only run a DNS hook that no one but root can
  * modify.
  */
-import { chmodSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -10,6 +18,8 @@ import { escapesThroughLink } from '../../../crdt/privileges/host-paths.ts';
 import { runHook } from '../../../plugins/sites/certificates/dns-hook.ts';
 import { makeMountPoint } from '../../../plugins/block/volume-user.ts';
 import { findUnsafeLink } from '../../../plugins/docker/containers/host-resources.ts';
+import { StorageParts } from '../../../plugins/docker/volumes/storage-parts.ts';
+import { linkTargets } from '../../../crdt/levels.ts';
 
 test.each([
   ['/srv/app/keys', { '/srv/app/keys': '/root/.ssh' }, true],
@@ -26,7 +36,7 @@ test.each([
 ])(
   'checks whether %s escapes through the links %j: %s',
   async (path, links: Record<string, string>, isEscape) => {
-    expect(await escapesThroughLink(path, (one) => Promise.resolve(links[one] ?? one))).toBe(
+    expect(await escapesThroughLink(path, (one) => Promise.resolve(links[one] ?? one), [])).toBe(
       isEscape,
     );
   },
@@ -66,7 +76,25 @@ test("does not mount a link in an admin's storage unless it leads to an allowed 
   const dir = mkdtempSync(join(tmpdir(), 'trellis-storage-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   symlinkSync('/mnt', join(dir, 'link'));
-  const mounts = [{ source: join(dir, 'link/pool'), target: '/x', isReadOnly: false }];
-  expect(await findUnsafeLink(mounts, [], [dir])).toContain('outside paths.allow');
-  expect(await findUnsafeLink(mounts, ['/mnt/pool'], [dir])).toBeNull();
+  const part = { storage: dir, begin: 'nothing' } as const;
+  const mounts = [{ part, source: join(dir, 'link/pool'), target: '/x', isReadOnly: false }];
+  expect(await findUnsafeLink(mounts, [])).toContain('outside paths.allow');
+  expect(await findUnsafeLink(mounts, linkTargets({ needs: 7 }))).toBeNull();
+  expect(await findUnsafeLink(mounts, ['/mnt/pool'])).toBeNull();
+});
+
+test('creates nothing through a link in a storage', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'trellis-storage-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const part = { storage: join(dir, 'storage'), begin: 'nothing' } as const;
+  mkdirSync(part.storage);
+  symlinkSync(dir, join(part.storage, 'link'));
+  const mount = { part, source: join(part.storage, 'link/new'), target: '/x', isReadOnly: true };
+  await expect(
+    new StorageParts({ context: { allowedPaths: () => [] } } as never).prepare(
+      [mount],
+      {} as never,
+    ),
+  ).rejects.toThrow('refuses to mount');
+  expect(existsSync(join(dir, 'new'))).toBe(false);
 });

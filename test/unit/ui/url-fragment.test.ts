@@ -3,20 +3,24 @@ import { afterAll, expect, test } from 'vitest';
 import { FakeStorage } from './fake-storage.ts';
 
 const location = { pathname: '/ui/', search: '', hash: '' };
-for (const name of ['sessionStorage', 'localStorage'])
-  Reflect.set(globalThis, name, new FakeStorage());
-Reflect.set(globalThis, 'location', location);
-Reflect.set(globalThis, 'history', { replaceState: () => undefined });
-Reflect.set(globalThis, 'addEventListener', () => undefined);
+const provide = (name: string, value: unknown) =>
+  Object.defineProperty(globalThis, name, { value, configurable: true });
+for (const name of ['sessionStorage', 'localStorage']) provide(name, new FakeStorage());
+provide('location', location);
+provide('history', { replaceState: () => undefined });
+provide('addEventListener', () => undefined);
 const { draft } = await import('../../../daemon/ui/data/drafts.ts');
 const { begin, session } = await import('../../../daemon/ui/data/session.ts');
 const { followFragment } = await import('../../../daemon/ui/data/url-fragment.ts');
 
-afterAll(() => void vi.unstubAllGlobals());
+afterAll(() => {
+  for (const name of ['history', 'addEventListener', 'confirm'])
+    Reflect.deleteProperty(globalThis, name);
+});
 
 function open(hash: string, isConfirmed: boolean): void {
   location.hash = hash;
-  Reflect.set(globalThis, 'confirm', () => isConfirmed);
+  provide('confirm', () => isConfirmed);
   followFragment();
 }
 
