@@ -150,7 +150,7 @@ describe('a site for Trellis itself', { timeout: 300_000 }, () => {
     const push = await client.exec(
       `${skopeo} copy --dest-creds ${login} dir:/root/pulled docker://${domain}/shop:v`,
     );
-    expect(push.stderr).toContain('vera is not allowed to push images');
+    expect(push.stderr).toContain('vera is not allowed to call image push');
     const blob = `https://${domain}/v2/other/blobs/${(await images())[0]!.imageId}`;
     expect((await outside.visit(blob, h1, ['-u', login])).status).toBe(404);
     expect((await outside.visit(blob, h1, ['-u', 'vera:wrong'])).status).toBe(401);
