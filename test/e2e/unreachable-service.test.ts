@@ -19,11 +19,12 @@ describe(
   'a service whose health check passes although clients cannot reach it',
   { timeout: 180_000 },
   () => {
+    // The timeout outlasts the monitoring period, after which a healthy container would complete the rollout.
     function up(address: string, ...flags: string[]): Promise<CliResult> {
       const text = `services:
   web:
     { image: 'demo/tools:1', command: 'httpd -f -h /www -p ${address}', init: true, restart: always, expose: [80],
-      healthcheck: { test: 'true', interval: 1s }, x-trellis: { update: { healthTimeout: 8s } } }`;
+      healthcheck: { test: 'true', interval: 1s }, x-trellis: { update: { healthTimeout: 40s } } }`;
       cluster.bed.host(0).writeFile('/root/gate/compose.yaml', text);
       return cluster.trellis(0, ['apply', '-f', '/root/gate', '--wait', ...flags]);
     }

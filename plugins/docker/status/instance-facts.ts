@@ -242,15 +242,15 @@ function runIn({ labels }: ContainerState): Pick<InstanceFact, 'run'> {
 }
 
 /**
- * Returns the health to report. A new container without a health check is reported as starting until it is ready,
- * because other hosts could not tell otherwise.
+ * Returns the health to report. A new container is reported as starting until it is ready, whatever its health check
+ * says, because other hosts could not tell otherwise.
  */
 function healthOf(
   instance: string,
   health: InstanceFact['health'],
   known: InstanceFactSources,
 ): InstanceFact['health'] {
-  if (health !== 'healthy' && known.isOnTrial(instance)) return 'starting';
+  if (known.isOnTrial(instance)) return 'starting';
   return health === 'none' && known.isStarting(instance) ? 'starting' : health;
 }
 
