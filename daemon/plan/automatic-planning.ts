@@ -7,7 +7,12 @@
  * lease's epoch in it. A host that has rejected a newer plan may also plan, without the lease; see ADR 10. When there
  * is nothing else to plan, instances are rebalanced; see `AutomaticRebalancing`.
  */
-import { decidedOf, isSamePlacements, type DecidedInputs } from '../../crdt/decided.ts';
+import {
+  decidedOf,
+  isSameDecision,
+  isSamePlacements,
+  type DecidedInputs,
+} from '../../crdt/decided.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import type { Plan, PlanInputs, Planned } from '../../crdt/plan.ts';
 import type { CommittedPlan } from '../node-api.ts';
@@ -47,6 +52,8 @@ export class AutomaticPlanning {
   #key = '';
   #sinceMs = 0;
   #isDone = false;
+  /** The configuration that this host last proposed in place of a plan that it rejected. */
+  #proposed: DecidedInputs | null = null;
   readonly #rebalancing: AutomaticRebalancing;
 
   constructor(options: PlanningOptions, planner: Planner) {
@@ -122,13 +129,16 @@ export class AutomaticPlanning {
   }
 
   /**
-   * Drops the rollout records if this host has rejected a newer plan. After concurrent commits, hosts disagree about
-   * the previous versions of services, and only a plan without those records is accepted by all of them.
+   * Drops the rollout records if this host rejects a plan for the second time with the same configuration. Hosts then
+   * disagree about the previous versions of services, and only a plan without those records is accepted by all of them.
+   * The first rejection usually means only that another edit has overtaken the plan.
    */
   #withoutConflictingRollouts(decided: DecidedInputs): DecidedInputs {
     if (!this.#options.isRefusing()) return decided;
     const { changes: _changes, ...rest } = decided;
-    return rest;
+    const isRepeated = this.#proposed !== null && isSameDecision(this.#proposed, rest);
+    this.#proposed = rest;
+    return isRepeated ? rest : decided;
   }
 
   #rebalance(committed: CommittedPlan, planEpoch: number, nowMs: number): void {

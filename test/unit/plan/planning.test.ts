@@ -467,7 +467,7 @@ describe('automatic planning', () => {
     expect(world.committed?.inputs.services.map((one) => one.name)).toEqual(['s0', 's1']);
   });
 
-  test('omits rollout records from a plan that resolves a dispute, because hosts may have different ones', () => {
+  test('omits rollout records only if a plan with them has not resolved the dispute', () => {
     const world = new World([serviceOf(0, perRole(1))]);
     world.needs = knownLevel;
     const service = world.services[0]!;
@@ -479,6 +479,8 @@ describe('automatic planning', () => {
     expect(world.commits.at(-1)?.inputs.changes).toEqual([change]);
     world.isRefusing = true;
     world.quiet(20_000);
+    expect(world.commits.at(-1)?.inputs.changes).toEqual([change]);
+    world.quiet(40_000);
     expect(world.commits.at(-1)?.inputs.changes).toBeUndefined();
   });
 
