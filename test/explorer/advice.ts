@@ -1,5 +1,6 @@
 /** Finds the commands that findings and errors suggest, and holds the Advice check. */
 import type { Finding } from '../../daemon/health/findings/finding.ts';
+import { act } from './faults.ts';
 import { outputOf } from './operator.ts';
 import { definitionOf, mayRun, runCommand } from './run-command.ts';
 import type { Run } from './run.ts';
@@ -71,9 +72,17 @@ export async function checkAdvice(
         one.isOn && (one.isIsolated || one.isDiskFull || one.isPluginBroken || !one.hasDaemon),
     );
   if (line === undefined || isFaulty || !mayRun(run, host, line)) return;
-  const result = await runCommand(run, host, line);
+  const isForced = line.startsWith('env force-voters') && !line.includes('--confirm ');
+  const result = await runCommand(run, host, isForced ? `${line} --confirm ${host.env}` : line);
+  if (isForced) await bringBack(run, host.env);
   if (result.code === 0) return;
   const next = suggestedCommands(outputOf(result), host.name).find((one) => one !== line);
   if (next === undefined || (await runCommand(run, host, next)).code !== 0)
     throw fail(line, outputOf(result));
+}
+
+/** Hosts that were declared dead return while the survivor is online, as the manual requires. */
+async function bringBack(run: Run, env: string): Promise<void> {
+  for (const host of run.state.members(env)) await act(run, host, 'power on');
+  await run.wait(3_000);
 }

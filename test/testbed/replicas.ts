@@ -37,7 +37,10 @@ export async function untilReplicated(cluster: TestCluster, through: number): Pr
   const isCurrent = async (): Promise<boolean> => {
     const times = { writtenMs, askedMs: Date.now() };
     const rows = await cluster.ask<StorageRow[]>(through, 'storage/ls');
-    const behind = rows.find((row) => !areReplicasCurrent(row, { count: 2, ...times }));
+    // A row without an ID is the directory of a removed storage.
+    const behind = rows
+      .filter(({ id }) => id !== '')
+      .find((row) => !areReplicasCurrent(row, { count: 2, ...times }));
     if (behind !== undefined) throw new Error(JSON.stringify(behind));
     return true;
   };
