@@ -119,7 +119,8 @@ function publicParamsOf({
   flags = [],
   audited = [],
 }: AnySpec): ReadonlySet<string> {
-  const named = [...positionals, ...flags].filter(
+  // A flag such as --password-secret is easily given the password itself.
+  const named = [...positionals, ...flags.filter(({ complete }) => complete !== 'secret')].filter(
     ({ kind, isName, choices, complete = 'file' }) =>
       kind === 'integer' ||
       kind === 'duration' ||

@@ -25,7 +25,6 @@ const storageArg = {
 } as const;
 const here = { name: 'here', kind: 'boolean', summary: 'Use only this host', only: 'api' } as const;
 const secretFlag = { kind: 'string', value: 'SECRET', complete: 'secret', max: 200 } as const;
-/** The audit log redacts parameters that have `secret` in their name. */
 const passwordParam = {
   name: 'secret-value',
   kind: 'string',
