@@ -49,7 +49,7 @@ export function settingPrivilege(pointer: string, value: LeafValue, rules: Rules
   const { what, wasOpen, isRemovalHarmless }: Exclude<SettingPrivilege, string> =
     typeof declared === 'string' ? { what: declared } : declared;
   if (what === 'none' || (wasOpen && rules === null)) return null;
-  if (value !== null) return `${what}: ${String(value)}`;
+  if (value !== null) return value === true ? what : `${what}: ${String(value)}`;
   return rules === null || isRemovalHarmless ? null : `${what}, and this clears the setting`;
 }
 

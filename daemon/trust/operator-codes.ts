@@ -84,7 +84,9 @@ export function openOperatorCode(
 
 /** Whether an operator can still enroll with this code. Used and expired codes stay in the roster until they are revoked. */
 export function isCodeOpen(roster: RosterAccess, code: OperatorRecord, nowWallMs: number): boolean {
-  return !isUsed(roster, code) && (code.expiresAt ?? 0) > nowWallMs;
+  // `isUsed` sees only an operator's newest record, which a later login may have signed.
+  const isTaken = roster.operators().some(({ name }) => name === code.name);
+  return !isTaken && !isUsed(roster, code) && (code.expiresAt ?? 0) > nowWallMs;
 }
 
 /** Returns the keys of the operator invitation codes that are used or expired and should be revoked. */

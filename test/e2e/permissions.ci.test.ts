@@ -249,6 +249,22 @@ describe('a context', { timeout: 120_000 }, () => {
       new RegExp(`^/var|${secret}|${recoveryCodes[0]}`),
     );
   });
+
+  test('keeps the second factor from a token alone, and the enrollment code closed', async () => {
+    await expect(shell('trellis totp reset alma --context h1 --yes')).rejects.toThrow(
+      'totp disable',
+    );
+    const rows = await cluster.ask<{ name: string }[]>(0, 'operator/ls');
+    expect(rows.filter(({ name }) => name === 'alma')).toMatchObject([{ state: 'active' }]);
+  });
+
+  test('replaces a key and reports success, unless that would lock its owner out', async () => {
+    const renew =
+      'chmod 600 pass; trellis operator passwd --new-key --context h1 --passphrase-file pass';
+    await expect(shell(renew)).rejects.toThrow('could not log in over HTTPS');
+    await must('alma', 'totp/require', { who: 'off' });
+    expect(await shell(renew)).toContain('alma has a new key');
+  });
 });
 
 test('logins of the registry count toward the request limit', async () => {

@@ -148,6 +148,7 @@ export const operatorCommands = section('cluster', {
     about:
       'Their configuration changes are kept. Run `trellis operator revert` to list and revert them.',
     ...mutation('admin'),
+    endsLogin: true,
     positionals: [name],
     flags: [dryRunFlag],
     examples: ['trellis operator rm ben', 'trellis operator rm ben --yes'],
@@ -209,6 +210,7 @@ export const operatorCommands = section('cluster', {
     about:
       'If someone may know your old passphrase, changing it is not enough. Use --new-key to also generate a new key and revoke all of your logins.',
     ...mutation('viewer'),
+    endsLogin: true,
     flags: [
       { name: 'new-key', kind: 'boolean', summary: 'Also generate a new key (admins only)' },
       passphraseFile,

@@ -19,7 +19,7 @@ export async function run(run: Run): Promise<number> {
   };
   if (setup !== undefined) return await enable({ setup, code });
   const made = (await run.client.call('totp/prepare', params)) as TotpSetup;
-  const finish = `run \`trellis totp enable --setup ${made.setup} --code CODE\``;
+  const finish = `run \`trellis totp enable --setup ${made.setup} --code CODE\` with your passphrase`;
   if (!run.terminal.isInTty) {
     show(
       run,

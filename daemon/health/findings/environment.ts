@@ -188,7 +188,7 @@ export function privilegeFindings({ world }: Situation): Draft[] {
       kind: 'privilege',
       subject: 'privileges',
       objects: [],
-      text: `${text}; this was set by ${listed(operators)} without admin permission`,
+      text: `${text}; this now needs an admin, but was set by ${listed(operators)}`,
       todo: `as an admin, either remove the setting, or review it and accept it with \`trellis alert ack ${id}\``,
     };
   });

@@ -17,7 +17,7 @@ import { linkMsMax, LoginLinks } from '../../trust/login-links.ts';
 import { isoOf } from '../format-time.ts';
 import type { Clock } from '../../ports.ts';
 import { CodeVerifier } from '../../trust/second-factor.ts';
-import { loginWithCode, totpOperations } from './totp.ts';
+import { loginWithCode, remindOfTotp, totpOperations } from './totp.ts';
 
 export interface OperatorDeps {
   readonly lifecycle: Lifecycle;
@@ -43,11 +43,12 @@ export function operatorOperations(deps: OperatorDeps): readonly Operation[] {
     }),
     handle(operatorCommands['operator enter'], {
       params: { code: z.string().min(1).max(200), passphrase: passphraseParam.optional() },
-      run: async ({ caller }, { code, passphrase: given }) => {
+      run: async (context, { code, passphrase: given }) => {
         const passphrase = given ?? generatePassphrase();
-        const answer = await enter(caller, '', (cluster, isKept) =>
+        const answer = await enter(context.caller, '', (cluster, isKept) =>
           cluster.enter({ code, passphrase, isKept }),
         );
+        remindOfTotp(context, clusterOf(deps.lifecycle), answer.operator);
         return { ...answer, ...shownOnce(given, passphrase) };
       },
     }),

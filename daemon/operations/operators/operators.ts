@@ -1,4 +1,6 @@
 /** Operations that manage operators, their permissions, and the invitation codes for new operators. */
+import { clusterDoc } from '../../../crdt/environments.ts';
+import { totpRequirement } from '../../trust/second-factor.ts';
 import { z } from 'zod';
 import { hex, type ClusterId, type SessionId } from '../../../crdt/ids.ts';
 import { nameSchema, seal, type OperatorRecord } from '../../../crdt/records.ts';
@@ -228,6 +230,11 @@ async function renewKey(
     });
   }
   const { operator } = session;
+  if (context.caller.via !== 'socket' && totpRequirement(node.reader(clusterDoc)) !== 'off')
+    throw new ClusterError('CONFLICT', {
+      reason: 'a new key has no second factor, so you could not log in over HTTPS again',
+      todo: 'run this command on a host, or run `trellis totp require off` first',
+    });
   if (operatorsNamed(cluster, operator).some(({ totp }) => totp !== undefined))
     context.progress(
       `${warningMark}the second factor ends with the old key; run \`trellis totp enable\` again`,

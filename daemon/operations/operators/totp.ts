@@ -26,6 +26,7 @@ import { editDocument } from '../edit-document.ts';
 import { handle } from '../handle.ts';
 import { sessionOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
+import { warningMark } from '../wire.ts';
 import { operatorNamed, passphraseParam } from './operators.ts';
 
 export async function loginWithCode(
@@ -53,6 +54,18 @@ export async function loginWithCode(
     cluster.node.emit({ kind: 'operator.recovery-code', severity: 'warn', text });
   }
   return session;
+}
+
+/** Tells a new operator that this login is their chance to set up a required second factor. */
+export function remindOfTotp(
+  context: OperationContext,
+  cluster: ClusterAccess,
+  name: string,
+): void {
+  if (isRequired(cluster, operatorNamed(cluster, name)))
+    context.progress(
+      `${warningMark}your next login over HTTPS needs a second factor; run \`trellis totp enable\` now`,
+    );
 }
 
 export function totpOperations(lifecycle: Lifecycle, codes: CodeVerifier): readonly Operation[] {
@@ -102,7 +115,10 @@ export function totpOperations(lifecycle: Lifecycle, codes: CodeVerifier): reado
     }),
     handle(commands['totp reset'], (context, { name }) => {
       const cluster = clusterOf(lifecycle);
-      return remove(cluster, sessionOf(context, 'totp reset'), operatorNamed(cluster, name));
+      const session = sessionOf(context, 'totp reset');
+      if (session.operator === name && context.caller.via !== 'socket')
+        refuse('removing your own second factor needs a code', 'run `trellis totp disable`');
+      return remove(cluster, session, operatorNamed(cluster, name));
     }),
     handle(commands['totp require'], async (context, { who }) => {
       const cluster = clusterOf(lifecycle);

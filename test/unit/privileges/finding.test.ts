@@ -7,6 +7,6 @@ test('reports a privilege that no admin set as a finding, with its author and ho
   const text = 'file cron writes a system file: /etc/cron.d/x';
   world.node.operatorPrivileges = () => [{ text, operators: ['ben'] }];
   const finding = findingsIn(world.look()).find(({ kind }) => kind === 'privilege');
-  expect(finding?.text).toBe(`${text}; this was set by ben without admin permission`);
+  expect(finding?.text).toBe(`${text}; this now needs an admin, but was set by ben`);
   expect(finding?.todo).toContain(`trellis alert ack ${finding?.id}`);
 });
