@@ -478,9 +478,9 @@ describe('automatic planning', () => {
     world.quiet();
     expect(world.commits.at(-1)?.inputs.changes).toEqual([change]);
     world.isRefusing = true;
+    const first = world.commits.length;
     world.quiet(20_000);
-    expect(world.commits.at(-1)?.inputs.changes).toEqual([change]);
-    world.quiet(40_000);
+    expect(world.commits[first]?.inputs.changes).toEqual([change]);
     expect(world.commits.at(-1)?.inputs.changes).toBeUndefined();
   });
 
