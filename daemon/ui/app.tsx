@@ -52,7 +52,11 @@ export function App() {
       <Navigation />
       <div class="content">
         <main id="main" tabIndex={-1}>
-          {removed.value === null || View === Me ? <View /> : <NoView why={removed.value} />}
+          {removed.value === null || View === views['me'] ? (
+            <View />
+          ) : (
+            <NoView why={removed.value} />
+          )}
         </main>
         <NoticeBar />
       </div>

@@ -64,7 +64,12 @@ async function install({ program, purpose, units }: Installable): Promise<void> 
   };
   // Debian starts a server when it is installed, on ports that no firewall rule covers.
   await systemctl('mask', '--runtime');
-  const lastLine = await installPackage(program).finally(() => systemctl('unmask', '--runtime'));
+  let lastLine: string | null;
+  try {
+    lastLine = await installPackage(program);
+  } finally {
+    await systemctl('unmask', '--runtime');
+  }
   if (lastLine !== null)
     throw hostError(
       `failed to install ${program}, which is needed to ${purpose}: ${lastLine}`,

@@ -111,7 +111,8 @@ export function domainKey(name: string): string {
  */
 export function portOfSite(
   site: Pick<Site, 'port'>,
-  service: Pick<Service, 'name' | 'ports' | 'networkMode' | 'internal'>,
+  service: Pick<Service, 'name' | 'ports' | 'networkMode' | 'internal'> &
+    Partial<Pick<Service, 'source'>>,
   image: Pick<ImageEntry, 'ports'> | undefined,
 ): ServicePort | string {
   if (service.networkMode === 'none' || service.internal === true)
@@ -128,7 +129,7 @@ export function portOfSite(
       : all.find(({ name, container }) => name === site.port || String(container) === site.port);
   if (found !== undefined) return found;
   if (all.length === 0)
-    return `service ${service.name} has no TCP port; add one to its file, as in \`${isComposeService(service) ? 'expose: [80]' : 'ports: [{ name: http, container: 80 }]'}\``;
+    return `service ${service.name} has no TCP port; add one to its file, as in \`${isComposeService({ source: '', ...service }) ? 'expose: [80]' : 'ports: [{ name: http, container: 80 }]'}\``;
   const has = all.map(({ name, container }) => `${name} (${container})`).join(', ');
   return site.port === undefined
     ? `service ${service.name} has several ports: ${has}; select one with \`port\``
