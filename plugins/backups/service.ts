@@ -9,9 +9,7 @@ import { parseCredentials, parsePassword } from './credentials.ts';
 import { callWithSecrets } from './operations/forward.ts';
 import type { Restic } from './restic/restic.ts';
 import { secretsOf, type RepositorySpec } from './schema/kind.ts';
-import { parseLocation, type Location } from './schema/location.ts';
-
-export { unverifiedHost } from './schema/location.ts';
+import { parseLocation, unverifiedHost, type Location } from './schema/location.ts';
 
 export const backupsKey: PluginKey<Backups> = 'backup-repositories';
 
@@ -38,6 +36,13 @@ export function repositorySecretsOf(inputs: PlanInputs, host: HostId): readonly 
     storage.map(({ role, backup }) => roles.includes(role) && backup?.repository),
   );
   return repositories.filter(({ name }) => used.has(name)).flatMap(secretsOf);
+}
+
+/** Returns the hosts of the repositories whose servers do not have to prove their identity. */
+export function unverifiedRepositoryHosts(
+  repositories: readonly RepositorySpec[],
+): readonly string[] {
+  return repositories.flatMap((one) => unverifiedHost(one) ?? []);
 }
 
 /** Returns the repositories that use a secret. */

@@ -26,7 +26,7 @@ import type { LiveInstance } from '../../../daemon/plan/render/render-input.ts';
 import { isWildcard, isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
-import { unverifiedHost } from '../../backups/service.ts';
+import { unverifiedRepositoryHosts } from '../../backups/service.ts';
 import { apiPool } from './api-pool.ts';
 
 /**
@@ -249,7 +249,7 @@ function unverifiedServers({ document, committed }: RenderContext): readonly str
   return [
     document.syslogUpstream?.host,
     ...(document.servers ?? []).flatMap(({ upstream }) => upstream.map(({ host }) => host)),
-    ...repositories.map(unverifiedHost),
+    ...unverifiedRepositoryHosts(repositories),
   ].flatMap((host) => host?.toLowerCase().replace(/\.$/, '') ?? []);
 }
 

@@ -18,7 +18,7 @@ function apply(source: string, file: object, operator = 'anna', more = {}): Prom
   return world.call('desired/apply', { text, source, ...more }, { operator });
 }
 const shop = (more: object) => ({
-  storage: { shop: { role: 'db', path: '/srv/shop', exclusive: true, ...more } },
+  storage: { shop: { role: 'db', path: '/srv/trellis/shop', exclusive: true, ...more } },
   services: { db: { role: 'db', image: 'demo/db:1', follows: 'shop' } },
 });
 const refusal = (text: string) => ({ message: expect.stringContaining(text) });

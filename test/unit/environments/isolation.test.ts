@@ -87,6 +87,7 @@ describe('a production host with --env staging', () => {
     expect(refused).toEqual(
       [
         'cluster info',
+        'display ls',
         'host show',
         'host rescan',
         'host sole-copies',

@@ -1,5 +1,5 @@
 /** Tests what a link can change without the user's consent. */
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, beforeEach, expect, test } from 'vitest';
 import { FakeStorage } from './fake-storage.ts';
 
 const location = { pathname: '/ui/', search: '', hash: '' };
@@ -9,9 +9,15 @@ for (const name of ['sessionStorage', 'localStorage']) provide(name, new FakeSto
 provide('location', location);
 provide('history', { replaceState: () => undefined });
 provide('addEventListener', () => undefined);
-const { draft } = await import('../../../daemon/ui/data/drafts.ts');
+const { discard, draft } = await import('../../../daemon/ui/data/drafts.ts');
 const { begin, session } = await import('../../../daemon/ui/data/session.ts');
 const { followFragment } = await import('../../../daemon/ui/data/url-fragment.ts');
+
+// Other test files share these modules.
+beforeEach(() => {
+  discard('');
+  session.value = null;
+});
 
 afterAll(() => {
   for (const name of ['history', 'addEventListener', 'confirm'])
