@@ -62,6 +62,14 @@ export function tryDocument(context: OperationContext, edit: Edit, doc?: DocName
   return { hash: null, changed };
 }
 
+/** Warns if the caller may preview an edit, but lacks the permission to make it. */
+export function permissionWarnings(context: OperationContext, edit: Edit): readonly string[] {
+  const [node, { session }] = [nodeOf(context), context.caller];
+  if (session === null || edit.puts.length === 0) return [];
+  const result = node.tryEdit(session, envDoc(node), edit);
+  return result instanceof ClusterError && result.code === 'FORBIDDEN' ? [result.message] : [];
+}
+
 function writeEdit(context: OperationContext, edit: Edit, doc?: DocName): Promise<EditReceipt> {
   const node = nodeOf(context);
   const session = sessionOf(context, 'changing the configuration');

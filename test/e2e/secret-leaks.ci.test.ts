@@ -6,18 +6,22 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { gunzipSync, zstdDecompressSync } from 'node:zlib';
+import { base32nopad } from '@scure/base';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { Client, Params } from '../../daemon/cli/client.ts';
 import { allOperations, type OperationsDeps } from '../../daemon/operations/all-operations.ts';
 import type { InviteAnswer } from '../../daemon/operations/cluster/invite-answers.ts';
+import { totpCode } from '../../daemon/trust/second-factor.ts';
 import { eventually } from '../await.ts';
+import { ExternalMachine } from '../testbed/external-machine.ts';
 import { makeImage } from '../testbed/image.ts';
+import { readParams, readsWithoutObject } from '../testbed/leak-reads.ts';
 import { Markers, type Audience } from '../testbed/markers.ts';
 import { Testbed } from '../testbed/testbed.ts';
 import { traceFile, TracedHost, transcript } from '../testbed/traced-host.ts';
 
-type Fields = Record<'token' | 'code' | 'url' | 'recovery', string>;
+type Fields = Record<'token' | 'code' | 'url' | 'recovery' | 'secret' | 'setup', string>;
 
 const soon = { withinMs: 20_000, everyMs: 200 };
 const [image, server] = ['demo/app:1', '127.0.0.1:8099'];
@@ -27,6 +31,7 @@ const secret = (input: string): string => markers.create(input);
 const variable = (input: string): string => markers.create(input, 'operators');
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 const passphrase = secret('init passphrase');
+const newPassphrase = secret('new passphrase');
 const updatedVariable = variable('service update variable');
 const unknownValue = secret('unknown parameter');
 const responses: [call: string, text: string][] = [];
@@ -39,6 +44,9 @@ let admin: Client, operator: Client, viewer: Client;
 let viewerHeaders: Record<string, string>;
 let invite: InviteAnswer;
 let recovery: string;
+let totpSecret: string;
+
+const currentCode = (): string => totpCode(base32nopad.decode(totpSecret), Date.now());
 
 /** Makes a call that must end with this code, and keeps the response for the search. */
 async function send(client: Client, call: string, params: Params, expected = 'ok'): Promise<void> {
@@ -322,6 +330,12 @@ describe('backups and commands take marked values', () => {
     );
     await give('repository/add', bucket, 'CONFLICT');
     expect.soft(servers.log()).toContain(sessionToken);
+    await host.mustExec("ssh-keygen -q -t ed25519 -N '' -f /root/sftp");
+    const key = host.readFile('/root/sftp');
+    markers.add('SFTP key', key.split('\n')[4]!.slice(8, 40));
+    await give('secret/put', { name: 'sftp', secretValue: key });
+    const sftp = { ...disk, url: 'sftp:ann@127.0.0.1:/srv', credentialsSecret: 'sftp' };
+    await give('repository/add', sftp, 'CONFLICT');
     await give('repository/add', disk);
     await give('secret/put', { name: 'restic', addKey: true, secretValue: secret('--add-key') });
   });
@@ -352,6 +366,31 @@ describe('backups and commands take marked values', () => {
   });
 });
 
+describe('programs that print their credentials take marked values', () => {
+  test('as the token of a provider', async () => {
+    host.writeFile('/etc/trellis/providers/own', '#!/bin/sh\ncat >&2; exit 75\n', 0o755);
+    await give('secret/put', { name: 'cloud', secretValue: secret('provider token') });
+    const provider = '{ name: own, size: small, max: 1, secret: cloud }';
+    const text = `apiVersion: trellis/v1\nroles: { rented: { provider: ${provider} } }`;
+    const result = await transcript(admin, 'desired/apply', { text, source: 'cloud' });
+    search("the provider's error", result.text, 'operators', '***');
+  });
+
+  test('as the variables of a DNS hook', async () => {
+    const outside = await ExternalMachine.beside(cluster);
+    host.writeFile('/usr/local/bin/dns', '#!/bin/sh\necho "bad $DNS_TOKEN"; exit 1\n', 0o755);
+    await give('secret/put', { name: 'dns', secretValue: `DNS_TOKEN=${secret('DNS token')}` });
+    await cli('env', 'set', 'acme.directory', await outside.startAuthority(86_400));
+    await cli('env', 'set', 'acme.dnsHook', '/usr/local/bin/dns');
+    await cli('env', 'set', 'acme.dnsSecret', 'dns');
+    await send(admin, 'site/add', { domain: '*.blog.test', service: 'blog', noWait: true });
+    await eventually(async () => {
+      expect((await transcript(viewer, 'cert/ls', {})).text).toContain('bad ***');
+      return true;
+    }, soon);
+  });
+});
+
 describe('logins take marked values', () => {
   test('as codes and tokens', async () => {
     const { code, caPem } = invite;
@@ -378,7 +417,6 @@ describe('logins take marked values', () => {
   });
 
   test('as passphrases and the recovery key', async () => {
-    const newPassphrase = secret('new passphrase');
     const login = { operator: 'ada', passphrase: newPassphrase };
     await send(admin, 'operator/passwd', { passphrase, newPassphrase });
     await send(admin, 'operator/login', login);
@@ -400,74 +438,17 @@ describe('logins take marked values', () => {
       passphrase: secret('recover passphrase'),
     });
   });
-});
 
-// Previews of these would overwrite the marked variables, and so might quote them.
-const file = {
-  text: `apiVersion: trellis/v1\nservices: { app: { role: web, image: ${image}, count: 1 } }`,
-  source: 'file',
-  prune: true,
-};
-const change = 'apiVersion: trellis/v1\nchange: v3\nfields: { services/app/env/MODE: [a, b] }';
-const promotion = { text: change, fileName: 'v3.yaml', dryRun: true };
-
-/** The parameters of the read commands that need some, or that show more with them. */
-async function readParams(): Promise<Record<string, readonly Params[]>> {
-  const names = async (call: string, param: string): Promise<Params[]> =>
-    (await cluster.ask<{ name: string }[]>(0, call)).map(({ name }) => ({ [param]: name }));
-  const services = await names('service/ls', 'service');
-  const { runs } = await cluster.ask<{ runs: { number: number }[] }>(0, 'job/history', {
-    job: 'nightly',
+  test('as a second factor', async () => {
+    const given = { passphrase: newPassphrase };
+    const prepared = (await admin.call('totp/prepare', given)) as Fields;
+    totpSecret = markers.add('TOTP secret', prepared.secret);
+    const params = { ...given, setup: prepared.setup, code: currentCode() };
+    const enabled = (await admin.call('totp/enable', params)) as { recoveryCodes: string[] };
+    const [code] = enabled.recoveryCodes.map((one) => markers.add('recovery code', one));
+    await cluster.overHttps().call('operator/login', { ...given, operator: 'ada', code });
   });
-  return {
-    'account/target': [{ host: 'h1' }],
-    'audit/ls': [{ max: 1_000 }, { strangers: true }],
-    'audit/seen': [{ node: (await cluster.ask<{ node: string }>(0, 'host/show')).node }],
-    'change/show': [{}, { name: 'v2' }],
-    'cluster/map': [{ all: true }, { all: true, format: 'svg' }],
-    'cluster/moment': [{ at: new Date().toISOString(), max: 1_000 }],
-    'cluster/promote': [promotion, { ...promotion, take: ['services/app/env/MODE'] }],
-    'config/get': [{ name: 'color' }, { name: 'smtp' }],
-    'desired/diff': [file],
-    'desired/export': [
-      {},
-      { format: 'json' },
-      { format: 'compose', source: 'shop' },
-      { format: 'compose', source: 'share' },
-    ],
-    'env/diff': [{ first: 'prod', second: 'staging' }],
-    'events/ls': [{ max: 1_000 }],
-    'file/show': [{ name: 'settings' }, { name: 'settings', host: 'h1' }],
-    'history/ls': [{ values: true, max: 500 }],
-    'host/wait': [{ host: 'h1', timeoutMs: 3_000 }],
-    'hw/show': [{ id: 'none' }],
-    'instance/ends': [{ fromMs: 0, untilMs: Date.now() }],
-    'instance/logs': [{ instance: 'app-0' }],
-    'invite/watch': [{ id: invite.id }],
-    'job/history': [{ job: 'nightly' }],
-    'job/wait': [{ job: 'nightly', number: runs[0]?.number, timeoutMs: 3_000 }],
-    'lease/show': await names('lease/ls', 'name'),
-    'log/read': [{ request: { kind: 'owners' } }],
-    'log/search': [{ tail: 10_000 }],
-    'plan/show': [{}, file, { ...file, overwrite: true }],
-    'project/ground': [{ project: 'shop' }],
-    'role/show': [{ role: 'web' }],
-    'service/load': services,
-    'service/logs': services.map((one) => ({ ...one, text: true })),
-    'service/show': services,
-    'site/show': [{ site: 'blog.test' }],
-    'storage/snapshots': [{ name: 'none' }],
-  };
-}
-
-/** The read commands for which this cluster has no object. They are called, but may fail. */
-const readsWithoutObject = [
-  'hw/show',
-  'invite/watch',
-  'storage/snapshots',
-  'system/diff',
-  'system/show',
-];
+});
 
 /** What the responses to a viewer and to an operator must contain. */
 const readControls: Record<string, readonly [viewer: string, operator: string]> = {
@@ -487,7 +468,7 @@ describe('no marked value appears', () => {
     await send(admin, 'env/create', { name: 'staging', before: 'prod', empty: true });
     // Otherwise, `invite watch` would wait for a host.
     await send(admin, 'invite/revoke', { id: invite.id });
-    const params = await readParams();
+    const params = await readParams(cluster, invite.id);
     const operations = allOperations({
       clock: { monotonicMs: () => 0 },
     } as unknown as OperationsDeps);
@@ -577,4 +558,19 @@ describe('no marked value is left on the host', () => {
         )
         .toBe(true);
   });
+});
+
+test('`init --restore` shows no marked value, and keeps the second factor', async () => {
+  host.writeFile('/root/passphrase', newPassphrase, 0o600);
+  await host.mustExec('mv /var/lib/trellis/manual.backup /root');
+  await cli('leave', '--force', '--yes');
+  await cli('init', '--restore', '/root/manual.backup', '--passphrase-file', '/root/passphrase');
+  search('the output', responses.at(-1)![1], 'viewers', 'ada');
+  search('the audit log', (await transcript(admin, 'audit/ls', {})).text, 'viewers', 'init');
+  search("the daemon's log", cluster.log(0), 'operators');
+  search('process arguments', host.readFile(traceFile), 'viewers');
+  cluster.caPem = ((await admin.call('invite/create', {})) as InviteAnswer).caPem;
+  const login = { operator: 'ada', passphrase: newPassphrase };
+  await send(cluster.overHttps(), 'operator/login', login, 'TOTP_REQUIRED');
+  await send(cluster.overHttps(), 'operator/login', { ...login, code: currentCode() });
 });

@@ -8,6 +8,7 @@ import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ApplyAnswer } from './desired-answers.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
+import { permissionWarnings } from '../edit-document.ts';
 import { yieldToEventLoop } from '../yielding.ts';
 import { nodeOf, sessionOf, envDoc } from '../member-access.ts';
 import { waitMsDefault } from '../../cli/flags.ts';
@@ -130,7 +131,8 @@ export async function applyParsed(
     isDone: !given.dryRun,
   });
   const disks = await dataDiskWarnings(context, node, storageIn(file, views.after));
-  const filterPlan = relevantPlanFilter(node, file, [...bound, ...disks]);
+  const denied = given.dryRun ? permissionWarnings(context, result.edit) : [];
+  const filterPlan = relevantPlanFilter(node, file, [...bound, ...disks, ...denied]);
   const proposed = given.noPlan ? null : filterPlan(proposal.answer);
   const preview = previewAnswer(node, given, { file, compared, found, images, proposed });
   const survival = await survivalNotes(context, proposal, given.source);

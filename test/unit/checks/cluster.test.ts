@@ -196,3 +196,14 @@ test('a task needs --override while the environment requires approval', async ()
   await expect(world.call('task/start', start)).rejects.toMatchObject({ code: 'OVERRIDE_NEEDED' });
   await expect(world.call('task/start', { ...start, override: true })).rejects.toThrow('too late');
 });
+
+test('a preview warns an operator that the file needs an admin', async () => {
+  const params = {
+    text: 'apiVersion: trellis/v1\nchecks: { root: { command: [id] } }',
+    dryRun: true,
+  };
+  const preview = async (operator = 'anna') =>
+    JSON.stringify(await world.call('desired/apply', params, { operator }));
+  expect(await preview('otto')).toContain('otto is not allowed');
+  expect(await preview()).not.toContain('not allowed');
+});
