@@ -1,8 +1,14 @@
 /** Lists the hosts that take part in an environment's leases and storage. */
 import type { HostView } from '../../crdt/model.ts';
 import type { NodeApi } from '../node-api.ts';
+import { isWitness } from '../../crdt/witness-hosts.ts';
 
 /** Returns the hosts of the environment, including offline ones but not those that have left. */
 export function envMembers(node: Pick<NodeApi, 'hosts'>): HostView[] {
   return node.hosts().filter(({ liveness }) => liveness !== 'left');
+}
+
+/** Returns the members that are not witnesses. */
+export function regularMembers(node: Pick<NodeApi, 'hosts'>): HostView[] {
+  return envMembers(node).filter((host) => !isWitness(host));
 }

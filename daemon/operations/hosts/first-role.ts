@@ -10,6 +10,7 @@ import type { NodeApi } from '../../node-api.ts';
 import type { objectIds } from '../object-ids.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { RoleSpec } from '../../../crdt/kinds/role.ts';
+import { isWitness } from '../../../crdt/witness-hosts.ts';
 
 /** The name of the default role that the CLI requests. */
 export const firstRoleName = 'main';
@@ -30,7 +31,7 @@ export function firstRole(
   name: string | undefined,
   newId: ReturnType<typeof objectIds>,
 ): FirstRole | null {
-  const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
+  const hosts = node.hosts().filter((host) => host.liveness !== 'left' && !isWitness(host));
   const hasRoles = node.envView().roles.size > 0 || hosts.some(({ roles }) => roles.length > 0);
   if (name === undefined || hasRoles) return null;
   return {

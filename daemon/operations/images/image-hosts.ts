@@ -13,7 +13,7 @@ import {
 } from '../../../crdt/containers/platforms.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { envMembers } from '../../exclusive/members.ts';
+import { regularMembers } from '../../exclusive/members.ts';
 
 /**
  * The feature level from which a service can be pinned to a multi-platform digest, so that each host pulls the image
@@ -36,7 +36,7 @@ interface KnownHost {
  * role may be about to be assigned to them.
  */
 export function hostsFor(node: NodeApi, services: readonly ImageUser[]): readonly HostView[] {
-  const all = envMembers(node);
+  const all = regularMembers(node);
   const roles = new Set(services.map(({ role }) => role));
   const carriers = all.filter((host) => host.roles.some((role) => roles.has(role)));
   return carriers.length === 0 ? all : carriers;
