@@ -2,7 +2,7 @@
  * Entry point of `trellis daemon`. It parses arguments and environment variables, handles signals and wires up the
  * components. This is the only file that may import from every folder.
  */
-import { isIP } from 'node:net';
+import { isIP, setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net';
 import { homedir, hostname } from 'node:os';
 import { parseArgs } from 'node:util';
 import { makeClient } from './cli/client.ts';
@@ -46,6 +46,8 @@ const usage = `trellis daemon: Run this host's daemon in the foreground
 Environment: TRELLIS_STATE, TRELLIS_RUN, TRELLIS_SOCKET, TRELLIS_NO_GUARD, TRELLIS_TIMEOUT_FACTOR, DOCKER_HOST.`;
 
 async function main(argv: readonly string[]): Promise<void> {
+  // Node gives up on each address of a server but the last after 250 ms, which is too soon for a distant one.
+  setDefaultAutoSelectFamilyAttemptTimeout(2_000);
   const { values } = parse(argv);
   if (values.version === true || values.help === true) {
     process.stdout.write(values.help === true ? `${usage}\n` : `${version}\n`);

@@ -20,7 +20,7 @@ const rules = {
     message,
   '/slack/TOKEN': ({ text, mrkdwn }) =>
     within(text, 40_000) && !/[<>]/.test(text) && mrkdwn === false && text,
-  '/discord/TOKEN': ({ content, allowed_mentions: mentions }) =>
+  '/discord/TOKEN?wait=true': ({ content, allowed_mentions: mentions }) =>
     within(content, 2000) &&
     mentions?.parse.length === 0 &&
     content.split('```').length === 3 &&

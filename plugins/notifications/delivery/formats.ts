@@ -39,7 +39,10 @@ export const formats: Readonly<
     return { url, body: { text, mrkdwn: false, unfurl_links: false, unfurl_media: false } };
   },
   // Discord has no plain text mode, so the text goes in a code block that it cannot close.
-  discord: (url, message) => {
+  discord: (webhook, message) => {
+    const url = new URL(webhook);
+    // Otherwise Discord also reports success for a message that it does not save.
+    url.searchParams.set('wait', 'true');
     const content = `\`\`\`\n${bodyOf(message, 1_990).replaceAll('`', "'")}\n\`\`\``;
     return { url, body: { content, allowed_mentions: { parse: [] }, flags: suppressEmbeds } };
   },

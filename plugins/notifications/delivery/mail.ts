@@ -20,6 +20,8 @@ const reasons: Readonly<Record<number, string>> = {
   67: 'the mail server rejected the user name or password',
 };
 
+const fullCurl = 'dnf install --allowerasing curl-full libcurl-full';
+
 function base64(text: string): string {
   return Buffer.from(text).toString('base64');
 }
@@ -73,6 +75,8 @@ export async function sendMail(
     if (code === 0) return null;
     if (isMissing)
       return { reason: `mail needs curl; install it with: ${installCommand(['curl'])}` };
+    if (/^Protocols:(?!.* smtp)/m.test((await runTool('curl', ['-q', '--version'])).stdout))
+      return { reason: `curl was built without SMTP; install a full build, as with: ${fullCurl}` };
     const [, step, status] = /(MAIL|RCPT) failed: (\d+)/.exec(stderr) ?? [];
     if (step !== undefined)
       return {

@@ -75,3 +75,8 @@ test.each([
 ] as const)('a %s channel refuses %j', (type, url) => {
   expect(urlError(type, url)).toContain('must have the form');
 });
+
+test('Discord is asked to confirm that it has saved the message, in the same thread', () => {
+  const webhook = new URL('https://discord.test/hook?thread_id=7&wait=false');
+  expect(formats.discord(webhook, messageWith('text')).url.search).toBe('?thread_id=7&wait=true');
+});
