@@ -47,6 +47,14 @@ async function costOf(
   return `role ${role} may rent ${count(provider.max, 'machine')} (${provider.size} at ${provider.name}) for a total of ${price}`;
 }
 
+/** DigitalOcean does not document which images need a key, so a missing one is not an error. */
+function sshKeyWarnings(role: string, { name, options = '{}' }: Provider): readonly string[] {
+  const { image, ssh_keys: keys } = JSON.parse(options) as Record<string, unknown>;
+  const hasKeys = Array.isArray(keys) && keys.length > 0;
+  if (name !== 'digitalocean' || hasKeys || String(image).startsWith('ubuntu-')) return [];
+  return [`DigitalOcean may reject the machines of role ${role} unless you set options.ssh_keys`];
+}
+
 const prepareApply: OperationHooks['prepareApply'] = async (context, { roles }) => {
   const node = nodeOf(context);
   const before = (role: string): Provider | undefined => node.envView().roles.get(role)?.provider;
@@ -56,7 +64,7 @@ const prepareApply: OperationHooks['prepareApply'] = async (context, { roles }) 
   const costs: string[] = [];
   for (const { name, provider } of concerned)
     if (provider && provider.max > 0 && !isSameValue(provider, before(name)))
-      costs.push(await costOf(context, name, provider));
+      costs.push(await costOf(context, name, provider), ...sshKeyWarnings(name, provider));
   const params = { roles: concerned.map(({ name }) => name) };
   const write = async (): Promise<void> => {
     if (isHome(node))
