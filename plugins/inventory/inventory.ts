@@ -19,7 +19,7 @@ import {
   readOs,
   readPrivileges,
 } from './system.ts';
-import { queryEngine, engineEndpoint, socketOf, ToolVersions, toolDirs } from './tools.ts';
+import { queryEngine, engineEndpoint, socketOf, toolVersions } from './tools.ts';
 import { listBlockDevices } from '../shared/block-devices.ts';
 
 export interface InventoryConfig {
@@ -60,7 +60,6 @@ export function inventoryPlugin(settings: Partial<InventoryConfig> = {}): Plugin
 export class RunningInventory implements RunningPlugin {
   readonly #context: PluginContext;
   readonly #config: InventoryConfig;
-  readonly #tools = new ToolVersions(toolDirs(process.env['PATH'] ?? ''));
   #current: InventoryFact | null = null;
   #takenAtMs = Number.NEGATIVE_INFINITY;
   #running: Promise<InventoryFact> | null = null;
@@ -105,7 +104,7 @@ export class RunningInventory implements RunningPlugin {
   async purge(): Promise<void> {}
 
   async #take(): Promise<InventoryFact> {
-    const taken = await takeInventory(this.#config, this.#tools, this.#context.clock);
+    const taken = await takeInventory(this.#config, this.#context.clock);
     this.#current = taken;
     this.#takenAtMs = this.#context.clock.monotonicMs();
     if (taken.gaps.length > 0) this.#context.log.warn('inventory.gaps', { gaps: taken.gaps });
@@ -117,7 +116,6 @@ export class RunningInventory implements RunningPlugin {
 /** Collects the complete inventory. Anything that cannot be read is listed in `gaps`. */
 async function takeInventory(
   config: InventoryConfig,
-  versions: ToolVersions,
   clock: PluginContext['clock'],
 ): Promise<InventoryFact> {
   const source: Source = { root: config.sysroot, gaps: [] };
@@ -135,7 +133,7 @@ async function takeInventory(
     bootId: readBootId(source, config.bootIdPath),
     machineId: readValue(source, 'etc/machine-id').then((id) => id || null),
     engine: queryEngine(config.engineEndpoint),
-    tools: config.sysroot === '/' ? versions.read() : {},
+    tools: config.sysroot === '/' ? toolVersions() : {},
     privileges: readPrivileges(source, socketOf(config.engineEndpoint)),
     interfaces: readInterfaces(source),
     load: readLoad(source),

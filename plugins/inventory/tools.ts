@@ -1,102 +1,26 @@
 /** Detects the container engine and related tools, and their versions. */
-import { execFile } from 'node:child_process';
-import { stat } from 'node:fs/promises';
 import http from 'node:http';
-import path from 'node:path';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
+import { findProgram } from '../shared/find-program.ts';
 
-/** The arguments that make each tool print its version. The first version-like string in the output is used. */
-const versionArgs: Readonly<Record<string, readonly string[]>> = {
-  docker: ['--version'],
-  iptables: ['--version'],
-  nft: ['--version'],
-  ip: ['-V'],
-  conntrack: ['--version'],
-  systemctl: ['--version'],
-  'rc-service': ['--version'],
-  curl: ['--version'],
-  openssl: ['version'],
-  haproxy: ['-v'],
-};
+const networkTools = ['iptables', 'nft', 'ip', 'conntrack'];
+const tools = ['docker', ...networkTools, 'systemctl', 'rc-service', 'curl', 'openssl', 'haproxy'];
+/** A daemon that a service manager started may not have these in its PATH. */
+const systemPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
-const askTimeoutMs = 2_000;
 const outputBytesMax = 64 << 10;
 const engineTimeoutMs = 2_000;
 
-/** Caches tool versions by file size and modification time, so that a refresh only runs a tool if it was replaced. */
-export class ToolVersions {
-  readonly #known = new Map<string, { stamp: string; version: string }>();
-  readonly #dirs: readonly string[];
-
-  readonly #timeoutMs: number;
-
-  /** `dirs` lists the directories to search, in order. */
-  constructor(dirs: readonly string[], timeoutMs = askTimeoutMs) {
-    this.#dirs = dirs;
-    this.#timeoutMs = timeoutMs;
-  }
-
-  /** Returns each tool's version: null if it is not installed, or 'unknown' if it does not report one. */
-  async read(): Promise<Record<string, string | null>> {
-    const entries = Object.entries(versionArgs).map(
-      async ([tool, args]) => [tool, await this.#versionOf(tool, args)] as const,
-    );
-    return Object.fromEntries(await Promise.all(entries));
-  }
-
-  async #versionOf(tool: string, args: readonly string[]): Promise<string | null> {
-    const found = await this.#find(tool);
-    if (found === null) return null;
-    const known = this.#known.get(tool);
-    if (known?.stamp === found.stamp) return known.version;
-    const version = await queryVersion(found.file, args, this.#timeoutMs);
-    // Do not cache a timeout, which may be due to a stalled host.
-    if (version === null) return 'unknown';
-    this.#known.set(tool, { stamp: found.stamp, version });
-    return version;
-  }
-
-  async #find(tool: string): Promise<{ file: string; stamp: string } | null> {
-    for (const dir of this.#dirs) {
-      const file = path.join(dir, tool);
-      const info = await stat(file).catch(() => null);
-      if (info?.isFile()) return { file, stamp: `${file} ${info.size} ${info.mtimeMs}` };
-    }
-    return null;
-  }
-}
-
-/** Adds the system directories to PATH, because a daemon started by a service manager may not have them. */
-export function toolDirs(pathVariable: string): readonly string[] {
-  const dirs = [
-    ...pathVariable.split(path.delimiter),
-    '/usr/local/sbin',
-    '/usr/local/bin',
-    '/usr/sbin',
-    '/usr/bin',
-    '/sbin',
-    '/bin',
-  ];
-  return [...new Set(dirs.filter((dir) => dir.startsWith('/')))];
-}
-
-/** Runs a tool and extracts its version. Returns null on a timeout. */
-function queryVersion(
-  file: string,
-  args: readonly string[],
-  timeoutMs: number,
-): Promise<string | null> {
-  const options = {
-    timeout: timeoutMs,
-    maxBuffer: outputBytesMax,
-    env: { PATH: process.env['PATH'], LC_ALL: 'C' },
-  };
-  return new Promise((resolve) => {
-    execFile(file, args, options, (error, stdout, stderr) => {
-      if (error?.killed === true) return resolve(null);
-      resolve(/\d+\.\d+[\w.+~-]*|\b\d{2,}\b/.exec(stdout + stderr)?.[0] ?? 'unknown');
-    });
+/** Returns each tool's version: null if it is not installed, or 'unknown' if it does not report one. */
+export async function toolVersions(
+  path = `${process.env['PATH'] ?? '/bin'}:${systemPath}`,
+  timeoutMs = 2_000,
+): Promise<Record<string, string | null>> {
+  const entries = tools.map(async (tool) => {
+    const found = await findProgram(tool, { path, timeoutMs });
+    return [tool, found && (found.version ?? 'unknown')] as const;
   });
+  return Object.fromEntries(await Promise.all(entries));
 }
 
 /** Returns the engine endpoint from DOCKER_HOST, or Docker's default. */

@@ -2,6 +2,7 @@
 import { mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { ClusterError } from '../../daemon/errors.ts';
+import { checkVersion } from '../shared/installation.ts';
 import { installCommand } from '../shared/packages.ts';
 import { runTool, type ToolResult } from '../shared/tools.ts';
 import { refuse, textOf, type Given } from './input.ts';
@@ -50,6 +51,8 @@ async function keygen(given: Given, line: string, ...args: string[]): Promise<To
   await writeFile(`${work.path}/signers`, `${line}\n`);
   const script = 'cd "$0" && TZ=UTC exec ssh-keygen -Y "$@" -n trellis -f signers -s sig <package';
   const result = await runTool('sh', ['-c', script, work.path, ...args]);
+  // ssh-keygen does not print its version, but it comes with ssh.
+  if (result.code !== 0) await checkVersion('ssh', ['8.2', 'the signatures of packages']);
   if (!result.isMissing) return result;
   throw new ClusterError('TOOL_MISSING', { tool: 'ssh-keygen', how: installCommand(['ssh']) });
 }

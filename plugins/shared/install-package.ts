@@ -16,8 +16,8 @@ const installs: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Returns the path of a program in PATH. */
-export function programPath(program: string): string | undefined {
-  const dirs = (process.env['PATH'] ?? '').split(delimiter).filter((dir) => dir !== '');
+export function programPath(program: string, path = process.env['PATH'] ?? ''): string | undefined {
+  const dirs = path.split(delimiter).filter((dir) => dir !== '');
   return dirs.map((dir) => join(dir, program)).find((file) => existsSync(file));
 }
 

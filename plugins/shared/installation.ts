@@ -1,8 +1,10 @@
-/** Installs a server program in the background, because that can take minutes. */
+/** Makes sure that a program from the table in `packages.ts` is installed and recent enough. */
 import type { PluginContext } from '../api.ts';
+import { findProgram } from './find-program.ts';
 import { hostError } from './host-error.ts';
-import { canInstall, installPackage } from './install-package.ts';
-import { installCommand } from './packages.ts';
+import { canInstall, installPackage, programPath } from './install-package.ts';
+import { oneAtATime } from './one-at-a-time.ts';
+import { installCommand, isOlder, programTable } from './packages.ts';
 import { runTool } from './tools.ts';
 import { hasSystemd } from './unit.ts';
 
@@ -11,7 +13,13 @@ export interface Installable {
   /** Completes 'is needed to'. */
   readonly purpose: string;
   /** The distribution's own units, which are disabled after the installation. */
-  readonly units: readonly string[];
+  readonly units?: readonly string[];
+}
+
+export interface InstallOptions {
+  readonly progress?: (text: string) => void;
+  /** Whether missing programs are installed. Defaults to true. */
+  readonly mayInstall?: boolean;
 }
 
 type Context = Pick<PluginContext, 'clock' | 'log' | 'requestReconcile'>;
@@ -20,8 +28,40 @@ type Context = Pick<PluginContext, 'clock' | 'log' | 'requestReconcile'>;
 const retryMs = 300_000;
 
 /** Package managers lock their database, so installations run one at a time. */
-let queue: Promise<unknown> = Promise.resolve();
+const inTurn = oneAtATime();
 
+/** Finds a program, installs it if necessary, and checks its version. Rejects with CONFLICT, which names the remedy. */
+export async function requireProgram(
+  wanted: Installable,
+  { mayInstall = true, progress }: InstallOptions = {},
+): Promise<void> {
+  const { program, purpose } = wanted;
+  if (programPath(program) === undefined) {
+    const ways = [installCommand([program]), programTable[program]?.remedy ?? []].flat();
+    const how = `install it with: ${ways.join(', or ')}`;
+    if (!mayInstall || !canInstall())
+      throw hostError(`${program} is needed to ${purpose} but is not installed`, how);
+    progress?.(`installing ${program}`);
+    await inTurn(() => install(wanted, how));
+  }
+  await checkVersion(program);
+}
+
+/** Rejects with CONFLICT if a program is known to be too old. Pass `minimum` if one feature needs more than the table. */
+export async function checkVersion(
+  program: string,
+  minimum = programTable[program]?.minimum,
+): Promise<void> {
+  if (minimum === undefined) return;
+  const { version = null } = (await findProgram(program)) ?? {};
+  if (isOlder(version, minimum[0]))
+    throw hostError(
+      `${program} ${version} is too old: Trellis needs ${minimum[0]} or later for ${minimum[1]}`,
+      programTable[program]?.remedy ?? `install a newer ${program}, or upgrade the distribution`,
+    );
+}
+
+/** Installs a program in the background, because that can take minutes. */
 export class Installation {
   isInProgress = false;
   readonly #context: Context;
@@ -31,6 +71,14 @@ export class Installation {
   constructor(context: Context, wanted: Installable) {
     this.#context = context;
     this.#wanted = wanted;
+  }
+
+  /** Like `requireProgram`, but returns false instead of waiting for the installation. */
+  async isReady(): Promise<boolean> {
+    if (programPath(this.#wanted.program) === undefined) this.begin();
+    if (this.isInProgress) return false;
+    await checkVersion(this.#wanted.program);
+    return true;
   }
 
   /**
@@ -44,8 +92,7 @@ export class Installation {
       throw this.#failed.error;
     this.isInProgress = true;
     log.info('package.installing', { program });
-    queue = queue
-      .then(() => install(this.#wanted))
+    void requireProgram(this.#wanted)
       .catch((error: unknown) => (this.#failed = { error, atMs: clock.monotonicMs() }))
       .finally(() => {
         this.isInProgress = false;
@@ -54,22 +101,15 @@ export class Installation {
   }
 }
 
-async function install({ program, purpose, units }: Installable): Promise<void> {
-  const how = `install it with: ${installCommand([program])}`;
-  if (!canInstall())
-    throw hostError(`${program} is needed to ${purpose} but is not installed`, how);
+async function install({ program, purpose, units = [] }: Installable, how: string): Promise<void> {
   const systemctl = async (...words: string[]): Promise<void> => {
     for (const unit of hasSystemd() ? units : [])
       await runTool('systemctl', [...words, '--quiet', unit]);
   };
   // Debian starts a server when it is installed, on ports that no firewall rule covers.
   await systemctl('mask', '--runtime');
-  let lastLine: string | null;
-  try {
-    lastLine = await installPackage(program);
-  } finally {
-    await systemctl('unmask', '--runtime');
-  }
+  const lastLine = await installPackage(program);
+  await systemctl('unmask', '--runtime');
   if (lastLine !== null)
     throw hostError(
       `failed to install ${program}, which is needed to ${purpose}: ${lastLine}`,

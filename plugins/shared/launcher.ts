@@ -81,7 +81,8 @@ class Shell {
       untilMark(stream, { mark: this.#mark, charsMax, onMuch: onOverflow }),
     );
     this.#hold(true);
-    this.#child.stdin.write(scriptOf(words, options, this.#mark));
+    // The shell would remember a program's path, and miss a newer one in /usr/local.
+    this.#child.stdin.write(`hash -r; ${scriptOf(words, options, this.#mark)}`);
     const ended = await Promise.race([Promise.all(outputs.map(({ text }) => text)), gone.promise]);
     this.#hold(false);
     for (const { stop: stopReading } of outputs) stopReading();

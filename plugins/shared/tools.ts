@@ -15,7 +15,7 @@ export interface ToolResult {
 const outputCharsMax = 64 << 20;
 const toolTimeoutMs = 20_000 * (timeoutFactor() ?? 1);
 /** The exit code for "command not found". */
-const notFound = 127;
+export const notFound = 127;
 
 /** Runs a tool and returns its result. Never throws. */
 export async function runTool(
@@ -37,14 +37,13 @@ export async function mustRunTool(
   const result = await runTool(program, args, options);
   const tool = options.name ?? program;
   if (result.code === 0) return result.stdout;
-  if (result.isMissing) {
-    const how = installCommand([tool]);
-    throw new PluginError(
-      'TOOL_MISSING',
-      { tool, how },
-      `${tool} is not installed on this host; install it with: ${how}`,
-    );
-  }
+  if (result.isMissing) throw toolMissing(tool);
   const reason = result.stderr.trim().slice(0, 1000) || `exit code ${result.code}`;
   throw new PluginError('COMMAND_FAILED', { command: tool, reason }, `${tool} failed: ${reason}`);
+}
+
+export function toolMissing(tool: string): PluginError {
+  const how = installCommand([tool]);
+  const message = `${tool} is not installed on this host; install it with: ${how}`;
+  return new PluginError('TOOL_MISSING', { tool, how }, message);
 }

@@ -29,7 +29,7 @@ async function sshd(args: readonly string[]): Promise<string> {
   }
   if (result.code === 0) return result.stdout;
   if (result.isMissing)
-    throw hostError('sshd is not installed', `install it: ${installCommand(['openssh-server'])}`);
+    throw hostError('sshd is not installed', `install it: ${installCommand(['sshd'])}`);
   throw hostError(
     `sshd rejects its configuration, so new accounts cannot log in: ${outputOf(result)}`,
     'correct the configuration, and check it with `sshd -t`',

@@ -31,7 +31,7 @@ export async function setSudoers(names: readonly string[]): Promise<boolean> {
   if (kept.length === rules.length) return isChanged;
   const result = await runTool('visudo', ['-c', '-f', '-'], { input: rules.join('\n') });
   if (result.isMissing)
-    throw hostError('sudo is not installed', `install it: ${installCommand(['sudo'])}`);
+    throw hostError('sudo is not installed', `install it: ${installCommand(['visudo'])}`);
   if (result.code !== 0)
     throw hostError(
       `visudo rejects the rules for accounts: ${outputOf(result)}`,

@@ -7,6 +7,7 @@ import { basename, dirname } from 'node:path';
 import { fieldsOf, textOr } from '../../../crdt/facts/fact-fields.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { readText, writeFileAtomic } from '../../shared/atomic-file.ts';
+import { checkVersion } from '../../shared/installation.ts';
 import { mustRunTool, runTool } from '../../shared/tools.ts';
 import { networkFile, type StaticSettings } from './network-file.ts';
 
@@ -23,8 +24,10 @@ export function savedFile(link: string): string {
 /** Returns the active `.network` file, which is empty if systemd-networkd does not manage the interface. */
 export async function linkStatus(link: string): Promise<{ file: string; isConfigured: boolean }> {
   const { code, stdout } = await runTool('networkctl', ['--json=short', 'status', link]);
-  const { NetworkFile, AdministrativeState } = fieldsOf(code === 0 && JSON.parse(stdout));
-  return { file: textOr(NetworkFile), isConfigured: AdministrativeState === 'configured' };
+  const status = fieldsOf(code === 0 && JSON.parse(stdout));
+  // systemd 249 has the second name.
+  const state = status['AdministrativeState'] ?? status['SetupState'];
+  return { file: textOr(status['NetworkFile']), isConfigured: state === 'configured' };
 }
 
 /** Returns the file to try: the static settings, or without them, the host's own. Throws CONFLICT. */
@@ -34,6 +37,7 @@ export async function trialText(link: string, settings?: StaticSettings): Promis
   if ((await readText(trialFile)) !== null)
     throw refuse('another address change is in progress', 'wait for it, or keep it with --keep');
   const isRunning = (await runTool('systemctl', ['is-active', 'systemd-networkd'])).code === 0;
+  if (isRunning) await checkVersion('networkctl');
   const active = isRunning ? basename((await linkStatus(link)).file) : '';
   if (active === '')
     throw refuse(

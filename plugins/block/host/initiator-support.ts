@@ -1,7 +1,6 @@
 /** Installs and checks what a host needs to use volumes. */
 import type { PluginContext } from '../../api.ts';
 import { mountProblem } from '../../shared/container.ts';
-import { programPath } from '../../shared/install-package.ts';
 import { Installation } from '../../shared/installation.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { runTool } from '../../shared/tools.ts';
@@ -12,19 +11,17 @@ export class InitiatorSupport {
   /** Why this host cannot use volumes, or null if it can. */
   problem: string | null = 'checking whether this host can use iSCSI';
   readonly #context: PluginContext;
-  readonly #installations: ReadonlyMap<string, Installation>;
+  readonly #installations: Readonly<Record<string, Installation>>;
   #checkedMs = -Infinity;
 
   constructor(context: PluginContext) {
     this.#context = context;
     // open-iscsi's own unit would log out at shutdown while services are still writing.
-    const programs = { iscsiadm: ['open-iscsi.service'], mdadm: [] };
-    this.#installations = new Map(
-      Object.entries(programs).map(([program, units]) => [
-        program,
-        new Installation(context, { program, units, purpose: 'use iSCSI volumes' }),
-      ]),
-    );
+    const [units, purpose] = [['open-iscsi.service'], 'use iSCSI volumes'];
+    this.#installations = {
+      iscsiadm: new Installation(context, { program: 'iscsiadm', purpose, units }),
+      mdadm: new Installation(context, { program: 'mdadm', purpose }),
+    };
   }
 
   async check(): Promise<void> {
@@ -40,9 +37,8 @@ export class InitiatorSupport {
     for (const name of ['iscsi_tcp', 'sd_mod', 'raid1'])
       if ((await runTool('modprobe', [name])).code !== 0)
         return `the kernel has no module ${name}, which iSCSI volumes need`;
-    for (const [program, installation] of this.#installations) {
-      if (!installation.isInProgress && programPath(program) !== undefined) continue;
-      installation.begin();
+    for (const [program, installation] of Object.entries(this.#installations)) {
+      if (await installation.isReady()) continue;
       // Notice the end of the installation without delay.
       this.#checkedMs = -Infinity;
       return `installing ${program}`;

@@ -3,6 +3,7 @@ import { constants, existsSync } from 'node:fs';
 import { mkdir, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type InspectedDisk, inspectDisk, listBlockDevices } from '../../shared/block-devices.ts';
+import { btrfsProblem } from '../../shared/btrfs-problem.ts';
 import { diskSpaceAt } from '../../shared/disk-usage.ts';
 import { setFstabEntry } from '../../shared/fstab.ts';
 import { runSlow } from '../../shared/run-slow.ts';
@@ -22,7 +23,7 @@ export async function prepareDirectory(path: string, isDryRun: boolean): Promise
   const existing = existsSync(path) ? path : dirname(path);
   if (!existsSync(existing)) throw new Error(`${existing} does not exist`);
   const type = (await mustRunTool('stat', ['-fc', '%T', existing])).trim();
-  if (/^(tmpfs|ramfs|nfs|cifs|smb|fuse|v9fs|msdos|vfat|exfat)/.test(type))
+  if (/^(tmpfs|ramfs|nfs|cifs|smb|fuse|v9fs|msdos|vfat|exfat|zfs)/.test(type))
     throw new Error(`${path} is on a file system of type ${type}, which cannot hold volumes`);
   if (!isDryRun) {
     await mkdir(volumesDir(path), { recursive: true, mode: 0o700 });
@@ -35,6 +36,9 @@ export async function prepareDirectory(path: string, isDryRun: boolean): Promise
 
 /** Without a fingerprint, it only inspects the disk. With one, it formats the disk if its contents are still the same. */
 export async function prepareDisk(name: string, fingerprint?: string): Promise<PreparedPool> {
+  const problem = await btrfsProblem();
+  if (problem !== null)
+    throw new Error(`${problem}; without btrfs, format and mount the disk, and use --path`);
   const all = await listBlockDevices();
   const wanted = name.trim().toLowerCase();
   const found = all.filter((one) =>

@@ -2,7 +2,8 @@
 import { networkInterfaces } from 'node:os';
 import { PluginError } from '../../api.ts';
 import { launch, type CommandResult } from '../../shared/launcher.ts';
-import { installCommand } from '../../shared/packages.ts';
+import { checkVersion } from '../../shared/installation.ts';
+import { notFound, toolMissing } from '../../shared/tools.ts';
 import type { Interface } from './policy.ts';
 import { hasNetAdmin } from '../../shared/network-rules.ts';
 
@@ -15,8 +16,7 @@ export interface Machine {
 
 const limits = { timeoutMs: 20_000, charsMax: 64 << 20 };
 const reasonCharsMax = 300;
-/** The exit code for "command not found". */
-const notFound = 127;
+
 export function thisMachine(): Machine {
   return {
     enter: [],
@@ -40,19 +40,16 @@ export function isMissing({ code }: CommandResult): boolean {
   return code === notFound;
 }
 
-/** Runs a tool and resolves to its output. Rejects with TOOL_MISSING or COMMAND_FAILED. */
+/** Runs a tool and resolves to its output. Rejects with TOOL_MISSING, COMMAND_FAILED or, if it is too old, CONFLICT. */
 export async function mustRun(machine: Machine, words: readonly string[]): Promise<string> {
   const ended = await run(machine, words);
   if (ended.code === 0) return ended.stdout;
+  await checkVersion(words[0] ?? '');
   throw errorOf(words[0] ?? '', ended);
 }
 
 export function errorOf(tool: string, ended: CommandResult): PluginError {
-  if (isMissing(ended)) {
-    const how = installCommand([tool === 'ss' ? 'ip' : tool]);
-    const message = `${tool} is not installed on this host; install it with: ${how}`;
-    return new PluginError('TOOL_MISSING', { tool, how }, message);
-  }
+  if (isMissing(ended)) return toolMissing(tool);
   const firstLine = (ended.stderr.trim() || ended.stdout.trim()).split('\n')[0] ?? '';
   const reason = firstLine.slice(0, reasonCharsMax) || `exit code ${ended.code}`;
   return new PluginError('COMMAND_FAILED', { command: tool, reason }, `${tool} failed: ${reason}`);

@@ -380,8 +380,8 @@ function failureOf(item: keyof typeof consequences, error: unknown): ItemFailure
   const { code = 'COMMAND_FAILED', details = {} } = error instanceof PluginError ? error : {};
   const isMissing = code === 'TOOL_MISSING';
   const reason = `${consequences[item]}: ${isMissing ? `${String(details['tool'])} is not installed` : reasonOf(error)}`;
-  const todo = isMissing
-    ? `install it with: ${String(details['how'])}`
-    : 'run `trellis firewall show` for details; Trellis retries automatically';
+  const { how, todo: remedy } = details as { how?: string; todo?: string };
+  const usual = 'run `trellis firewall show` for details; Trellis retries automatically';
+  const todo = isMissing ? `install it with: ${how}` : (remedy ?? usual);
   return { ...conflict(item, reason, todo), code, details: { ...details, reason, todo } };
 }

@@ -16,8 +16,9 @@ import { scriptPath } from '../scripts/run.ts';
 import { mirrorPort } from '../../../crdt/privileges/containers.ts';
 import { hasSystemd } from '../../shared/unit.ts';
 import { runTool } from '../../shared/tools.ts';
-import { installPackage, canInstall, programPath } from '../../shared/install-package.ts';
-import { packageManager, installCommand } from '../../shared/packages.ts';
+import { canInstall } from '../../shared/install-package.ts';
+import { requireProgram } from '../../shared/installation.ts';
+import { packageManager } from '../../shared/packages.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 
@@ -102,17 +103,8 @@ async function prepareHost({ progress }: BuildContext, dir: string): Promise<voi
       dir: dirname(dir),
       reason: `a build needs ${formatBytes(needed)}, and ${formatBytes(bavail * bsize)} are free`,
     });
-  for (const program of ['mmdebstrap', 'mksquashfs'].filter(
-    (one) => programPath(one) === undefined,
-  )) {
-    progress(`installing ${program}`);
-    const error = await installPackage(program);
-    if (error !== null)
-      throw failure(
-        `failed to install ${program}: ${error}`,
-        `run \`${installCommand([program])}\``,
-      );
-  }
+  for (const program of ['mmdebstrap', 'mksquashfs'])
+    await requireProgram({ program, purpose: 'build a system' }, { progress });
 }
 
 async function copyInputs(

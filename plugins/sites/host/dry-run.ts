@@ -9,7 +9,7 @@ import { blamedSite, draftFiles, computeFingerprint } from './draft.ts';
 import { requestRules } from './frontends.ts';
 import { validateFiles } from './generations.ts';
 import { files } from './labels.ts';
-import { findProgram } from './program.ts';
+import { findHaproxy } from './program.ts';
 import { buildTlsFiles } from './tls-files.ts';
 import type { BalancerTrial } from '../schema/balancer-fact.ts';
 
@@ -23,7 +23,7 @@ export interface Trial {
 const refusalsMax = 10;
 
 export async function tryOut(stateDir: string, trial: Trial): Promise<BalancerTrial> {
-  const program = await findProgram();
+  const program = await findHaproxy();
   const read = trial.adopted === null ? { text: null } : await readAdopted(trial.adopted);
   const text = 'text' in read ? read.text : null;
   const shared = text === null ? null : withTrellisRules(text, requestRules(trial, true));

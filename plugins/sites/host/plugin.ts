@@ -36,7 +36,8 @@ import { Generations } from './generations.ts';
 import { files } from './labels.ts';
 import { takenPorts, describePortConflict } from './listeners.ts';
 import { BalancerProcess, unitName } from './process.ts';
-import { findProgram, programStamp, type Program } from './program.ts';
+import { programStamp } from '../../shared/find-program.ts';
+import { findHaproxy, type Program } from './program.ts';
 import { tryOut, type Trial } from './dry-run.ts';
 import { Installation } from '../../shared/installation.ts';
 
@@ -139,7 +140,7 @@ export class RunningBalancer implements RunningPlugin {
       this.#wanted = view.balancer ?? null;
       if (view.balancer === undefined) return { changes: await this.#remove(), failures: [] };
       this.#stamp = await this.#stampOf(view.balancer);
-      const program = await findProgram();
+      const program = await findHaproxy();
       if (program !== null)
         return await this.#apply({ ...view, balancer: view.balancer }, program, signal);
       this.#installation.begin();
@@ -175,8 +176,8 @@ export class RunningBalancer implements RunningPlugin {
    * configuration refers to.
    */
   async #stampOf({ adopted }: DesiredBalancer): Promise<string> {
-    if (adopted === null) return `${programStamp()}`;
-    return `${programStamp()} ${await fileStamp(adopted)} ${await this.#administrator.filesStamp(adopted)}`;
+    if (adopted === null) return `${programStamp('haproxy')}`;
+    return `${programStamp('haproxy')} ${await fileStamp(adopted)} ${await this.#administrator.filesStamp(adopted)}`;
   }
 
   /**
@@ -372,7 +373,7 @@ export class RunningBalancer implements RunningPlugin {
     const running = await this.#control.running();
     const taken = await this.#taken(ports, running, this.#wanted?.adopted ?? null);
     return {
-      isInstalled: programStamp() !== null,
+      isInstalled: programStamp('haproxy') !== null,
       taken: [...taken].map(([port, by]) => ({ port, by })),
     };
   }

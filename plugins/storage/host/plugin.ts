@@ -33,7 +33,7 @@ import { Mover } from './move.ts';
 import type { StoragePorts } from './ports.ts';
 import type { Replacement } from './replace-data.ts';
 import type { HostParts, KeptData } from './replicator.ts';
-import { CopyTool, toolFailure } from './rsync/copy-tool.ts';
+import { CopyTool } from './rsync/copy-tool.ts';
 import { writeRelay } from './rsync/copy.ts';
 import type { MovedFiles, MoveOptions, RunningStorage } from './running-storage.ts';
 import { pollIntervalMs, StorageStatus, type StorageRow } from './storage-status.ts';
@@ -87,7 +87,7 @@ class Storage implements RunningStorage {
   readonly #parts: HostParts;
   readonly #support: SnapshotSupport;
   readonly #paths: StoragePaths;
-  readonly #tool: CopyTool;
+  readonly #tool = new CopyTool();
   readonly #scheduler: ReplicationScheduler;
   readonly #managed = new Map<string, ManagedStorage>();
   readonly #desired = new Map<string, DesiredStorage>();
@@ -122,7 +122,6 @@ class Storage implements RunningStorage {
     this.#paths = grounds;
     this.#support = support;
     this.#mover = new Mover(grounds, options.context.clock);
-    this.#tool = new CopyTool(options.context.log);
     this.#scheduler = new ReplicationScheduler(options, this.#tool, () => this.#publishSoon());
   }
 
@@ -195,7 +194,7 @@ class Storage implements RunningStorage {
     await this.#paths.note([...wanted.values()], view);
     this.#unopened = unopened;
     this.#lost = lost;
-    if (this.#tool.fault !== null) failures.push(toolFailure(this.#tool.fault));
+    if (this.#tool.fault !== null) failures.push(this.#tool.fault);
     this.#publish();
     return { changes, failures };
   }
@@ -365,7 +364,7 @@ class Storage implements RunningStorage {
     const isSync = this.#desired.get(id)?.driver === 'sync' && managed.method === 'rsync';
     const fitness = managed.fitness();
     return isSync && fitness.isFit && this.#tool.fault !== null
-      ? { isFit: false, why: this.#tool.fault }
+      ? { isFit: false, why: this.#tool.fault.message }
       : fitness;
   }
 

@@ -47,7 +47,6 @@ export class ReplicationScheduler {
     void managed.follow(isEager).then((hasCopied) => {
       this.#following.delete(id);
       const hasFailed = managed.row().reason !== null;
-      if (hasFailed) this.#tool.doubt();
       const waitMs = Math.min(failureWaitMsMax, (retry?.waitMs ?? failureWaitMsMin / 2) * 2);
       if (hasFailed) this.#retryAtMs.set(id, { atMs: nowMs + waitMs, waitMs, wasAway, source });
       else this.#retryAtMs.delete(id);

@@ -34,6 +34,7 @@ const partial: Readonly<Record<string, string>> = {
   'daemon/trust/certificates.ts': 'certificates.ts',
   'plugins/generated/daemon.ts': 'plugins.ts',
   'plugins/inventory/inventory.ts': 'inventory.ts',
+  'plugins/shared/find-program.ts': 'find-program.ts',
   'plugins/shared/launcher.ts': 'launcher.ts',
 };
 

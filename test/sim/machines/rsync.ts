@@ -16,7 +16,6 @@ const [fileErrorExit, streamErrorExit, partialExit] = [11, 12, 23];
 
 export async function rsync(invocation: Invocation): Promise<number> {
   const { args } = invocation;
-  if (args.includes('--version')) return 0;
   const [from = '', to = ''] = args.slice(-2);
   if (args.includes('--sender')) {
     const entries = list(to);

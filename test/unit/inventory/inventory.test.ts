@@ -15,7 +15,7 @@ import {
 import { scopeOf } from '../../../plugins/inventory/network.ts';
 import { withinMs } from '../../../plugins/inventory/source.ts';
 import { eventually } from '../../await.ts';
-import { queryEngine, ToolVersions } from '../../../plugins/inventory/tools.ts';
+import { queryEngine, toolVersions } from '../../../plugins/inventory/tools.ts';
 
 const tree: Record<string, string> = {
   'proc/cpuinfo':
@@ -247,11 +247,11 @@ test("caches a tool's version until its executable changes", async () => {
       mode: 0o755,
     });
   write('7.88.1');
-  const tools = new ToolVersions([root]);
-  expect((await tools.read())['curl']).toBe('7.88.1');
-  expect((await tools.read())['curl']).toBe('7.88.1');
+  const read = () => toolVersions(root);
+  expect((await read())['curl']).toBe('7.88.1');
+  expect((await read())['curl']).toBe('7.88.1');
   write('10.2.33.4');
-  const second = await tools.read();
+  const second = await read();
   expect(second['curl']).toBe('10.2.33.4');
   expect(second['haproxy']).toBeNull();
 });
@@ -259,12 +259,12 @@ test("caches a tool's version until its executable changes", async () => {
 test('retries the version query of a tool that timed out', async () => {
   const isSlow = path.join(root, 'slow');
   writeFileSync(isSlow, '');
-  const script = `#!/bin/sh\n[ ! -e ${isSlow} ] || exec sleep 60\necho curl 7.88.1\n`;
+  const script = `#!/bin/sh\n[ ! -e ${isSlow} ] || exec /bin/sleep 60\necho curl 7.88.1\n`;
   writeFileSync(path.join(root, 'curl'), script, { mode: 0o755 });
-  const tools = new ToolVersions([root], 500);
-  expect((await tools.read())['curl']).toBe('unknown');
+  const read = () => toolVersions(root, 500);
+  expect((await read())['curl']).toBe('unknown');
   rmSync(isSlow);
-  await eventually(async () => (await tools.read())['curl'] === '7.88.1', { withinMs: 30_000 });
+  await eventually(async () => (await read())['curl'] === '7.88.1', { withinMs: 30_000 });
 });
 
 test('times out a check that hangs, but not one that was delayed by a blocked process', async () => {

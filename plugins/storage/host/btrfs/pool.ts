@@ -7,7 +7,7 @@
  *
  * The image is fully allocated, because a write to a sparse image on a full disk causes an I/O error. It grows online.
  */
-import { mkdir, readFile, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
+import { mkdir, readFile, readdir, rename, rm, rmdir, stat, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { formatBytes } from '../../../shared/sizes.ts';
 import { defaultPoolDirectory } from '../../../storage-api.ts';
@@ -19,6 +19,7 @@ import { diskSpaceAt } from '../../../shared/disk-usage.ts';
 import { run, runScript } from './commands.ts';
 import { setFstabEntry } from '../../../shared/fstab.ts';
 
+const zfsType = 0x2fc12fc1;
 const mebibyte = 1 << 20;
 /**
  * The minimum size of the btrfs image file (the pool). A smaller btrfs file system runs out of metadata space too
@@ -147,8 +148,8 @@ export class Pool {
       const device = this.#device;
       if (device === null) return;
       const { size, blocks } = await stat(this.#image);
-      // Reallocate the image, because `fstrim` punches holes in it.
-      if (blocks * 512 < size - growthBytesMin)
+      // Reallocate the image, because `fstrim` punches holes in it. On ZFS, that has no effect.
+      if (blocks * 512 < size - growthBytesMin && (await statfs(this.#image)).type !== zfsType)
         await run(['fallocate', '-l', `${size}`, this.#image]);
       const space = await diskSpaceAt(this.mountPoint);
       const freeBytes = space.freeBytes - (await this.#cachedBytes());

@@ -1,15 +1,13 @@
 /** Checks whether this host can keep storage in btrfs subvolumes, and keeps its btrfs image files large enough. */
-import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { PluginContext } from '../../../api.ts';
-import { installCommand } from '../../../shared/packages.ts';
+import { btrfsProblem } from '../../../shared/btrfs-problem.ts';
 import { reasonOf } from '../../../shared/reason.ts';
-import { runTool } from '../../../shared/tools.ts';
 import { Disks } from '../disks.ts';
 import { Pool } from './pool.ts';
 
-/** In-memory and network file systems, on which a btrfs image file cannot be stored safely. */
-const unsuitableTypes = /^(tmpfs|ramfs|nfs|cifs|smb|fuse|9p|virtiofs|vfat|ceph)/;
+/** A btrfs image file is not safe in memory, on the network, or on ZFS, where `fallocate` reserves nothing. */
+export const unsuitableTypes = /^(tmpfs|ramfs|nfs|cifs|smb|fuse|9p|virtiofs|vfat|ceph|zfs)/;
 
 /**
  * How often to check whether the btrfs image files need to grow. A fast disk writes a few hundred megabytes in this
@@ -46,7 +44,7 @@ export class SnapshotSupport {
   async check(): Promise<void> {
     const before = this.problem;
     this.#checkedMs = this.#context.clock.monotonicMs();
-    this.problem = this.#mountProblem ?? (await hostProblem());
+    this.problem = this.#mountProblem ?? (await btrfsProblem());
     if (before !== null && this.problem === null)
       this.#context.requestReconcile('this host now supports snapshots');
   }
@@ -73,15 +71,6 @@ export class SnapshotSupport {
     }
     if (this.#timer !== null) this.#schedule();
   }
-}
-
-async function hostProblem(): Promise<string | null> {
-  if ((await runTool('btrfs', ['--version'])).code !== 0)
-    return `btrfs-progs is not installed (${installCommand(['btrfs-progs'])})`;
-  const hasDriver =
-    (await readFile('/proc/filesystems', 'utf8')).includes('btrfs') ||
-    (await runTool('modprobe', ['btrfs'])).code === 0;
-  return hasDriver ? null : 'the kernel does not support btrfs';
 }
 
 /**

@@ -1,46 +1,22 @@
-/** Checks that rsync is installed. Without it, a host can still have storage but cannot replicate with rsync. */
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
-import type { ItemFailure, PluginContext } from '../../../api.ts';
-import { installCommand } from '../../../shared/packages.ts';
-
-const run = promisify(execFile);
+/** Checks rsync. Without it, a host can still have storage but cannot replicate with rsync. */
+import type { ItemFailure, PluginError } from '../../../api.ts';
+import { findProgram } from '../../../shared/find-program.ts';
+import { checkVersion } from '../../../shared/installation.ts';
+import { toolMissing } from '../../../shared/tools.ts';
 
 export class CopyTool {
   /** Why rsync is unavailable, or null if no problem is known. */
-  fault: string | null = null;
-  readonly #log: PluginContext['log'];
-  /** True if rsync was found at the last check and no transfer has failed since. */
-  #isThere = false;
-
-  constructor(log: PluginContext['log']) {
-    this.#log = log;
-  }
-
-  /** Forces the next `look` to check again. Call this after a failed transfer. */
-  doubt(): void {
-    this.#isThere = false;
-  }
+  fault: ItemFailure | null = null;
 
   async look(): Promise<void> {
-    if (this.#isThere) return;
     try {
-      await run('rsync', ['--version']);
-      this.#isThere = true;
+      const found = await findProgram('rsync');
+      if (found === null || found.hasFailed) throw toolMissing('rsync');
+      await checkVersion('rsync');
       this.fault = null;
     } catch (error) {
-      this.fault = 'rsync is not installed';
-      this.#log.warn('storage.no-tool', { reason: String(error) });
+      const { code, message, details } = error as PluginError;
+      this.fault = { item: 'storage', code, message, details, isTransient: false };
     }
   }
-}
-
-export function toolFailure(reason: string): ItemFailure {
-  return {
-    item: 'storage',
-    code: 'TOOL_MISSING',
-    message: reason,
-    details: { tool: 'rsync', how: installCommand(['rsync']) },
-    isTransient: false,
-  };
 }
