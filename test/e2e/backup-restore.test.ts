@@ -152,7 +152,7 @@ describe.each(['snapshots', 'rsync'])('a project that is replicated with %s', (n
         undo: [],
       });
       await untilReplicated(copy);
-      host(0).writeFile('/root/copy/compose.yaml', project(`replication: ${name}`));
+      host(0).writeFile('/root/copy/compose.yaml', project(`replication: ${name}, ${backup}`));
       await cluster.json(0, [
         'apply',
         '-f',
@@ -166,6 +166,9 @@ describe.each(['snapshots', 'rsync'])('a project that is replicated with %s', (n
       const rows = await cluster.ask<StorageRow[]>(0, 'storage/ls');
       expect(rows.find((row) => row.name === copy)?.method).toBe(name);
       expect(await host(0).mustExec(`ls /srv/trellis/.${copy}.trellis`)).not.toContain('aside');
+      expect((await cluster.trellis(0, ['backup', 'run', copy])).stderr).toContain('it is a copy');
+      await cluster.json(0, ['backup', 'resume', copy, '--yes']);
+      expect(await backUp(copy)).toMatchObject({ storage: copy });
       await cluster.json(0, ['down', copy, '--yes']);
     },
   );

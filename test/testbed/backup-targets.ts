@@ -110,7 +110,7 @@ export class BackupTargets {
 }
 
 /** Debian 12's rclone lacks `serve s3`, which was added in version 1.65. */
-async function findRclone(): Promise<string> {
+export async function findRclone(): Promise<string> {
   const find = 'rclone serve --help | grep -q "^ *s3 " && command -v rclone';
   const onPath = await runCommand('sh', ['-c', find]);
   if (onPath.code === 0) return onPath.stdout.trim();

@@ -4,6 +4,8 @@ import { fieldsOf, numberOr, textOr } from '../../../crdt/facts/fact-fields.ts';
 import { defaultRetention } from '../../../crdt/kinds/backup.ts';
 import type { Retention } from '../../../crdt/objects.ts';
 import { reasonOf } from '../../../daemon/errors.ts';
+import { findProgram } from '../../shared/find-program.ts';
+import { isOlder } from '../../shared/packages.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import type { BackupResult, BackupRow, InitResult, PasswordTest } from '../answers.ts';
 import {
@@ -177,13 +179,25 @@ function rowsOf(
   return [data === null ? row : { ...row, data: backupDataOf(data) }];
 }
 
+/** Takes no lock, so that a full or read-only repository works too. If a prune removes needed data, restic fails. */
+export async function restoreTo(restic: Restic, id: string, dir: string, options: ResticOptions) {
+  const version = (await findProgram('restic'))?.version ?? '0';
+  // restic removes the attributes that a backup lacks, which SELinux forbids for its label.
+  const labels = isOlder(version, '0.18') ? [] : ['--exclude-xattr', 'security.selinux'];
+  await restic.run(['restore', '--no-lock', ...labels, id, '--target', dir], options);
+}
+
+function open(restic: Restic, options: ResticOptions): Promise<string> {
+  return restic.run(['cat', 'config', '--no-lock'], { timeoutMs: 120_000, ...options });
+}
+
 /** Creates a repository, or opens it if it exists. One that is full or read-only can still be restored from. */
 export async function initialize(
   restic: Restic,
   options: ResticOptions,
 ): Promise<Omit<InitResult, 'host'>> {
   try {
-    await restic.run(['cat', 'config', '--no-lock'], options);
+    await open(restic, options);
   } catch (error) {
     if (problemOf(error) !== 'missing' && problemOf(error) !== 'unmounted') throw error;
     options.progress?.('creating the repository');
@@ -200,7 +214,7 @@ export async function initialize(
 
 export async function testPassword(restic: Restic, options: ResticOptions): Promise<PasswordTest> {
   try {
-    await restic.run(['cat', 'config', '--no-lock'], options);
+    await open(restic, options);
     return 'accepted';
   } catch (error) {
     if (problemOf(error) === 'password') return 'rejected';
@@ -216,5 +230,5 @@ export async function addKey(
   options: ResticOptions,
 ): Promise<void> {
   await restic.run(['key', 'add'], { ...options, input: Buffer.from(`${password}\n`) });
-  await restic.withPassword(password).run(['cat', 'config', '--no-lock'], options);
+  await open(restic.withPassword(password), options);
 }

@@ -13,7 +13,7 @@ const causes = {
   full: {
     // SFTP has no error code for a full disk.
     pattern:
-      /Save\(.*(no space left|quota|storage ?full|insufficient storage|Write: sftp: "Failure)/i,
+      /Save\(.*(no space left|quota|storage ?full|insufficient storage|Write.*: sftp: "Failure)/i,
     reason: 'is full or cannot store more data',
     todo: () => 'free up space there; earlier backups are intact',
   },
@@ -44,7 +44,7 @@ const causes = {
     todo: ({ name, url }) => `mount ${url}, or create it with \`trellis repository init ${name}\``,
   },
   missing: {
-    pattern: /open config file: .*not exist|repository does not exist/,
+    pattern: /open config file: .*not exist|(repository|bucket) does not exist/,
     reason: 'does not exist',
     todo: ({ name, url }) => `check ${url}, or create it with \`trellis repository init ${name}\``,
   },
@@ -57,6 +57,11 @@ const causes = {
     pattern: /snapshot is empty/,
     reason: 'got no backup, because the storage is empty',
     todo: () => 'check that its services write to it',
+  },
+  labels: {
+    pattern: /xattr\.LRemove .* security\.selinux/,
+    reason: 'has a backup that restic 0.17 cannot restore under SELinux',
+    todo: () => 'install restic 0.18 or later',
   },
   damaged: {
     pattern: /repository contains errors|ciphertext verification failed/,

@@ -6,14 +6,17 @@ import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import { readText } from '../../shared/atomic-file.ts';
 import { programPath } from '../../shared/install-package.ts';
-import { problemIn, resticError } from './errors.ts';
+import type { InstallOptions } from '../../shared/installation.ts';
+import { failure, problemIn, resticError } from './errors.ts';
 import { abandonedHostname, mayUnlockAsSystem, withHostname } from './locks.ts';
-import { prepare, sshLog, type ResticHost, type Setup, type SetupOptions } from './setup.ts';
+import { prepare, sshLog, type ResticHost, type Setup } from './setup.ts';
 import type { RepositorySpec } from '../schema/kind.ts';
 
-export interface ResticOptions extends SetupOptions {
-  /** Stops restic, and makes the call reject with the signal's reason. There is no other timeout. */
+export interface ResticOptions extends InstallOptions {
+  /** Stops restic, and makes the call reject with the signal's reason. */
   readonly signal: AbortSignal;
+  /** How long one run of restic may take. By default, there is no limit. */
+  readonly timeoutMs?: number;
   /** The working directory. restic sees it as `as`, a name that stays the same even if the directory changes. */
   readonly cwd?: { readonly path: string; readonly as: string };
   readonly input?: Uint8Array;
@@ -30,6 +33,8 @@ interface Result {
 }
 
 const lockWaitMsDefault = 31 * 60_000;
+/** From version 0.18, restic would try to open a repository for 15 minutes. */
+const openRetryMs = 10_000;
 const killAfterMs = 3_000;
 const stderrCharsMax = 64 << 10;
 /** `restic backup` made a snapshot, but could not read every file. */
@@ -132,10 +137,17 @@ async function removeExpiredLocks(setup: Setup, signal: AbortSignal): Promise<vo
   if (setup.hostname !== null || (await mayUnlockAsSystem(run, Date.now()))) await run(['unlock']);
 }
 
+/** Whether a line of stderr reports an error that restic would retry for minutes in vain. */
+function isFinal(line: string, elapsedMs: number): boolean {
+  const problem = problemIn(line);
+  if (!/^Stat\(<config.* returned error/.test(line)) return problem === 'full';
+  return problem === 'denied' || problem === 'missing' || elapsedMs > openRetryMs;
+}
+
 async function runOnce(
   setup: Setup,
   args: readonly string[],
-  { signal, cwd, input, onLine, progress }: ResticOptions,
+  { signal, cwd, input, onLine, progress, timeoutMs }: ResticOptions,
 ): Promise<Result> {
   signal.throwIfAborted();
   // An orphaned restic would go on using directories that the next daemon deletes or fills.
@@ -143,7 +155,9 @@ async function runOnce(
   const command = [...tied, 'restic', ...setup.args, ...args];
   const [program = '', ...words] =
     setup.hostname === null ? command : withHostname(setup.hostname, command);
+  const startedMs = performance.now();
   const child = spawn(program, words, { env: setup.env, cwd: cwd?.path ?? '/' });
+  const timeout = timeoutMs === undefined ? null : AbortSignal.timeout(timeoutMs);
   let [stdout, stderr] = ['', ''];
   let timer: NodeJS.Timeout | undefined;
   // SIGINT lets restic remove its lock.
@@ -151,16 +165,17 @@ async function runOnce(
     if (timer === undefined) child.kill('SIGINT');
     timer ??= setTimeout(() => child.kill('SIGKILL'), killAfterMs);
   };
-  signal.addEventListener('abort', stop);
+  for (const one of [signal, timeout]) one?.addEventListener('abort', stop);
   const note = (error: Error): void => void (stderr = `${error.message}\n${stderr}`);
   // Otherwise restic would inherit the daemon's protection from the out-of-memory killer.
   if (child.pid !== undefined) writeFile(`/proc/${child.pid}/oom_score_adj`, '500').catch(note);
   child.stdin.on('error', note).end(input);
   createInterface(child.stdout).on('line', onLine ?? ((line) => (stdout += `${line}\n`)));
   createInterface(child.stderr).on('line', (line) => {
+    // What restic prints after an interruption would hide the cause.
+    if (timer !== undefined) return;
     stderr = `${stderr}${line}\n`.slice(-stderrCharsMax);
-    // restic would go on retrying for minutes.
-    if (problemIn(line) === 'full') return stop();
+    if (isFinal(line, performance.now() - startedMs)) return stop();
     const [, cause] = /returned error, retrying after \S+ (.*)/.exec(line) ?? [];
     if (cause !== undefined) progress?.(`retrying: ${setup.masker.mask(cause).slice(0, 200)}`);
   });
@@ -168,8 +183,10 @@ async function runOnce(
     child.on('error', note).on('close', (...ended) => resolve(ended)),
   );
   clearTimeout(timer);
-  signal.removeEventListener('abort', stop);
+  for (const one of [signal, timeout]) one?.removeEventListener('abort', stop);
   signal.throwIfAborted();
+  if (timeout?.aborted === true)
+    throw failure('unreachable', 'the repository does not respond', 'check its server and URL');
   if (killedBy !== null) stderr += `Fatal: restic was killed by ${killedBy}\n`;
   return { code, stdout, stderr: setup.masker.mask(stderr) };
 }

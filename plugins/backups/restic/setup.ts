@@ -1,10 +1,11 @@
 /** Prepares what restic needs on this host: the programs, a clean environment, and the files for SSH. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { asClusterError } from '../../../daemon/errors.ts';
 import type { SecretSource } from '../../secrets-api.ts';
-import { canInstall, installPackage, programPath } from '../../shared/install-package.ts';
+import { canInstall, programPath } from '../../shared/install-package.ts';
+import { requireProgram, type InstallOptions } from '../../shared/installation.ts';
 import { Masker } from '../../shared/masker.ts';
-import { installCommand } from '../../shared/packages.ts';
 import { parseCredentials, parsePassword } from '../credentials.ts';
 import { failure } from './errors.ts';
 import { uniqueHostname } from './locks.ts';
@@ -20,12 +21,6 @@ export interface ResticHost {
   readonly stateDir: string;
 }
 
-export interface SetupOptions {
-  readonly progress?: (text: string) => void;
-  /** Whether missing programs are installed. Defaults to true. */
-  readonly mayInstall?: boolean;
-}
-
 export interface Setup {
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
@@ -37,20 +32,13 @@ export interface Setup {
 /** ssh writes its errors to this file, because restic can exit before it has passed them on. */
 export const sshLog = 'ssh.log';
 
-/** Installations run one after another. */
-let installing: Promise<unknown> = Promise.resolve();
-
-async function requireProgram(program: string, options: SetupOptions): Promise<void> {
-  if (programPath(program) !== undefined) return;
-  const todo = `install it with: ${installCommand([program])}`;
-  if (options.mayInstall === false || !canInstall())
-    throw failure('program', `${program} is needed for backups but is not installed`, todo);
-  options.progress?.(`installing ${program}`);
-  const done = installing.then(() => installPackage(program));
-  installing = done;
-  const line = await done;
-  if (line !== null)
-    throw failure('other', `failed to install ${program}, which backups need: ${line}`, todo);
+async function requireForBackups(program: string, options: InstallOptions): Promise<void> {
+  await requireProgram({ program, purpose: 'use backups' }, options).catch((error: unknown) => {
+    const { reason, todo } = asClusterError(error).details;
+    // After a `program` problem the next host is asked, but a failed installation is not worth repeating on each.
+    const hasFailed = options.mayInstall !== false && canInstall() && !programPath(program);
+    throw failure(hasFailed ? 'other' : 'program', String(reason), String(todo));
+  });
 }
 
 function valueOf({ secrets }: ResticHost, repository: string, secret: string): string {
@@ -73,7 +61,7 @@ export async function prepare(
   host: ResticHost,
   repository: RepositorySpec,
   dir: string,
-  options: SetupOptions,
+  options: InstallOptions,
 ): Promise<Setup> {
   const { name, url, passwordSecret, credentialsSecret } = repository;
   const location = parseLocation(url) as Location;
@@ -88,8 +76,8 @@ export async function prepare(
     ...envOf(parsePassword(password), passwordSecret),
     ...envOf(parseCredentials(location.kind, credentials), credentialsSecret),
   };
-  await requireProgram('restic', options);
-  if (location.kind === 'sftp') await requireProgram('ssh', options);
+  await requireForBackups('restic', options);
+  if (location.kind === 'sftp') await requireForBackups('ssh', options);
   await mkdir(host.stateDir, { recursive: true, mode: 0o700 });
   const { AWS_DEFAULT_REGION: _region, ...hidden } = secrets;
   return {

@@ -1,6 +1,7 @@
 /** Downloads a backup on the host that receives it, and has the storage plugin swap it in. */
 import { chmod, chown } from 'node:fs/promises';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
+import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import { findStorage } from '../../../daemon/operations/data/replicas.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
@@ -9,8 +10,10 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { storageDataKey, type KeptData } from '../../storage/service.ts';
+import { list, restoreTo } from '../restic/actions.ts';
 import { backupsKey } from '../service.ts';
 import { agentKey } from '../tasks/agent.ts';
+import { pauseOf } from '../tasks/status.ts';
 import type { restoreCommands } from './commands.ts';
 import { assertReplaceable } from './target.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';
@@ -36,12 +39,13 @@ export async function download(
   const restic = await tools.plugin(backupsKey).open(given.repository);
   const stats = await restic.run(['stats', '--no-lock', '--json', given.id], { signal, progress });
   const { total_size: bytes } = JSON.parse(stats) as { total_size: number };
+  const mayBeCopy = isAwaitingRestore(storage) || pauseOf(node, storage) === 'copy';
+  const backups = mayBeCopy ? await list(restic, node, { signal, progress }) : [];
+  const isCopy = backups.some((one) => given.id.startsWith(one.id) && one.storage !== storage.name);
   const fill = async (directory: string, stop: AbortSignal): Promise<void> => {
     progress(`downloading backup ${given.id} (${formatBytes(bytes)})`);
     using _reports = reportProgress(context, directory, bytes);
-    // Without a lock, a full or read-only repository works too. If a prune removes needed data, restic fails.
-    const args = ['restore', '--no-lock', given.id, '--target', directory];
-    await restic.run(args, { signal: stop, progress });
+    await restoreTo(restic, given.id, directory, { signal: stop, progress });
     if (given.root === undefined) return;
     // restic does not store the owner and mode of the top directory.
     const [uid, gid, mode = ''] = given.root.split(':');
@@ -57,7 +61,7 @@ export async function download(
   try {
     const replacement = { bytes, signal, fill, beforeSwap };
     const kept = await tools.plugin(storageDataKey).replaceData(storage.id, replacement);
-    await tools.plugin(agentKey).confirm(storage);
+    await tools.plugin(agentKey).confirm(storage, { isCopy });
     return kept;
   } catch (error) {
     if (error instanceof ClusterError) throw error;

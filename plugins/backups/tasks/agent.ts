@@ -162,9 +162,9 @@ export class BackupAgent implements Backups {
     );
   }
 
-  /** Accepts the current data of a storage as the data to back up. */
-  async confirm(storage: Storage): Promise<void> {
-    this.#baselines.confirm(storage, this.#context.clock.wallMs());
+  /** Accepts the current data of a storage as the data to back up, or pauses the backups of a restored copy. */
+  async confirm(storage: Storage, { isCopy = false } = {}): Promise<void> {
+    this.#baselines.confirm(storage, this.#context.clock.wallMs(), { isCopy });
     await this.#records.flush();
   }
 

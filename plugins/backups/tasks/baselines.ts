@@ -8,7 +8,7 @@ import type { StorageView } from '../../storage/service.ts';
 import type { BackupRow } from '../answers.ts';
 import { formatDataVersion, type DataVersion } from '../data-version.ts';
 import { failure } from '../restic/errors.ts';
-import { advanced, lineageOf, pauseReasonOf } from './lineage.ts';
+import { advanced, copyId, lineageOf, pauseReasonOf } from './lineage.ts';
 import type { TaskRecords } from './records.ts';
 import { baselineKey, baselineOf, pauseMessage, type TaskState } from './status.ts';
 
@@ -81,12 +81,12 @@ export class Baselines {
   }
 
   /** Accepts the storage's current data. Without a primary, it accepts the data that the next one starts with. */
-  confirm(storage: Storage, atMs: number): void {
+  confirm(storage: Storage, atMs: number, { isCopy = false } = {}): void {
     const current = storage.driver === 'sync' ? lineageOf(this.#node, storage) : null;
     const { epoch = 0, version = 0 } = current ?? {};
     const isPerHost = storage.driver !== 'sync' && storage.isShared !== true;
     const host = isPerHost ? this.#node.self.host.slice(0, 8) : '';
-    this.replace(storage, { storageId: storage.id, epoch, version, host, atMs });
+    this.replace(storage, { storageId: isCopy ? copyId : storage.id, epoch, version, host, atMs });
   }
 
   /** Sets the baseline, even if the present one comes from a host whose clock is ahead. */

@@ -20,7 +20,11 @@ export const pauseReasons = {
   outdated: 'it was started with data that is older than its last backup',
   otherStorage: 'its existing backups belong to an earlier storage with the same name',
   otherHost: 'it was started with the files of another host',
+  copy: 'it is a copy that was restored from the backup of another storage',
 } as const;
+
+/** The storage ID in the baseline of a restored copy. */
+export const copyId = 'copy';
 
 export type PauseReason = keyof typeof pauseReasons;
 
@@ -42,6 +46,7 @@ export function pauseReasonOf(
 ): PauseReason | null {
   const includesBaseline = ({ epoch, version, since = 0 }: StorageVersion): boolean =>
     epoch === baseline.epoch && since <= baseline.version && baseline.version <= version;
+  if (baseline.storageId === copyId) return 'copy';
   // Even if it took over the files of the earlier storage, somebody may have emptied them in between.
   if (baseline.storageId !== storage.id) return 'otherStorage';
   if (baseline.host !== '' && current.host !== '' && baseline.host !== current.host)

@@ -141,9 +141,13 @@ export function pauseMessage(
   name: string,
   reason: PauseReason,
 ): { readonly text: string; readonly todo: string } {
+  const otherwise =
+    reason === 'copy'
+      ? 'remove `backup` from its file'
+      : `restore the latest backup with \`trellis backup restore ${name}\``;
   return {
     text: `the backups of ${name} are paused, because ${pauseReasons[reason]}`,
-    todo: `restore the latest backup with \`trellis backup restore ${name}\`, or keep the current data with \`trellis backup resume ${name}\``,
+    todo: `${otherwise}, or keep the current data with \`trellis backup resume ${name}\``,
   };
 }
 

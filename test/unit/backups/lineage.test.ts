@@ -149,6 +149,15 @@ storage: { shop: { role: db, driver: sync, exclusive: true, path: /srv/shop, bac
     expect(state().pause).toBe('empty');
   });
 
+  test('pause the backups of a restored copy, also after a move, until the data is confirmed', () => {
+    baselines.confirm(storage, backedUpMs, { isCopy: true });
+    primaryHas({ epoch: 4, from: at(3, 100) });
+    expect(state()).toMatchObject({ dueMs: null, pause: 'copy' });
+    expect(findings()).toMatchObject([{ todo: expect.stringContaining('remove `backup`') }]);
+    baselines.confirm(storage, backedUpMs);
+    expect(state().pause).toBeNull();
+  });
+
   test('outlast the history that primaries report', () => {
     baselines.replace(storage, admit(3));
     primaryHas({ epoch: 4, from: at(3, 99), failover: failover(3, 1_000) });

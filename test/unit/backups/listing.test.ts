@@ -1,10 +1,11 @@
-/** Tests the limits of `backup ls`, which every viewer can run. */
+/** Tests the limits of `backup ls`, which every viewer can run, and how restic's errors are classified. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { optionsOf } from '../../../plugins/backups/operations/forward.ts';
 import { ListingQueue } from '../../../plugins/backups/operations/listing-queue.ts';
+import { problemIn } from '../../../plugins/backups/restic/errors.ts';
 import { Restic } from '../../../plugins/backups/restic/restic.ts';
 
 test('the listings of a repository run one at a time, and only a few may wait', async () => {
@@ -38,4 +39,15 @@ test("a viewer's call does not install restic", async () => {
   await expect(restic.run(['snapshots'], optionsOf(viewer))).rejects.toMatchObject({
     details: { problem: 'program' },
   });
+});
+
+test.each([
+  [
+    'full',
+    'Save(<data/1f>) returned error, retrying after 1s: Write: sftp: "Failure" (SSH_FX_FAILURE)',
+  ],
+  ['full', 'Save(<data/1f>) returned error, retrying after 1s: Write /my nas/1f: sftp: "Failure"'],
+  ['labels', 'ignoring error for /a: xattr.LRemove /srv/a security.selinux: permission denied'],
+])('the problem is "%s" if restic prints %s', (problem, line) => {
+  expect(problemIn(line)).toBe(problem);
 });
