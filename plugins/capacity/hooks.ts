@@ -12,7 +12,7 @@ import { demands } from './scaling/demand.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { listed, count } from '../../crdt/listed.ts';
 import { isRented, providerKey } from '../../crdt/rented-hosts.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
+import { regularMembers } from '../../daemon/exclusive/members.ts';
 import { providerRoles } from './automation.ts';
 import type { Provider } from '../../crdt/objects.ts';
 import { runOn } from '../../daemon/operations/find-host.ts';
@@ -93,7 +93,7 @@ export default defineHooks({
     return edit;
   },
   beforeLeave: (node) => {
-    const permanent = envMembers(node).filter((host) => !isRented(host));
+    const permanent = regularMembers(node).filter((host) => !isRented(host));
     if (permanent.length === 1 && permanent[0]!.id === node.self.host)
       for (const { name } of providerRoles(node))
         refuseWhileRenting(node, name, 'remove the last permanent host');

@@ -7,6 +7,7 @@ import type { PlanHost, PlanInputs } from '../../crdt/plan.ts';
 import { secretOf, type Channel } from './schema.ts';
 import { urlError } from './schema/channel-types.ts';
 import { isHeld } from '../../crdt/held-hosts.ts';
+import { isWitness, witnessLevel } from '../../crdt/witness-hosts.ts';
 
 const sendersMax = 3;
 
@@ -19,7 +20,10 @@ export function sendersOf(inputs: PlanInputs, { role }: Channel): readonly PlanH
   const all = sortedHosts(inputs);
   if (role !== undefined)
     return all.filter(({ roles }) => roles.includes(role)).slice(0, sendersMax);
-  const trusted = all.filter(({ meta }) => meta['voter'] !== 'never');
+  const knowsWitnesses = all.every(({ level = 1 }) => level >= witnessLevel);
+  const trusted = all.filter(
+    (host) => host.meta['voter'] !== 'never' && !(knowsWitnesses && isWitness(host)),
+  );
   return (trusted.length > 0 ? trusted : all).slice(0, sendersMax);
 }
 
