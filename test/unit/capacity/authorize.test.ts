@@ -35,6 +35,10 @@ test.each([
   const context = { node: new FakeNode(['h1']), leases: null, isAdmin: true, remote };
   const provider = { name, size: 'small', max: 1, options: JSON.stringify(options) };
   const file = { roles: [{ name: 'web', provider }] };
-  const prepared = await hooks.prepareApply!(context as unknown as OperationContext, file as never);
+  const prepared = await hooks.prepareApply!(
+    context as unknown as OperationContext,
+    file as never,
+    {} as never,
+  );
   expect(prepared?.costs?.join().includes('options.ssh_keys')).toBe(isWarned);
 });
