@@ -40,6 +40,7 @@ import { scaledTimeouts } from './member/timeouts.ts';
 import { collectBlobs } from './member/blob-collection.ts';
 import { withHostServices } from '../plugins/docker/host-services/plugin.ts';
 import { linkTargets } from '../crdt/levels.ts';
+import { isWitness } from '../crdt/witness-hosts.ts';
 
 export interface WorkloadOptions extends Omit<
   HostContext,
@@ -184,6 +185,9 @@ export class Workload {
       log,
       config: defaultConfig,
       view: () => this.#view(),
+      isExpected: ({ code, item }) =>
+        (code === 'ENGINE_UNREACHABLE' || item === 'engine-rules') &&
+        member.node.hosts().some((host) => host.id === member.node.self.host && isWitness(host)),
       planKey: () => member.node.committedPlan()?.pointerHash ?? null,
       onOutcome: (plugin, outcome) => this.#onOutcome(plugin, outcome),
     });

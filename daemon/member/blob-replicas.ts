@@ -15,6 +15,7 @@ import type { NodeApi } from '../node-api.ts';
 import { previousVersionsOf } from '../plan/rollout/rollout-records.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
+import { isWitness } from '../../crdt/witness-hosts.ts';
 
 export const blobReplicasMin = 2;
 /** Hosts with this role, usually at another site, keep a copy of everything for disaster recovery. */
@@ -63,7 +64,7 @@ export function replicaHostsOf(
   const weight = (host: HostId): string =>
     createHash('sha256').update(`${blob} ${host}`).digest('hex');
   return hosts
-    .filter((host) => host.liveness === 'alive' && !isRented(host))
+    .filter((host) => host.liveness === 'alive' && !isRented(host) && !isWitness(host))
     .map(({ id, roles }) => ({
       id,
       rank: roles?.includes(recoveryRole) ? 1 : 0,

@@ -43,6 +43,8 @@ export interface ReconcilerOptions {
    * each plugin has applied.
    */
   planKey(): string | null;
+  /** Whether a failure is normal on this host, so that it is neither reported nor retried. */
+  isExpected?(failure: ItemFailure): boolean;
   /** Called after each run has finished, even if it changed nothing. */
   onOutcome(plugin: string, outcome: ReconcileOutcome): void;
 }
@@ -231,7 +233,9 @@ class PluginLoop {
     this.#abort = new AbortController();
     const limit = this.#options.clock.setTimer(runLimitMs, () => this.#abort.abort());
     try {
-      return await this.#running.reconcile(view, this.#abort.signal);
+      const outcome = await this.#running.reconcile(view, this.#abort.signal);
+      const failures = outcome.failures.filter((one) => !this.#options.isExpected?.(one));
+      return { ...outcome, failures };
     } catch (error) {
       const message = reasonOf(error);
       this.#options.log.error('reconcile.threw', { plugin: this.name, error: message });

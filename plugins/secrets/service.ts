@@ -7,8 +7,10 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import type { LeaseApi } from '../../daemon/exclusive/api.ts';
 import { isHome } from '../../daemon/operations/environments/access.ts';
 import { reportedVoters } from '../../daemon/exclusive/reported-leases.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
+import { levelOf } from '../../crdt/levels.ts';
+import { envMembers, regularMembers } from '../../daemon/exclusive/members.ts';
 import { compareText } from '../../crdt/codec.ts';
+import { witnessLevel } from '../../crdt/witness-hosts.ts';
 
 export interface VaultValue extends Entry {
   readonly isVolatile: boolean;
@@ -36,8 +38,8 @@ export function loadAge(): Promise<typeof import('./vault/age.ts')> {
 const vaultHostsMin = 3;
 
 /**
- * Returns the hosts that keep every value: the voters, topped up to three hosts. Returns null if the environment has
- * voters but this host's guard has not said which.
+ * Returns the hosts that keep every value: the voters, topped up to three hosts, but no witness. Returns null if the
+ * environment has voters but this host's guard has not said which.
  */
 export function vaultHosts(
   node: NodeApi,
@@ -45,7 +47,8 @@ export function vaultHosts(
 ): readonly HostView[] | null {
   const voters = isHome(node) ? leases?.status()?.chosen?.config.voters : reportedVoters(node);
   if (voters === undefined && leases?.facts().some(({ fact }) => fact.chosen !== null)) return null;
-  const members = envMembers(node);
+  const regular = levelOf(node.envView().needs) < witnessLevel ? [] : regularMembers(node);
+  const members = regular.length > 0 ? regular : envMembers(node);
   const willing = members.filter(({ meta }) => meta['voter'] !== 'never');
   const isVoter = ({ id }: HostView): boolean => voters?.includes(id) === true;
   const ranked = (willing.length > 0 ? willing : members).toSorted(

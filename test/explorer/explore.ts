@@ -17,6 +17,7 @@ import {
   type StepSource,
 } from './steps.ts';
 import { checkStatus } from './truth.ts';
+import { checkWitness } from './witness.ts';
 
 export interface Exploration {
   /** The steps that ran. A step that did not apply, such as a command on a host that is off, is left out. */
@@ -52,10 +53,9 @@ export async function explore(
       await run.checkDisks();
     }
     await Promise.all(run.background);
-    await checkRecovery(
-      run,
-      steps.filter((step) => step.kind === 'command'),
-    );
+    const commands = steps.filter((step) => step.kind === 'command');
+    await checkRecovery(run, commands);
+    await checkWitness(run, commands);
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
     violation = { check: error.check, message: error.message };

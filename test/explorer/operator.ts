@@ -72,7 +72,7 @@ export class Operator {
   }
 
   async join(host: HostState, through: string, hasRole: boolean): Promise<CommandResult> {
-    const flags = `--env ${host.env}${hasRole ? ` --role ${role}` : ''}`;
+    const flags = `--env ${host.env}${hasRole ? ` --role ${role}` : ' --witness'}`;
     const ticket = await this.#run(through, `invite --json ${flags}`);
     if (ticket.code !== 0) return ticket;
     const result = await this.#cluster.trellis(host.name, ['join'], ticket.stdout);

@@ -3,6 +3,7 @@
  * followed, every service runs and every host with its role has a copy. The Writes check makes sure that it runs with its
  * data.
  */
+import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
 import type { LeaseRow } from '../../daemon/operations/leases/lease-answers.ts';
 import { suggestedCommands } from './advice.ts';
 import type { Client } from './client.ts';
@@ -87,6 +88,11 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     if (problem === null) return;
     if (hosts?.every(({ roles }) => !roles.includes(role)) === true)
       await attempt(`role add ${role} --host ${anyHost()} --yes`);
+    // `role add` says that a witness needs this as well.
+    for (const { name, roles, meta } of (await operator.query<HostRow[]>(anyHost(), 'host ls')) ??
+      [])
+      if (roles.length > 0 && meta['witness'] === 'true')
+        await attempt(`host set ${name} witness= --yes`);
     const findings = (await operator.query<Finding[]>(anyHost(), 'findings')) ?? [];
     advice.unshift(
       ...findings.flatMap(({ text, todo }) => suggestedCommands(`${text} ${todo}`, anyHost())),

@@ -68,7 +68,15 @@ export class State {
 
 /** Thrown when a check fails. */
 export class Violation extends Error {
-  readonly check: 'Setup' | 'Writes' | 'Truth' | 'Advice' | 'Preview' | 'Recovery' | 'Crash';
+  readonly check:
+    | 'Setup'
+    | 'Writes'
+    | 'Truth'
+    | 'Advice'
+    | 'Preview'
+    | 'Recovery'
+    | 'Witness'
+    | 'Crash';
 
   constructor(check: Violation['check'], message: string) {
     super(message);

@@ -58,3 +58,13 @@ test('an invitation can hold its hosts', async () => {
   const invites = await world.call<readonly InviteRow[]>('invite/ls');
   expect(invites.filter(({ meta }) => meta?.[heldKey] === 'yes')).toHaveLength(1);
 });
+
+test('an invitation can be for a witness', async () => {
+  const { page, go } = await pageOf(browser, { world, base });
+  await go('hosts/invite');
+  await page.getByLabel(/^Witness/).check();
+  await page.getByRole('button', { name: 'Create join command' }).click();
+  await page.getByText('Waiting for the new host').waitFor();
+  const invites = await world.call<readonly InviteRow[]>('invite/ls');
+  expect(invites.filter(({ meta }) => meta['witness'] === 'true')).toMatchObject([{ roles: [] }]);
+});

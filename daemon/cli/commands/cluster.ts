@@ -245,6 +245,12 @@ export const clusterCommands = section('cluster', {
       },
       metaFlag,
       {
+        name: 'witness',
+        kind: 'boolean',
+        summary:
+          'Add a host that only votes: it gets no roles, data or secrets, and needs no Docker',
+      },
+      {
         name: 'hold',
         kind: 'boolean',
         summary: 'Give the new host no roles, secrets or vote until `trellis host ack`',
@@ -259,6 +265,7 @@ export const clusterCommands = section('cluster', {
     examples: [
       'trellis invite --role web',
       'trellis invite --wait',
+      'trellis invite --witness',
       'trellis invite --uses 10 --ttl 4h --json',
       'trellis invite --role web --form cloud-init > user-data',
     ],

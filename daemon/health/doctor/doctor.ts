@@ -40,6 +40,7 @@ import { count } from '../../../crdt/listed.ts';
 import { alertChecks, problemsOf } from '../checks.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { natAddresses } from '../../member/peer-addresses.ts';
+import { isWitness } from '../../../crdt/witness-hosts.ts';
 
 const checkLogAdvice = `check the daemon log: ${logLocation}`;
 const checkTimeoutMs = 5_000;
@@ -57,6 +58,8 @@ const sameDiskBytes = 64 * 2 ** 20;
 
 /** The checks that are cheap, disturb nothing, and have no finding of their own. */
 const unattendedChecks = ['programs', 'audit log', 'clock', 'address', 'SELinux'];
+/** The checks that a witness skips. */
+const serviceChecks = ['engine', 'programs', 'snapshots', 'gate', 'cgroups', 'traffic gate'];
 
 export function doctorOperations(tools: HostTools): readonly Operation[] {
   return [
@@ -113,7 +116,10 @@ async function runChecks(
         ]),
     );
   }
-  const chosen = checks.filter(([name]) => !isUnattended || unattendedChecks.includes(name));
+  const skipped = node?.exclusion() === null && isWitness(selfHost(node)) ? serviceChecks : [];
+  const chosen = checks
+    .filter(([name]) => !skipped.includes(name))
+    .filter(([name]) => !isUnattended || unattendedChecks.includes(name));
   const rows = await Promise.all(chosen.map((check) => runCheck(context, check)));
   return {
     ok: rows.every((row) => row.result !== 'fail'),
@@ -247,7 +253,7 @@ async function minimumsCheck(
   const short = shortfalls(
     { ...fact, engine: { ...fact.engine, state, version } },
     hostProfiles[profile ?? 'minimal'],
-  ).map((shortfall) => shortfall.text);
+  ).flatMap(({ what, text }) => (what === 'engine' && isWitness(selfHost(node)) ? [] : text));
   return short.length === 0
     ? good(`${fact.cpu.count} CPUs, ${inMiB(fact.memory.totalBytes)}`)
     : (profile === undefined ? warn : bad)(

@@ -15,6 +15,7 @@ import { noteKind } from './kinds.ts';
 import { isoOf } from '../../operations/format-time.ts';
 import { awaitsApproval } from '../../operations/planning/planning.ts';
 import { isSuspended } from '../failover-risks.ts';
+import { isWitness } from '../../../crdt/witness-hosts.ts';
 
 export function voterFindings(seen: Situation, causes: Causes): Draft[] {
   const { quorum, exclusive, env, unheldStorage } = seen;
@@ -209,7 +210,10 @@ export function twoHostFindings({ world, env }: Situation): Draft[] {
   if (voter === undefined || other === undefined || work.length === 0) return [];
   const exposed = work.filter(({ name }) => holderOf(world, name)?.host === other.id);
   const common = { id: `two-hosts:${env}`, subject: 'two hosts', objects: [] };
-  const addHost = 'to survive the failure of any host, add a third host with `trellis invite`';
+  const orWitness = hosts.some(isWitness)
+    ? ''
+    : ', or one that only votes with `trellis invite --witness`';
+  const addHost = `to survive the failure of any host, add a third host with \`trellis invite\`${orWitness}`;
   const [first] = exposed;
   if (first === undefined) {
     const text = `exclusive services and Compose projects survive a failure of ${other.name}, but not of ${voter.name}, which decides failovers`;

@@ -161,19 +161,24 @@ function pick(
   const left = [...from];
   while (all.length < count && left.length > 0) {
     const places = new Set(all.map(({ location }) => location));
-    left.sort((a, b) => compareHosts(a, b, places));
+    left.sort((a, b) => compareHosts(a, b, places, count));
     const best = left.shift();
     if (best !== undefined) all.push(best);
   }
   return all;
 }
 
-/** Prefers live hosts, then hosts that are not witnesses, then locations without a voter, then longer uptime. */
-function compareHosts(a: VoterHost, b: VoterHost, places: ReadonlySet<string>): number {
+/** Prefers live hosts, then witnesses (except as the sole voter), then locations without a voter, then longer uptime. */
+function compareHosts(
+  a: VoterHost,
+  b: VoterHost,
+  places: ReadonlySet<string>,
+  count: number,
+): number {
   const isFar = ({ location }: VoterHost) => location !== '' && !places.has(location);
   return (
     Number(a.deadForMs !== null) - Number(b.deadForMs !== null) ||
-    Number(a.isWitness) - Number(b.isWitness) ||
+    (Number(a.isWitness) - Number(b.isWitness)) * (count === 1 ? 1 : -1) ||
     Number(isFar(b)) - Number(isFar(a)) ||
     uptimeRank(b) - uptimeRank(a) ||
     hash32(a.host) - hash32(b.host) ||

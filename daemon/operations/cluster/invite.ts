@@ -5,7 +5,7 @@ import { listedIn, objectsOf } from '../../../crdt/kinds/kinds.ts';
 import { levelOf, levelPointer, provenInvitesLevel } from '../../../crdt/levels.ts';
 import { privilegesOfRoles } from '../../../crdt/privileges/objects.ts';
 import type { InviteRecord } from '../../../crdt/records.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { createRevocation } from '../../trust/revocations.ts';
@@ -43,6 +43,7 @@ import {
 } from '../environments/access.ts';
 import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import { settingsOfRoles } from '../../../crdt/privileges/settings.ts';
+import { isWitness, witnessLevel } from '../../../crdt/witness-hosts.ts';
 
 /** Maximum number of peers listed in a join command. The new host tries them in order. */
 const commandPeersMax = 5;
@@ -60,6 +61,7 @@ export interface InviteDeps {
       /** The invitation's ID. */
       readonly invite: string;
       readonly expiresAtWallMs?: number;
+      readonly options?: readonly string[];
     },
     form: InvitationForm,
   ) => Promise<string>;
@@ -132,18 +134,17 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       const cluster = clusterOf(lifecycle);
       const node = nodeOf(context, given);
       assertMayInvite(node, given.uses);
-      if (given.hostName !== undefined && given.uses > 1) {
-        throw new ClusterError('INVALID', {
-          reason: 'hostName can only be set for a single-use invitation',
-        });
-      }
+      if (given.hostName !== undefined && given.uses > 1)
+        throw invalid('hostName can only be set for a single-use invitation');
       const defaults: InviteDefaults = Object.assign(
         {},
         ...operationHooks.map((hooks) => hooks.inviteDefaults?.(node, given.hostName)),
       );
-      const roles = (given.roles.length === 0 && defaults.roles) || rolesToGive(node, given.roles);
-      const ownMeta = { ...defaults.meta, ...given.meta };
-      const meta = given.hold ? withHold(node, ownMeta) : ownMeta;
+      const terms = given.witness ? asWitness(node, given.roles, defaults) : defaults;
+      const roles = (given.roles.length === 0 && terms.roles) || rolesToGive(node, given.roles);
+      const ownMeta = { ...terms.meta, ...given.meta };
+      if (given.hold) assertLevel(node, '--hold', heldLevel);
+      const meta = given.hold ? { ...ownMeta, [heldKey]: 'yes' } : ownMeta;
       const { session, sign } = signerOf(cluster, context, 'inviting a host');
       if (context.isAdmin !== true) refusePrivilegedRoles(node, roles, session.operator);
       const made = createInvite({
@@ -161,17 +162,29 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       });
       publish(cluster, made.record);
       const peers = peersOf(cluster, given.addrs);
-      const notes = [...unknownRoles(node, given.roles), ...(defaults.notes ?? [])];
+      const notes = [...unknownRoles(node, given.roles), ...(terms.notes ?? [])];
       const caPem = cluster.caPem;
       const { id, code, expiresAtWallMs } = made;
       const [domain] = apiDomains(node.committedPlan()?.inputs);
+      const options = isWitness({ roles, meta }) ? ['--witness'] : [];
+      const shell = options.length === 0 ? 'sh' : `sh -s -- ${options.join(' ')}`;
       return {
         id,
         command: await renderInvitation(
-          { caPem, peers, clusterName: node.clusterName, code, invite: id, expiresAtWallMs },
+          {
+            caPem,
+            peers,
+            clusterName: node.clusterName,
+            code,
+            invite: id,
+            expiresAtWallMs,
+            options,
+          },
           given.form,
         ),
-        ...(domain === undefined ? {} : { shortCommand: `curl -fsS https://${domain}/join | sh` }),
+        ...(domain === undefined
+          ? {}
+          : { shortCommand: `curl -fsS https://${domain}/join | ${shell}` }),
         expiresAt: isoOf(expiresAtWallMs),
         code,
         caPem,
@@ -206,11 +219,24 @@ function refusePrivilegedRoles(node: NodeApi, roles: readonly string[], operator
   throw new ClusterError('FORBIDDEN', { operator, action });
 }
 
-function withHold(node: NodeApi, meta: Record<string, string>): Record<string, string> {
-  if (levelOfEnv(node) >= heldLevel) return { ...meta, [heldKey]: 'yes' };
+function asWitness(
+  node: NodeApi,
+  roles: readonly string[],
+  { meta }: InviteDefaults,
+): InviteDefaults {
+  if (roles.length > 0) throw invalid('a witness has no roles; omit --role or --witness');
+  if (node.hosts().length === 0) throw invalid(`the first host of ${node.env} cannot be a witness`);
+  assertLevel(node, '--witness', witnessLevel);
+  const note =
+    'the voters were set manually: after the witness has joined, run `trellis env set voters auto`';
+  return { roles, meta: { ...meta, witness: 'true' }, notes: node.envView().voters ? [note] : [] };
+}
+
+function assertLevel(node: NodeApi, flag: string, level: number): void {
+  if (levelOfEnv(node) >= level) return;
   throw new ClusterError('CONFLICT', {
-    reason: `--hold needs feature level ${heldLevel}, because older releases would give the host its roles`,
-    todo: `upgrade every host, then run \`trellis env set level ${heldLevel}\``,
+    reason: `${flag} needs feature level ${level}, because older releases would give the host roles and secrets`,
+    todo: `upgrade every host, then run \`trellis env set level ${level}\``,
   });
 }
 

@@ -7,6 +7,7 @@ import { leaseLimits } from '../../lease/model.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { findHost } from '../find-host.ts';
 import { envMembers } from '../../exclusive/members.ts';
+import { isWitness } from '../../../crdt/witness-hosts.ts';
 
 export interface VoterChoice {
   /** The sorted host IDs of the voters, or null if Trellis should select them automatically. */
@@ -53,8 +54,11 @@ function witness(node: NodeApi, rest: readonly string[]): VoterChoice {
     );
   }
   const choice = listed(node, [...others, third]);
-  if (third.roles.length === 0) return choice;
-  const warning = `${third.name} has roles (${third.roles.join(', ')}), so it may hold leases in addition to voting`;
+  if (isWitness(third)) return choice;
+  const warning =
+    third.roles.length === 0
+      ? `${third.name} can still get roles, images and secrets; to prevent that, run \`trellis host set ${third.name} witness=true\``
+      : `${third.name} has roles (${third.roles.join(', ')}), so it may hold leases in addition to voting`;
   return { ...choice, warnings: [...choice.warnings, warning] };
 }
 
@@ -115,7 +119,7 @@ export function twoHostChoices(node: NodeApi, voters: readonly string[]): string
       `if ${first} fails, exclusive services on ${second} stop within seconds, and ${second} does not take over until you force it`,
     '`env set voters pair`: a lease holder keeps running if the other host fails or is cut off; ' +
       'there is no automatic failover, and a holder that restarts while the other host is down needs `trellis lease force-active`',
-    '`env set voters witness H` with a third host that only votes: if either of the two hosts fails, the other takes over automatically; ' +
+    '`trellis invite --witness` adds a third host that only votes: if either of the two hosts fails, the other takes over automatically; ' +
       'if the witness fails as well, exclusive services stop',
   ];
 }

@@ -21,6 +21,7 @@ import { evaluateInstance, evaluateWaiting, type AwaitedFiles } from '../service
 import { awaitedSecrets } from '../services/awaited-secrets.ts';
 import { reportedServices } from '../services/reported-services.ts';
 import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
+import { isWitness } from '../../../crdt/witness-hosts.ts';
 
 export function hostFactOf(node: NodeApi, host: HostView): HostFact | null {
   return (node.fact('host', host.node)?.value as HostFact | undefined) ?? null;
@@ -92,7 +93,7 @@ export function hostRow(node: NodeApi, host: HostView, lastSeenMs: number | null
     id: host.id,
     name: host.name,
     state,
-    spare: state === 'ready' && host.roles.length === 0,
+    spare: state === 'ready' && host.roles.length === 0 && !isWitness(host),
     env: host.env,
     roles: host.roles,
     addresses: [...new Set(listed.filter((address) => address !== ''))],

@@ -24,6 +24,7 @@ import { approvedInputs } from '../planning/approval.ts';
 import { compatibleRoles, roleConflict } from './role-conflicts.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { stoppedPuts, stoppedRoles } from './stopped-roles.ts';
+import { isWitness } from '../../../crdt/witness-hosts.ts';
 
 const createParams = { minHosts: z.int().min(0).max(minHostsMax).optional() };
 
@@ -126,6 +127,10 @@ async function change(
     .map(
       ({ name }) =>
         `${name} is held, so it gets no roles until you run \`trellis host ack ${name}\``,
+    );
+  for (const { name } of hosts.filter((host) => isAdd && isWitness(host)))
+    warnings.push(
+      `${name} is a witness: to make it a regular host, install Docker on it and run \`trellis host set ${name} witness=\``,
     );
   if (missing.length > 0)
     warnings.push(

@@ -19,6 +19,7 @@ import type { LeaseName } from '../../lease/model.ts';
 import { leaseNameOf, leaseNameOfService } from '../../plan/leases/leases.ts';
 import { soleVoterOf } from '../../plan/leases/sole-voter.ts';
 import type { ProjectGround } from './project-answers.ts';
+import { regularMembers } from '../../exclusive/members.ts';
 import { handle } from '../handle.ts';
 import { nodeOf } from '../member-access.ts';
 import { until } from '../until.ts';
@@ -47,7 +48,7 @@ export const projectOperations: readonly Operation[] = [
       await waitForGuardStatus(context);
       const faults = gateFaults(context, node);
       const storage = node.envView().storage.get(given.project);
-      const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
+      const hosts = regularMembers(node);
       const alive = hosts.filter(({ liveness }) => liveness === 'alive');
       const path = `${projectsDir}/${given.project}`;
       const full = storage === undefined ? await withFiles(context, alive, path) : [];

@@ -14,6 +14,7 @@ import { reservedBy, usableMemory, reservedMemoryByHost } from '../placement/cap
 import { keyOf } from '../placement/order.ts';
 import { idleReason } from '../placement/eligibility.ts';
 import { formatMoves } from '../placement/rebalancing.ts';
+import { isWitness } from '../../../crdt/witness-hosts.ts';
 
 export interface Recommendation {
   readonly text: string;
@@ -128,7 +129,7 @@ export function spareHosts({ hosts }: PlanInputs): readonly PlanHost[] {
   return hosts
     .filter(
       ({ roles, meta, isAlive, isDrained }) =>
-        roles.length === 0 && !isHeld(meta) && isAlive && !isDrained,
+        roles.length === 0 && !isHeld(meta) && !isWitness({ roles, meta }) && isAlive && !isDrained,
     )
     .slice(0, hostsTriedMax);
 }

@@ -3,6 +3,7 @@ import type { LiveHost } from '../../live/topics.ts';
 import { Age } from './age.tsx';
 import { Badge } from './badge.tsx';
 import { statusLabel, toneOfHost } from './tone.ts';
+import { isWitness } from '../../../crdt/witness-hosts.ts';
 
 export function HostBadge({ host }: { readonly host: LiveHost }) {
   const { state, silentSince, engineFault } = host;
@@ -15,6 +16,7 @@ export function HostBadge({ host }: { readonly host: LiveHost }) {
       {host.notes?.map(({ label }) => (
         <Badge key={label} tone="warn" label={statusLabel(label)} />
       ))}
+      {isWitness(host) && <small>Witness</small>}
       {isHung && <small>Container engine is not responding</small>}
       {silentSince !== null && (
         <small>

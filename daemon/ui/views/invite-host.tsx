@@ -51,28 +51,36 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: InviteAnswer) =>
   const roles = draft('invite.roles');
   const uses = draft('invite.uses', '1');
   const isHeld = useSignal(false);
+  const isWitness = useSignal(false);
   const { problem, isBusy, attempt } = useRequest();
   const { answer } = useAnswer<readonly RoleRow[]>('role/ls', {});
   const known = (answer.value ?? []).filter(({ exists }) => exists).map(({ name }) => name);
   const make = async (): Promise<void> => {
     const given = { roles: roles.value.split(/[\s,]+/).filter(Boolean), uses: Number(uses.value) };
-    onMade(
-      await call<InviteAnswer>('invite/create', isHeld.value ? { ...given, hold: true } : given),
-    );
+    const hold = isHeld.value && { hold: true };
+    const witness = isWitness.value && { witness: true, roles: [] };
+    onMade(await call<InviteAnswer>('invite/create', { ...given, ...hold, ...witness }));
   };
   return (
     <form class="card form" onSubmit={submitting(() => attempt(make))}>
       <p>The new host needs Debian 12 or 13. Missing packages are installed automatically.</p>
-      <Field
-        label="Roles"
-        hint={
-          known.join() === firstRole
-            ? `Leave empty to use ${firstRole}, like all other hosts`
-            : `${known.length === 0 ? '' : `Existing roles: ${known.join(', ')}. `}A host without a role runs no services.`
-        }
-        choices={known}
-        text={roles}
+      <Check
+        word="Witness: the host only votes, and needs no Docker"
+        isOn={isWitness.value}
+        onChange={(isOn) => (isWitness.value = isOn)}
       />
+      {!isWitness.value && (
+        <Field
+          label="Roles"
+          hint={
+            known.join() === firstRole
+              ? `Leave empty to use ${firstRole}, like all other hosts`
+              : `${known.length === 0 ? '' : `Existing roles: ${known.join(', ')}. `}A host without a role runs no services.`
+          }
+          choices={known}
+          text={roles}
+        />
+      )}
       <label>
         Number of hosts
         <input type="number" min="1" max="1000" required {...bound(uses)} />

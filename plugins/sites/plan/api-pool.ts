@@ -5,6 +5,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import type { DesiredPool } from '../schema/desired.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
+import { isWitness } from '../../../crdt/witness-hosts.ts';
 
 /** Every load balancer checks each candidate with a TLS handshake. */
 const candidatesMax = 3;
@@ -17,7 +18,7 @@ export function apiPool(around: RenderContext): DesiredPool {
   const facts = new Map(around.facts('host').map(({ owner, value }) => [owner, value]));
   const isDead = ({ liveness }: HostView): number => Number(liveness === 'dead');
   const candidates = around.hosts
-    .filter((host) => !isRented(host))
+    .filter((host) => !isRented(host) && !isWitness(host))
     .toSorted((a, b) => isDead(a) - isDead(b) || (a.joinedAtWallMs ?? 0) - (b.joinedAtWallMs ?? 0))
     .flatMap(({ id: host, node, name, address, liveness }) => {
       const port = readHostFact(facts.get(node))?.apiPort ?? 0;

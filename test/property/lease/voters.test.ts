@@ -210,7 +210,13 @@ describe('voter selection by number of hosts', () => {
   test('two hosts and a witness get three voters', () => {
     expect(choose([...some(2), member(7, { isWitness: true })]).length).toBe(3);
     const chosen = choose([...some(3), member(7, { isWitness: true })]);
-    expect(chosen).not.toContain(hostOf(7));
+    expect(chosen).toContain(hostOf(7));
+  });
+
+  test('a witness is not the sole voter beside a server', () => {
+    const hosts = [member(0), member(7, { isWitness: true })];
+    const current = [0, 1, 7].map(hostOf);
+    expect(chooseVoters({ hosts, current, operatorChoice: null })).toEqual([hostOf(0)]);
   });
 
   test('a voter that lost state is removed by a majority of the others and then added again', () => {

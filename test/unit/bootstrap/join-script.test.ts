@@ -1,7 +1,15 @@
 /** Tests the join command and script against real TLS servers on loopback. End-to-end tests cover real installations. */
 import { execFile, execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import os from 'node:os';
@@ -231,19 +239,19 @@ describe('the join script', () => {
     return sh(first + placed(script), { env });
   }
 
-  test('does not change a host that is already a member or has Trellis installed', async () => {
+  test('uses an installed daemon, unless it is stopped or already a member', async () => {
     answer = { status: 200, body: '{}' };
     writeFileSync(path.join(place, 'trellis'), '');
     const installed = await check({ peers: [good.peer] });
+    chmodSync(path.join(place, 'trellis'), 0o755);
+    expect((await check({ peers: [good.peer] })).exit).toBe(0);
     mkdirSync(path.join(place, 'state'));
     writeFileSync(path.join(place, 'state', 'cluster.json'), '{}');
     const member = await check({ peers: [good.peer] });
     for (const name of ['trellis', 'state']) rmSync(path.join(place, name), { recursive: true });
     expect([installed.exit, installed.err]).toEqual([
       3,
-      expect.stringMatching(
-        /already installed on this host: save the join command .*: trellis join --code-file FILE/,
-      ),
+      expect.stringMatching(/already installed, but its daemon is not running/),
     ]);
     expect([member.exit, member.err]).toEqual([3, expect.stringContaining('belongs to a cluster')]);
   });
