@@ -12,7 +12,6 @@ import { ago, pairs, size, state, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
 import { editedText, instanceTable } from './parts.ts';
-import { isWitness } from '../../../crdt/witness-hosts.ts';
 
 /**
  * The hardware and operating system details that `host show` prints. The full host inventory is available with
@@ -127,7 +126,7 @@ function hostState(row: HostRow, style: Style): string {
   const engine = row.engineFault === 'hung' ? style.bad(' (container engine not responding)') : '';
   const notes = (row.notes ?? []).map(({ label }) => style.warn(` (${label})`)).join('');
   const spare = row.spare && notes === '' ? style.dim(' (spare)') : '';
-  const witness = isWitness(row) ? style.dim(' (witness)') : '';
+  const witness = row.isWitness ? style.dim(' (witness)') : '';
   return `${state(row.state, style)}${spare}${witness}${notes}${engine}`;
 }
 

@@ -17,7 +17,7 @@ import {
   type InvitationForm,
 } from '../../trust/invites.ts';
 import type { RosterAccess, RosterMember } from '../../trust/roster-access.ts';
-import { handle } from '../handle.ts';
+import { handle, type ParamsOf } from '../handle.ts';
 import { isoOf } from '../format-time.ts';
 import { nodeOf } from '../member-access.ts';
 import { until } from '../until.ts';
@@ -136,13 +136,9 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       assertMayInvite(node, given.uses);
       if (given.hostName !== undefined && given.uses > 1)
         throw invalid('hostName can only be set for a single-use invitation');
-      const defaults: InviteDefaults = Object.assign(
-        {},
-        ...operationHooks.map((hooks) => hooks.inviteDefaults?.(node, given.hostName)),
-      );
-      const terms = given.witness ? asWitness(node, given.roles, defaults) : defaults;
-      const roles = (given.roles.length === 0 && terms.roles) || rolesToGive(node, given.roles);
-      const ownMeta = { ...terms.meta, ...given.meta };
+      const defaults = defaultsOf(node, given);
+      const roles = (given.roles.length === 0 && defaults.roles) || rolesToGive(node, given.roles);
+      const ownMeta = { ...defaults.meta, ...given.meta };
       if (given.hold) assertLevel(node, '--hold', heldLevel);
       const meta = given.hold ? { ...ownMeta, [heldKey]: 'yes' } : ownMeta;
       const { session, sign } = signerOf(cluster, context, 'inviting a host');
@@ -162,7 +158,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       });
       publish(cluster, made.record);
       const peers = peersOf(cluster, given.addrs);
-      const notes = [...unknownRoles(node, given.roles), ...(terms.notes ?? [])];
+      const notes = [...unknownRoles(node, given.roles), ...(defaults.notes ?? [])];
       const caPem = cluster.caPem;
       const { id, code, expiresAtWallMs } = made;
       const [domain] = apiDomains(node.committedPlan()?.inputs);
@@ -182,9 +178,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
           },
           given.form,
         ),
-        ...(domain === undefined
-          ? {}
-          : { shortCommand: `curl -fsS https://${domain}/join | ${shell}` }),
+        ...(domain && { shortCommand: `curl -fsS https://${domain}/join | ${shell}` }),
         expiresAt: isoOf(expiresAtWallMs),
         code,
         caPem,
@@ -219,17 +213,22 @@ function refusePrivilegedRoles(node: NodeApi, roles: readonly string[], operator
   throw new ClusterError('FORBIDDEN', { operator, action });
 }
 
-function asWitness(
+function defaultsOf(
   node: NodeApi,
-  roles: readonly string[],
-  { meta }: InviteDefaults,
+  {
+    roles,
+    hostName,
+    witness,
+  }: Pick<ParamsOf<typeof clusterCommands.invite>, 'roles' | 'hostName' | 'witness'>,
 ): InviteDefaults {
+  const ofPlugins = operationHooks.map((hooks) => hooks.inviteDefaults?.(node, hostName));
+  if (!witness) return Object.assign({}, ...ofPlugins);
   if (roles.length > 0) throw invalid('a witness has no roles; omit --role or --witness');
   if (node.hosts().length === 0) throw invalid(`the first host of ${node.env} cannot be a witness`);
   assertLevel(node, '--witness', witnessLevel);
   const note =
     'the voters were set manually: after the witness has joined, run `trellis env set voters auto`';
-  return { roles, meta: { ...meta, witness: 'true' }, notes: node.envView().voters ? [note] : [] };
+  return { roles, meta: { witness: 'true' }, notes: node.envView().voters ? [note] : [] };
 }
 
 function assertLevel(node: NodeApi, flag: string, level: number): void {

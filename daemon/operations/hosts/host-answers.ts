@@ -24,6 +24,8 @@ export interface HostRow {
   readonly state: HostState;
   /** Whether the host is ready but has no roles. */
   readonly spare: boolean;
+  /** Set if the host only votes. */
+  readonly isWitness?: true;
   readonly env: string;
   readonly roles: readonly string[];
   readonly addresses: readonly string[];

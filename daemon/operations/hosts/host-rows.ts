@@ -94,6 +94,7 @@ export function hostRow(node: NodeApi, host: HostView, lastSeenMs: number | null
     name: host.name,
     state,
     spare: state === 'ready' && host.roles.length === 0 && !isWitness(host),
+    ...(isWitness(host) && { isWitness: true }),
     env: host.env,
     roles: host.roles,
     addresses: [...new Set(listed.filter((address) => address !== ''))],

@@ -416,6 +416,12 @@ describe('doctor', () => {
     expect((await check('gate'))?.todo).toContain('cannot run on this host');
   });
 
+  test('does not expect an engine on a witness', async () => {
+    expect(await check('engine')).toBeDefined();
+    Object.assign(node.host('h1'), { roles: [], meta: { witness: 'true' } });
+    expect(await check('engine')).toBeUndefined();
+  });
+
   test("uses the engine's current state instead of the state in the inventory", async () => {
     node.setFact('inventory', 'h1', {
       v: 1,

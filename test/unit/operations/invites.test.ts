@@ -1,20 +1,26 @@
-/** Tests `invite watch` and `invite --wait`, which show the progress of a joining host in another terminal. */
-import { beforeEach, expect, test } from 'vitest';
+/** Tests `invite watch` and `invite --wait`, which show the progress of a joining host, and `invite --witness`. */
+import { beforeEach, describe, expect, test } from 'vitest';
 import { hex } from '../../../crdt/ids.ts';
-import type { NodeId } from '../../../crdt/ids.ts';
+import type { Hash, NodeId } from '../../../crdt/ids.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import type { InviteWatchAnswer } from '../../../daemon/operations/cluster/invite-answers.ts';
 import { inviteOperations } from '../../../daemon/operations/cluster/invite.ts';
 import type { Lifecycle } from '../../../daemon/operations/cluster/lifecycle.ts';
 import { progressTopic } from '../../../daemon/trust/join-progress.ts';
 import { join } from '../../../daemon/trust/join-client.ts';
+import { levelPut } from '../../../crdt/levels.ts';
+import { replicaHostsOf } from '../../../daemon/member/blob-replicas.ts';
+import { hostsFor } from '../../../daemon/operations/images/image-hosts.ts';
+import { spareHosts } from '../../../daemon/plan/explain/advice.ts';
+import { vaultHosts } from '../../../plugins/secrets/service.ts';
+import { apiPool } from '../../../plugins/sites/plan/api-pool.ts';
 import { eventually } from '../../await.ts';
 import { startWorld } from '../api/world.ts';
 import { fakeClient } from '../cli/fake-client.ts';
 import { fakeTerminal } from '../cli/terminal.ts';
 import { newCluster, newHost } from '../trust/cluster.ts';
 import type { TestCluster } from '../trust/cluster.ts';
-import { FakeNode, runOperation } from './fake-node.ts';
+import { FakeNode, runOperation, session } from './fake-node.ts';
 
 let cluster: TestCluster;
 let node: FakeNode;
@@ -110,4 +116,34 @@ test('invite --wait prints the join command immediately, and then watches the in
     { call: 'invite/watch', params: { id: made.id } },
   ]);
   expect(terminal.stderr()).toContain('web-1 is ready');
+});
+
+describe('a witness', () => {
+  const choices: Record<string, () => readonly unknown[] | null> = {
+    'the vault': () => vaultHosts(node, null),
+    'copies of images': () => replicaHostsOf('ab' as Hash, node.hosts()),
+    'the platform of an image': () => hostsFor(node, []),
+    'advice about spare hosts': () => spareHosts(node.planInputs()),
+    'a site for the API': () =>
+      apiPool({ hosts: node.hosts(), facts: () => node.facts('host') } as never).candidates,
+  };
+
+  test.each(Object.entries(choices))('is not chosen for %s', (_, choose) => {
+    Object.assign(node.host('h2'), { roles: [], level: 8 });
+    node.host('h1').level = 8;
+    const count = choose()!.length;
+    node.host('h2').meta = { witness: 'true' };
+    expect(choose()).toHaveLength(count - 1);
+  });
+
+  test('cannot be invited below level 8, and stays a vault host as older releases expect', async () => {
+    node.doc.edit(session.id, 'level', [levelPut(7)]);
+    Object.assign(node.host('h2'), { roles: [], meta: { witness: 'true' } });
+    expect(vaultHosts(node, null)).toHaveLength(2);
+    const lifecycle = { cluster: () => ({ node }) } as unknown as Lifecycle;
+    const operations = inviteOperations({ lifecycle, renderInvitation: async () => '' });
+    await expect(
+      runOperation(operations, 'invite/create', { witness: true }, { node }),
+    ).rejects.toThrow('trellis env set level 8');
+  });
 });
