@@ -17,7 +17,7 @@ export interface Archive {
   readonly sizeBytes: number;
 }
 
-/** The archive of a release. A joining host must get it from a cluster host with the same architecture. */
+/** The archive of a release. */
 export interface Bundle extends Archive {
   readonly version: string;
   /** The CPU architecture: 'x64' or 'arm64'. */

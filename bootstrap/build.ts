@@ -14,7 +14,15 @@
  *   serves
  * - `share/`, with the licenses and the installer
  */
-import { chmod, copyFile, cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import {
+  chmod,
+  copyFile,
+  cp,
+  mkdir,
+  mkdtempDisposable,
+  readFile,
+  writeFile,
+} from 'node:fs/promises';
 import { existsSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -27,6 +35,7 @@ import { buildDebianPackage, hasDpkgDeb } from './debian.ts';
 import { installParts } from './join-script.ts';
 import { buildPage } from './page-build.ts';
 import { writeArchive, type Archive, type Bundle } from './archive.ts';
+import { addOtherRuntime } from './other-architecture.ts';
 import { addRuntime } from './runtime.ts';
 import { updateApiFiles } from './api-files.ts';
 
@@ -58,19 +67,22 @@ const shareFiles = [
   'LICENSE',
 ];
 
-/** Builds `<outDir>/trellis-<version>-linux-<arch>.tar.gz`. Takes about 6 seconds of CPU time. */
-export async function buildBundle(outDir: string): Promise<Bundle> {
-  const version = buildVersion();
-  const work = await mkdtemp(path.join(os.tmpdir(), 'trellis-build-'));
-  try {
-    await layOut(work, version);
-    await mkdir(outDir, { recursive: true });
-    const file = path.join(outDir, `trellis-${version}-linux-${process.arch}.tar.gz`);
-    const archive = await writeArchive({ dir: work, file, top: 'trellis' });
-    return { ...archive, version, arch: process.arch };
-  } finally {
-    await rm(work, { recursive: true, force: true });
-  }
+/**
+ * Builds `<outDir>/trellis-<version>-linux-<arch>.tar.gz`. Takes about 6 seconds of CPU time. `extend` can add files to
+ * the unpacked bundle.
+ */
+export async function buildBundle(
+  outDir: string,
+  version = buildVersion(),
+  extend?: (dir: string) => Promise<void>,
+): Promise<Bundle> {
+  await using work = await mkdtempDisposable(path.join(os.tmpdir(), 'trellis-build-'));
+  await layOutPrograms(work.path, version);
+  await extend?.(work.path);
+  const { arch } = await addRuntime(work.path, version);
+  await mkdir(outDir, { recursive: true });
+  const file = path.join(outDir, `trellis-${version}-linux-${arch}.tar.gz`);
+  return { ...(await writeArchive({ dir: work.path, file, top: 'trellis' })), version, arch };
 }
 
 /** Writes the unpacked bundle into the empty directory `dir`. The programs report `version` as their version. */
@@ -309,7 +321,11 @@ async function publish({ file, sha256, sizeBytes }: Archive): Promise<void> {
 if (import.meta.main) {
   const { values } = parseArgs({ options: { 'bundle-only': { type: 'boolean', default: false } } });
   const dist = path.join(root, 'dist');
-  const bundle = await buildBundle(dist);
+  const bundle = await buildBundle(dist, buildVersion(), (dir) =>
+    addOtherRuntime(dir).catch((error: unknown) =>
+      console.error(`Warning: the bundle can only admit ${process.arch} hosts. ${String(error)}`),
+    ),
+  );
   await publish(bundle);
   if (!values['bundle-only']) {
     if (hasDpkgDeb()) await publish(await buildDebianPackage(bundle, dist));

@@ -5,10 +5,20 @@
  * version.
  */
 import { existsSync } from 'node:fs';
-import { cp, mkdir, mkdtemp, readFile, readdir, rm, stat, symlink } from 'node:fs/promises';
+import {
+  cp,
+  mkdir,
+  mkdtempDisposable,
+  readFile,
+  readdir,
+  rm,
+  stat,
+  symlink,
+} from 'node:fs/promises';
 import path from 'node:path';
 import { writeFileAtomic } from '../plugins/shared/atomic-file.ts';
 import { archiveAt, contentHash, writeArchive, type Bundle } from './archive.ts';
+import { addOtherRuntime, convertBundle, otherArch } from './other-architecture.ts';
 import { addRuntime, type BundleManifest } from './runtime.ts';
 
 /** Creates and caches the release bundle. Concurrent calls share one build. No other daemon may use `cacheDir`. */
@@ -16,6 +26,7 @@ export class BundleSource {
   readonly #cacheDir: string;
   readonly #home: string;
   #made: Promise<Bundle> | null = null;
+  #converted: Promise<Bundle> | null = null;
 
   /**
    * `home` is the directory of the unpacked release bundle. The default is correct for an installed release. In a
@@ -28,13 +39,14 @@ export class BundleSource {
 
   /**
    * Returns the file to serve for /bundle/<name>, or null unless the name is `trellis-linux-<arch>.tar.gz` or its
-   * `.sha256`. Rejects if the disk is full or a source checkout lacks its build tools, and tries again on the next
-   * call.
+   * `.sha256`. Rejects if the disk is full or a source checkout lacks its build tools.
    */
   async file(name: string): Promise<string | null> {
-    const served = `trellis-linux-${process.arch}.tar.gz`;
-    if (name === served) return (await this.bundle()).file;
-    return name === `${served}.sha256` ? sumFile((await this.bundle()).file) : null;
+    const [, arch, suffix = ''] =
+      /^trellis-linux-(x64|arm64)\.tar\.gz(\.sha256)?$/.exec(name) ?? [];
+    if (arch === undefined) return null;
+    const own = await this.bundle();
+    return (arch === own.arch ? own : await (this.#converted ??= this.#convert(own))).file + suffix;
   }
 
   /**
@@ -61,9 +73,18 @@ export class BundleSource {
       : existsSync(path.join(this.#home, 'VERSION'))
         ? await this.#complete()
         : await this.#build();
-    const sum = `${made.sha256}  trellis-linux-${made.arch}.tar.gz\n`;
-    await writeFileAtomic(sumFile(made.file), sum, 0o644);
-    return made;
+    return await withSumFile(made);
+  }
+
+  async #convert(own: Bundle): Promise<Bundle> {
+    const file = path.join(this.#cacheDir, `trellis-${otherArch(own.arch)}.tar.gz`);
+    try {
+      return await withSumFile(await convertBundle(own.file, file, addOtherRuntime));
+    } catch (error) {
+      // Clients need no login to ask for this, so they must not keep the host busy with attempts.
+      setTimeout(() => (this.#converted = null), 60_000).unref();
+      throw error;
+    }
   }
 
   async #build(): Promise<Bundle> {
@@ -76,15 +97,12 @@ export class BundleSource {
   async #complete(): Promise<Bundle> {
     await this.#clear(null);
     const version = (await readFile(path.join(this.#home, 'VERSION'), 'utf8')).trim();
-    const whole = await mkdtemp(path.join(this.#cacheDir, 'whole-'));
-    try {
-      await cp(this.#home, whole, { recursive: true });
-      const { arch } = await addRuntime(whole, version);
-      const file = path.join(this.#cacheDir, `trellis-${version}.tar.gz`);
-      return { ...(await writeArchive({ dir: whole, file, top: 'trellis' })), version, arch };
-    } finally {
-      await rm(whole, { recursive: true, force: true });
-    }
+    await using work = await mkdtempDisposable(path.join(this.#cacheDir, 'whole-'));
+    const whole = work.path;
+    await cp(this.#home, whole, { recursive: true });
+    const { arch } = await addRuntime(whole, version);
+    const file = path.join(this.#cacheDir, `trellis-${version}.tar.gz`);
+    return { ...(await writeArchive({ dir: whole, file, top: 'trellis' })), version, arch };
   }
 
   /**
@@ -124,6 +142,12 @@ export class BundleSource {
         await rm(path.join(this.#cacheDir, name), { recursive: true, force: true });
     }
   }
+}
+
+async function withSumFile(bundle: Bundle): Promise<Bundle> {
+  const sum = `${bundle.sha256}  trellis-linux-${bundle.arch}.tar.gz\n`;
+  await writeFileAtomic(sumFile(bundle.file), sum, 0o644);
+  return bundle;
 }
 
 function sumFile(file: string): string {

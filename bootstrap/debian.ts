@@ -10,13 +10,17 @@ import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { archiveAt, type Archive, type Bundle } from './archive.ts';
 import { sourceCommit } from './build-version.ts';
+import { installParts } from './join-script.ts';
 
 const architectures: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'arm64' };
 const maintainer = 'Trellis maintainers <maintainers@trellis.example>';
-/** The date of a package whose commit is unknown. It is fixed, so that such a build is reproducible too. */
-const fallbackSeconds = Date.UTC(2026, 0) / 1000;
 const unitDir = 'usr/lib/systemd/system';
 const docDir = 'usr/share/doc/trellis';
+
+/** Returns the date of a package. If the commit is unknown it is fixed, so that such a build is reproducible too. */
+export function buildSeconds(): number {
+  return sourceCommit()?.seconds ?? Date.UTC(2026, 0) / 1000;
+}
 
 export function hasDpkgDeb(): boolean {
   return spawnSync('dpkg-deb', ['--version']).status === 0;
@@ -32,7 +36,7 @@ export function debianVersion(version: string, seconds: number): string {
 export async function buildDebianPackage(
   bundle: Bundle,
   outDir: string,
-  seconds = sourceCommit()?.seconds ?? fallbackSeconds,
+  seconds = buildSeconds(),
 ): Promise<Archive> {
   const version = debianVersion(bundle.version, seconds);
   const arch = architectures[bundle.arch] ?? bundle.arch;
@@ -46,7 +50,6 @@ export async function buildDebianPackage(
       MAINTAINER: maintainer,
       DATE: new Date(seconds * 1000).toUTCString().replace('GMT', '+0000'),
       UNITS: units.join(' '),
-      INSTALLER: source('install-common.sh') + source('install-service.sh'),
     };
     addDocuments(tree, values);
     addControlFiles(tree, values);
@@ -67,7 +70,7 @@ export async function buildDebianPackage(
 type Values = Readonly<Record<string, string>>;
 
 /** Adds the bundle, the command and the systemd units. Returns the names of the units that can be enabled. */
-function addPrograms(tree: string, bundle: Bundle): string[] {
+export function addPrograms(tree: string, bundle: Bundle): string[] {
   const units = path.join(tree, unitDir);
   mkdirSync(units, { recursive: true });
   execFileSync('tar', ['--touch', '-xzf', bundle.file, '-C', path.join(tree, 'usr/lib')]);
@@ -86,7 +89,7 @@ function addPrograms(tree: string, bundle: Bundle): string[] {
 function addDocuments(tree: string, values: Values): void {
   const compressed = {
     [`${docDir}/changelog.gz`]: source('../CHANGELOG.md'),
-    [`${docDir}/changelog.Debian.gz`]: template('changelog', values),
+    [`${docDir}/changelog.Debian.gz`]: template('debian/changelog', values),
     'usr/share/man/man1/trellis.1.gz': source('debian/trellis.1'),
   };
   for (const [name, text] of Object.entries(compressed))
@@ -103,20 +106,20 @@ function addControlFiles(tree: string, values: Values): void {
   }
   const kibibytes = [...sizes.values()].reduce((sum, size) => sum + size);
   write(tree, 'DEBIAN/md5sums', execFileSync('md5sum', [...sizes.keys()], { cwd: tree }));
-  write(tree, 'DEBIAN/control', template('control', { ...values, SIZE: String(kibibytes) }));
+  write(tree, 'DEBIAN/control', template('debian/control', { ...values, SIZE: String(kibibytes) }));
   for (const name of ['preinst', 'postinst', 'prerm', 'postrm'])
-    write(tree, `DEBIAN/${name}`, template(`${name}.sh`, values), 0o755);
+    write(tree, `DEBIAN/${name}`, template(`debian/${name}.sh`, values), 0o755);
 }
 
 function source(name: string): string {
   return readFileSync(path.join(import.meta.dirname, name), 'utf8');
 }
 
-function template(name: string, values: Values): string {
-  return source(`debian/${name}`).replaceAll(
-    /@([A-Z]+)@/g,
-    (all, key: string) => values[key] ?? all,
-  );
+/** Reads a file of this directory, and replaces each `@NAME@`. `@INSTALLER@` stands for the installer's functions. */
+export function template(name: string, values: Values): string {
+  return source(name)
+    .replaceAll(/@([A-Z\d]+)@/g, (all, key: string) => values[key] ?? all)
+    .replace('@INSTALLER@', () => installParts.map(source).join(''));
 }
 
 function write(dir: string, name: string, content: string | Buffer, mode = 0o644): void {

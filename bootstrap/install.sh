@@ -54,12 +54,22 @@ read_options() {
   daemon_flags=${advertise:+--advertise $advertise}
 }
 
+# Prints the same hash of the current directory as `contentHash` in archive.ts.
+content_hash() {
+  find VERSION bin lib share | tr / '\001' | LC_ALL=C sort | tr '\001' / | while read -r entry; do
+    if [ -d "$entry" ]; then kind=d; elif [ -x "$entry" ]; then kind=x; else kind=f; fi
+    printf '%s\0%s\0%.64s' "$entry" "$kind" "$([ -d "$entry" ] || sha256sum <"$entry")"
+  done | sha256sum | cut -c 1-64
+}
+
 # Fills $staging/trellis from the --bundle file, the bundle that contains this script, or a new build of the checkout.
 unpack_bundle() {
   make_staging
   if [ -z "$bundle" ] && [ -f "$here/../bundle.json" ]; then
     mkdir "$staging/trellis"
     for part in VERSION bundle.json bin lib share; do cp -R "$here/../$part" "$staging/trellis/"; done
+    (cd "$staging/trellis" && grep -q "$(content_hash)" bundle.json) ||
+      fail 2 "${here%/*} has changed or additional files, perhaps from another release; unpack the bundle into an empty directory"
     [ ! -f "$here/../bundle.tar.gz" ] || cp "$here/../bundle.tar.gz" "$staging/trellis/"
     return 0
   fi
@@ -98,6 +108,8 @@ how_to_stop() {
 }
 
 refuse_package() {
+  [ ! -e /usr/share/licenses/trellis ] ||
+    fail 3 'Trellis is installed from the RPM package on this host; upgrade it with `dnf install ./FILE.rpm`, or uninstall it with `dnf remove trellis`'
   [ ! -e /usr/lib/trellis/bundle.json ] ||
     fail 3 'Trellis is installed from the Debian package on this host; upgrade it with `apt install ./FILE.deb`, or uninstall it with `apt purge trellis`'
 }

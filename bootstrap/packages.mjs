@@ -41,8 +41,14 @@ export const testPackages = [
   { name: 'util-linux', has: () => onPath('nsenter') && onPath('unshare') },
 ];
 
+export const releasePackages = [
+  { name: 'dpkg', has: () => onPath('dpkg-deb') },
+  { name: 'rpm', has: () => onPath('rpmbuild') },
+];
+
 /** Additional packages for the tests that `npm test` skips. They are large and take about a minute to install. */
 export const fullPackages = [
+  ...releasePackages,
   // The storage tests run a real database in their own containers.
   { name: 'postgresql', has: () => hasPostgres('/usr/lib/postgresql') },
   // mmdebstrap builds the root file systems for test hosts that run systemd and for test virtual machines.

@@ -3,7 +3,7 @@
 import path from 'node:path';
 import { run } from './child.mjs';
 import { ensureEngine } from './engine.mjs';
-import { fullPackages, needPackages, testPackages } from './packages.mjs';
+import { fullPackages, needPackages, releasePackages, testPackages } from './packages.mjs';
 import { fail, prepare, root, say, toolEnv } from './setup.mjs';
 
 const codeDirs = ['daemon', 'crdt', 'plugins', 'bootstrap', 'test'];
@@ -23,6 +23,7 @@ const targets = {
   bench: withPackages('test/bench/bench.ts', [...testPackages, ...fullPackages], 'the benchmarks'),
   shots: withPackages('test/page/shots.ts', fullPackages, 'the screenshots'),
   build: (args) => node(['bootstrap/build.ts', ...args]),
+  release: withPackages('bootstrap/release.ts', releasePackages, 'release builds'),
   soak: withPackages('test/soak/main.ts', [...testPackages, ...fullPackages], 'the soak test'),
   prepare: preparePackage,
 };

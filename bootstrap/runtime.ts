@@ -1,7 +1,6 @@
 /**
- * Completes a release bundle by adding a self-contained Node runtime and `bundle.json`. This is separate from the build
- * because a host installed with npm has only the programs, and adds its own runtime to the bundle that it serves to
- * joining hosts.
+ * Completes a release bundle by adding Node.js and `bundle.json`. This is separate from the build because a host
+ * installed with npm has only the programs, and adds its own runtime to the bundle that it serves to joining hosts.
  */
 import { chmod, copyFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -10,10 +9,7 @@ import { contentHash } from './archive.ts';
 
 export interface BundleManifest {
   readonly version: string;
-  /**
-   * The CPU architecture, 'x64' or 'arm64'. A joining host must get its bundle from a cluster host with the same
-   * architecture.
-   */
+  /** The CPU architecture, 'x64' or 'arm64'. */
   readonly arch: string;
   readonly node: string;
   /** The highest feature level that the release supports. Omitted by 0.1.0 and 0.2.0. */
@@ -32,13 +28,15 @@ export async function addRuntime(dir: string, version: string): Promise<BundleMa
   }
   await copyFile(process.execPath, path.join(dir, 'lib/node'));
   for (const file of ['lib/node', 'bin/trellis']) await chmod(path.join(dir, file), 0o755);
-  const about: BundleManifest = {
-    version,
-    arch: process.arch,
-    node: process.versions.node,
-    level: knownLevel,
-    content: await contentHash(dir),
-  };
+  const { arch, versions } = process;
+  return await writeManifest(dir, { version, arch, node: versions.node, level: knownLevel });
+}
+
+export async function writeManifest(
+  dir: string,
+  fields: Omit<BundleManifest, 'content'>,
+): Promise<BundleManifest> {
+  const about = { ...fields, content: await contentHash(dir, ['bundle.json']) };
   await writeFile(path.join(dir, 'bundle.json'), `${JSON.stringify(about)}\n`);
   return about;
 }

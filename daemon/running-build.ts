@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { version } from './version.ts';
 
-export type InstalledBy = 'bundle' | 'deb' | 'npm' | 'container' | 'source';
+export type InstalledBy = 'bundle' | 'deb' | 'rpm' | 'npm' | 'container' | 'source';
 
 export interface Build {
   readonly version: string;
@@ -16,9 +16,9 @@ export interface Build {
   readonly installedBy: InstalledBy;
 }
 
-/** Where the Debian package and the `Dockerfile` put the bundle. */
+/** Where the packages and the `Dockerfile` put the bundle. Only the RPM package has a directory of licenses. */
 const packagedHomes = new Map<string, InstalledBy>([
-  ['/usr/lib/trellis', 'deb'],
+  ['/usr/lib/trellis', existsSync('/usr/share/licenses/trellis') ? 'rpm' : 'deb'],
   ['/usr/local/lib/trellis/current', 'container'],
 ]);
 

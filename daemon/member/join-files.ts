@@ -1,14 +1,13 @@
 /** Provides what a joining host needs: the join command, the script that it downloads, and the release bundle. */
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { BundleSource } from '../../bootstrap/bundle-source.ts';
 import { pinnedScript, renderInvitation, renderJoinScript } from '../../bootstrap/join-script.ts';
 import type { Pins } from '../../bootstrap/join-script.ts';
 import { hex } from '../../crdt/ids.ts';
 import { systemCrypto } from '../crypto.ts';
+import { ClusterError } from '../errors.ts';
 import type { ClusterAccess } from '../operations/cluster/lifecycle.ts';
 import type { Log } from '../ports.ts';
-import { writeFileDurablySync } from '../store/durable.ts';
 import { provenKeyOf } from '../trust/codes.ts';
 import type { InvitationForm } from '../trust/invites.ts';
 
@@ -62,13 +61,13 @@ export class JoinFiles {
     });
   }
 
-  async file(path: string): Promise<string | null> {
-    const served = await this.#bundle.bundle();
-    const name = `trellis-linux-${served.arch}.tar.gz`;
-    if (path === name) return served.file;
-    if (path !== `${name}.sha256`) return null;
-    const sums = `${served.file}.sha256`;
-    if (!existsSync(sums)) writeFileDurablySync(sums, Buffer.from(`${served.sha256}  ${name}\n`));
-    return sums;
+  file(path: string): Promise<string | null> {
+    return this.#bundle.file(path).catch((error: unknown) => {
+      this.#options.log.warn('bundle.not-made', { path, error: String(error) });
+      throw new ClusterError('CONFLICT', {
+        reason: `this host cannot provide ${path}`,
+        todo: "look for bundle.not-made in its daemon's log",
+      });
+    });
   }
 }

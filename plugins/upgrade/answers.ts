@@ -10,7 +10,7 @@ export interface UpgradeRow {
   readonly build: string;
   /** The version of the running guard process, or null if it is unknown. */
   readonly guard: string | null;
-  /** 'bundle', 'deb', 'npm', 'container' or 'source'. Null if the host's release does not report it. */
+  /** 'bundle', 'deb', 'rpm', 'npm', 'container' or 'source'. Null if the host's release does not report it. */
   readonly installedBy: string | null;
   /** The build that a rollback would return to. */
   readonly previous: string | null;

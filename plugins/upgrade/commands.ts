@@ -42,11 +42,11 @@ export default section('cluster', {
     call: 'upgrade/start',
     summary: 'Upgrade Trellis on hosts, one at a time, while services keep running',
     about:
-      'Without HOST or --all, upgrades this host. Without --to, installs the build that this host runs. A host on which the new build fails rolls back ' +
+      'Without HOST or --all, upgrades this host. Without --release or --to, installs the build that this host runs. A host on which the new build fails rolls back ' +
       'automatically, and the upgrade stops. To resume it, run the command again on any host.\n\n' +
       'Hosts must be installed from a bundle and use systemd. Others are skipped with advice, and the command then exits with code 1.',
     ...edits,
-    audited: ['to'],
+    audited: ['to', 'release'],
     answer: typed<UpgradeAnswer>(),
     privilege: 'depends',
     timeLimitMs: 600_000,
@@ -54,10 +54,20 @@ export default section('cluster', {
     flags: [
       { name: 'all', kind: 'boolean', summary: 'Upgrade all hosts of the environment' },
       {
+        name: 'release',
+        kind: 'string',
+        value: 'VERSION',
+        summary: 'Download this published release, or `latest`, and verify its signature',
+        pattern: [
+          /^(latest|v?\d+\.\d+\.\d+[\w.-]{0,32})$/,
+          'must be `latest` or a version such as 0.3.0',
+        ],
+      },
+      {
         name: 'to',
         kind: 'strings',
         value: 'BUNDLE',
-        summary: 'The bundle to install, a file on this host; one per CPU architecture',
+        summary: 'The bundle to install, a file on this host. It serves both CPU architectures',
         complete: 'file',
         min: 1,
         max: 4_096,
@@ -78,6 +88,7 @@ export default section('cluster', {
       ...followFlags,
     ],
     examples: [
+      'trellis upgrade --all --release latest',
       'trellis upgrade --all --to trellis-0.3.0-linux-x64.tar.gz',
       'trellis upgrade h2 h3 --observe 30s',
       'trellis upgrade --all --dry-run',

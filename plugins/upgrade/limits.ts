@@ -1,4 +1,5 @@
-/** Defaults that the command definitions and the CLI share. */
+/** Defaults and limits of upgrades. */
 
 export const observeMsDefault = 300_000;
 export const stallMsDefault = 600_000;
+export const bundleBytesMax = 512 << 20;

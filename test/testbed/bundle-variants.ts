@@ -4,6 +4,7 @@ import { knownLevel } from '../../crdt/levels.ts';
 import { contentHash } from '../../bootstrap/archive.ts';
 import { layOut } from '../../bootstrap/build.ts';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
+import { addOtherRuntime } from '../../bootstrap/other-architecture.ts';
 
 const marker = '0.0.0-variant';
 const slow = { timeoutMs: 300_000 };
@@ -16,11 +17,13 @@ export class BundleVariants {
   readonly #dir = mkdtempSync('/var/tmp/trellis-variants-');
   readonly #originals = new Map<string, string>();
 
-  static async build(): Promise<BundleVariants> {
+  /** With `hasBothRuntimes`, the bundles can also admit and upgrade hosts of the other architecture. */
+  static async build({ hasBothRuntimes = false } = {}): Promise<BundleVariants> {
     const variants = new BundleVariants();
     try {
       await layOut(`${variants.#dir}/trellis`, marker);
-      await variants.#shell('tar -c --mode=go-w trellis/lib/node | gzip -1 >node.tar.gz');
+      if (hasBothRuntimes) await addOtherRuntime(`${variants.#dir}/trellis`);
+      await variants.#shell('tar -c --mode=go-w trellis/lib/*node* | gzip -1 >node.tar.gz');
       return variants;
     } catch (error) {
       variants.remove();
@@ -48,7 +51,7 @@ export class BundleVariants {
     );
     // Without its end marker, the archive continues in the gzip member that holds the runtime.
     const programs =
-      'tar -cb 1 --mode=go-w --exclude trellis/lib/node trellis | head -c -1024 | gzip -1';
+      'tar -cb 1 --mode=go-w --exclude trellis/lib/node --exclude other-node.zst trellis | head -c -1024 | gzip -1';
     await this.#shell(`{ ${programs}; cat node.tar.gz; } >${version}.tar.gz`);
     return `${this.#dir}/${version}.tar.gz`;
   }

@@ -14,7 +14,7 @@ import { formatBuild, parseBuildId, type BuildId } from '../builds.ts';
 const installedPrefix = '/usr/local/lib/trellis';
 const script = 'share/install-upgrade.sh';
 const unit = 'trellis-upgrade';
-/** The same minimum as for the installer. A build takes about half of it. */
+/** The same minimum as for the installer. A build takes about two thirds of it. */
 const freeBytesMin = 400 << 20;
 
 export class Installation {

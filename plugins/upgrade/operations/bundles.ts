@@ -1,9 +1,10 @@
 /** Identifies the bundles of an upgrade, and stores them where the other hosts can download them. */
-import { createReadStream } from 'node:fs';
-import { rm, stat } from 'node:fs/promises';
+import { createReadStream, existsSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { isAbsolute, join } from 'node:path';
 import { archiveAt } from '../../../bootstrap/archive.ts';
 import { BundleSource } from '../../../bootstrap/bundle-source.ts';
+import { convertBundle, otherArch, otherRuntime } from '../../../bootstrap/other-architecture.ts';
 import { fieldsOf, textOr } from '../../../crdt/facts/fact-fields.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
@@ -14,9 +15,10 @@ import { readText } from '../../shared/atomic-file.ts';
 import { launch } from '../../shared/launcher.ts';
 import { archiveProblem } from '../archive-listing.ts';
 import { parseBuildId } from '../builds.ts';
+import { bundleBytesMax } from '../limits.ts';
 import type { Target } from '../request.ts';
 
-const bundleBytesMax = 512 << 20;
+const tarLimits = { timeoutMs: 120_000, charsMax: 64 << 10 };
 
 export interface Bundle {
   readonly build: Target;
@@ -37,6 +39,27 @@ export async function bundlesByArch(
   const byArch = new Map(bundles.map((bundle) => [bundle.arch, bundle]));
   if (byArch.size === bundles.length) return byArch;
   throw new ClusterError('INVALID', { reason: '--to takes only one bundle per CPU architecture' });
+}
+
+/** Adds the bundle for the other architecture if a host needs it, and if the only bundle has both runtimes. */
+export async function addConverted(
+  context: Pick<OperationContext, 'signal' | 'progress'>,
+  bundles: Map<string, Bundle>,
+  { archs, dir }: { readonly archs: ReadonlySet<string>; readonly dir: string },
+): Promise<void> {
+  const [first] = bundles.values();
+  if (first === undefined || bundles.size > 1 || !archs.has(otherArch(first.arch))) return;
+  const source = await archiveOf(first, dir);
+  const file = join(dir, `converted-${first.build.content}.tar.gz`);
+  if (!existsSync(file)) {
+    const { code } = await launch('tar', ['-tzf', source, `trellis/${otherRuntime}`], tarLimits);
+    if (code !== 0) return;
+    context.progress(`creating the bundle for ${otherArch(first.arch)}`);
+    await convertBundle(source, file).catch((error: unknown) => {
+      throw new ClusterError('FILE_INVALID', { file: source, reason: reasonOf(error) });
+    });
+  }
+  bundles.set(otherArch(first.arch), await readBundle(file, context.signal));
 }
 
 function ownBundle(): Bundle {
@@ -62,8 +85,7 @@ async function readBundle(file: string, signal: AbortSignal): Promise<Bundle> {
   const sum = await readText(`${file}.sha256`);
   if (sum !== null && /\b[0-9a-f]{64}\b/.exec(sum.toLowerCase())?.[0] !== sha256)
     throw invalid(`it does not match the checksum in ${file}.sha256`);
-  const limits = { timeoutMs: 120_000, charsMax: 64 << 10 };
-  const { stdout } = await launch('tar', ['-xzOf', file, 'trellis/bundle.json'], limits);
+  const { stdout } = await launch('tar', ['-xzOf', file, 'trellis/bundle.json'], tarLimits);
   const manifest = parseJson(stdout);
   const build = parseBuildId(manifest);
   if (build === null) throw invalid('expected a bundle, such as trellis-VERSION-linux-x64.tar.gz');
@@ -83,14 +105,12 @@ function parseJson(text: string): unknown {
 /** Stores the bundle's archive as a blob, and returns its hash. */
 export async function storeBundle(
   { blobs }: OperationContext,
-  { file }: Bundle,
-  stateDir: string,
+  bundle: Bundle,
+  dir: string,
 ): Promise<string> {
-  const dir = join(stateDir, 'plugins/upgrade/own-bundle');
-  try {
-    const archive = file ?? (await new BundleSource(dir).bundle()).file;
-    return (await blobs.put(createReadStream(archive))).hash;
-  } finally {
-    await rm(dir, { recursive: true, force: true });
-  }
+  return (await blobs.put(createReadStream(await archiveOf(bundle, dir)))).hash;
+}
+
+async function archiveOf({ file }: Bundle, dir: string): Promise<string> {
+  return file ?? (await new BundleSource(join(dir, 'own')).bundle()).file;
 }

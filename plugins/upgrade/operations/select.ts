@@ -10,6 +10,7 @@ const byHand = 'unpack the bundle there, stop the daemon and run `sh trellis/sha
 
 const adviceByInstallation: Readonly<Record<string, string>> = {
   deb: 'it was installed from the Debian package; run `apt install ./trellis_VERSION_ARCH.deb` there',
+  rpm: 'it was installed from the RPM package; run `dnf install ./trellis-VERSION.ARCH.rpm` there',
   npm: 'it was installed with npm; install the new package there with `npm install`, and restart the daemon and the guard',
   container: 'its daemon runs in a container; recreate the container from the new image',
   source:

@@ -1,4 +1,6 @@
 /** Implements the `upgrade` commands. They only write the request; each host's agent does the work. */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import { listed } from '../../../crdt/listed.ts';
@@ -10,13 +12,15 @@ import { handle } from '../../../daemon/operations/handle.ts';
 import { memberOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { runningBuild } from '../../../daemon/running-build.ts';
 import { isOpen, type UpgradeAnswer } from '../answers.ts';
 import { formatBuild, isSwitching, supportedLevel, type BuildId } from '../builds.ts';
 import commands from '../commands.ts';
 import { editPrefix, formatRequest, latestUpgrade, requestId, type Target } from '../request.ts';
 import { approvedPointer, canceledPointer, requestPointer } from '../schema.ts';
 import { membersInOrder, upgradeStatus, type Member } from '../status.ts';
-import { bundlesByArch, storeBundle } from './bundles.ts';
+import { addConverted, bundlesByArch, storeBundle } from './bundles.ts';
+import { downloadRelease } from './releases.ts';
 import {
   choosePrevious,
   chooseRevert,
@@ -29,31 +33,23 @@ import { until } from '../../../daemon/operations/until.ts';
 import { hostFactOf } from '../../../daemon/operations/hosts/host-rows.ts';
 
 export function upgradeOperations(tools: HostTools): readonly Operation[] {
+  let running = 0;
   return [
     handle(commands.upgrade, {
       privilege: () => 'replace the Trellis programs on hosts',
       run: async (context, given) => {
-        const node = memberOf(context, given);
-        if (given.all && given.hosts !== undefined && given.hosts.length > 0)
-          throw new ClusterError('INVALID', {
-            reason: 'specify either hosts or --all, and name a bundle with --to',
-          });
-        await waitUntilStarted(context);
-        const members = selected(node, given.hosts).filter(
-          ({ host }) => given.all || given.hosts?.length || host.id === selfHost(node).id,
-        );
-        const bundles = await bundlesByArch(given.to, context.signal);
-        const builds = new Map([...bundles].map(([arch, { build }]) => [arch, build]));
-        return await request(context, members, {
-          ...given,
-          isRollback: false,
-          choose: (member) => chooseUpgrade(member, builds, { mayDowngrade: given.to.length > 0 }),
-          store: async (build) => {
-            const bundle = [...bundles.values()].find((one) => one.build === build)!;
-            context.progress(`storing the bundle for ${bundle.arch}`);
-            return { ...build, blob: await storeBundle(context, bundle, tools.stateDir()) };
-          },
-        });
+        const dir = join(tools.stateDir(), 'plugins/upgrade/bundles');
+        let isKept = false;
+        running += 1;
+        try {
+          const answer = await start(context, given, dir);
+          // The command that follows a preview needs the same files.
+          isKept = given.dryRun && answer.plan.length > 0;
+          return answer;
+        } finally {
+          running -= 1;
+          if (running === 0 && !isKept) await rm(dir, { recursive: true, force: true });
+        }
       },
     }),
     handle(commands['upgrade rollback'], rollBack),
@@ -61,6 +57,52 @@ export function upgradeOperations(tools: HostTools): readonly Operation[] {
     handle(commands['upgrade cancel'], cancel),
     handle(commands['upgrade approve'], approve),
   ];
+}
+
+interface StartOptions extends Options {
+  readonly all: boolean;
+  readonly hosts: readonly string[] | undefined;
+  readonly to: readonly string[];
+  readonly release?: string | undefined;
+  readonly observeMs: number;
+}
+
+async function start(
+  context: OperationContext,
+  given: StartOptions,
+  dir: string,
+): Promise<UpgradeAnswer> {
+  const node = memberOf(context, given);
+  const { all, hosts = [], to, release } = given;
+  if (all && hosts.length > 0)
+    throw new ClusterError('INVALID', {
+      reason: 'specify either hosts or --all, and name a bundle with --to',
+    });
+  if (release !== undefined && to.length > 0)
+    throw new ClusterError('INVALID', { reason: 'specify either --release or --to' });
+  await waitUntilStarted(context);
+  const members = selected(node, hosts).filter(
+    ({ host }) => all || hosts.length > 0 || host.id === selfHost(node).id,
+  );
+  const { home, arch } = runningBuild();
+  const archs = new Set(members.map(({ fact }) => fact?.arch ?? arch));
+  const files =
+    release === undefined ? to : await downloadRelease(context, release, { home, dir, archs });
+  const bundles = await bundlesByArch(files, context.signal);
+  await addConverted(context, bundles, { archs, dir });
+  const builds = new Map([...bundles].map(([key, { build }]) => [key, build]));
+  // A server could offer any release that was ever signed as the latest one.
+  const mayDowngrade = files.length > 0 && release !== 'latest';
+  return await request(context, members, {
+    ...given,
+    isRollback: false,
+    choose: (member) => chooseUpgrade(member, builds, { mayDowngrade }),
+    store: async (build) => {
+      const bundle = [...bundles.values()].find((one) => one.build === build)!;
+      context.progress(`storing the bundle for ${bundle.arch}`);
+      return { ...build, blob: await storeBundle(context, bundle, dir) };
+    },
+  });
 }
 
 /** A daemon accepts commands before it has published its build, and would be mistaken for an older release. */

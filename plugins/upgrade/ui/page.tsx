@@ -112,23 +112,25 @@ function Progress({ status }: { readonly status: UpgradeStatus }) {
 }
 
 function StartDialog({ onClose }: { readonly onClose: () => void }) {
-  const [bundle, hosts] = [useSignal(''), useSignal('')];
+  const [release, bundle, hosts] = [useSignal(''), useSignal(''), useSignal('')];
   const submit = (event: Event): void => {
     event.preventDefault();
     onClose();
     const names = hosts.value.split(/[\s,]+/).filter((name) => name !== '');
     confirm('Start upgrade', 'start', 'Requested the upgrade', {
       ...(names.length === 0 ? { all: true } : { hosts: names }),
+      ...(release.value.trim() !== '' && { release: release.value.trim() }),
       to: bundle.value.trim() === '' ? [] : [bundle.value.trim()],
     });
   };
   return (
     <Dialog title="Upgrade hosts" onClose={onClose}>
       <form onSubmit={submit}>
+        <Field label="Release" text={release} hint="A published version to download, or latest" />
         <Field
           label="Bundle"
           text={bundle}
-          hint="The path of a bundle on the host that serves this page. Leave empty for the build that this host runs"
+          hint="Or the path of a bundle on the host that serves this page. Leave both empty for the build that this host runs"
         />
         <Field label="Hosts" text={hosts} hint="Leave empty for all hosts" />
         <div class="buttons">
