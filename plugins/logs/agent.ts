@@ -74,7 +74,7 @@ export class LogAgent implements Logs {
     const stored = readJson(join(this.#startDir(), 'boot.json')) as Boot | null;
     this.#boot = currentBoot(
       this.#self()?.name ?? hostname(),
-      readKernelBoot(),
+      readKernelBoot(clock.wallMs()),
       stored,
       clock.wallMs(),
     );

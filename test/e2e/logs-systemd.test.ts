@@ -30,11 +30,15 @@ test(
     await sh('seq 101 150 | logger -t probe');
     expect(await texts('probe', 150)).toEqual(numbers(1, 150));
     expect(await storedLines(cluster, { source: 'probe', level: 'error' })).toHaveLength(50);
-    const boots = (await sh('trellis logs --boots')).match(/\b[0-9a-f]{6}(?= +booted at)/g) ?? [];
+    const listing = await sh('trellis logs --boots');
+    const boots = listing.match(/\b[0-9a-f]{6}(?= +booted at)/g) ?? [];
     const byBoot = boots.map(
       async (boot) => (await storedLines(cluster, { source: 'probe', boot })).length,
     );
-    expect(await Promise.all(byBoot)).toEqual([100, 50]);
+    expect(
+      await Promise.all(byBoot),
+      listing + (await sh('trellis logs --source probe --grep 0')),
+    ).toEqual([100, 50]);
     const starts = (await cluster.host(0).journal('-t', 'trellis')).match(/daemon\.ready/g)!;
     expect(await storedLines(cluster, { grep: 'daemon.ready' })).toHaveLength(starts.length);
     expect(await storedLines(cluster, { grep: '[gap]' }, 0)).toEqual([]);

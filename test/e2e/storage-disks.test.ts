@@ -61,8 +61,8 @@ test('services wait for a required data disk with the reason, and start once it 
     );
   expect(await output('plan')).toContain('storage single requires a data disk');
   expect(await output('plan -f /root/copied.yaml')).toContain('copied requires a data disk');
-  await untilShown('findings', /single-0 .* has no \S+ on a data disk.* mount a data disk there/);
-  await untilShown('findings', /copied +is down .* mount a data disk there/);
+  await untilShown('findings', /single-0 .* has no \S+ on a data disk.*\s+mount a data disk there/);
+  await untilShown('findings', /copied is down: .* mount a data disk there/);
   for (const host of cluster.bed.hosts)
     await host.mustExec(
       'mkdir -p /mnt/disk /var/lib/docker/d; mount -B /var/lib/docker/d /mnt/disk',

@@ -120,7 +120,8 @@ it('a primary whose disk is full hands its storage over with every write', async
 
 it('writes that a failover lost can be listed, read and served by a scratch project', async () => {
   await output(2, 'lease switch shop --to h3 --yes');
-  await host(2).mustExec(`echo last >${data}/note`);
+  // The command returns when h3 has the lease, which is before it mounts the storage.
+  await eventually(() => host(2).mustExec(`echo last >${data}/note`), patiently);
   await untilReplicated();
   await cluster.signalDaemon(2, 'STOP');
   await host(2).mustExec(

@@ -120,9 +120,7 @@ export function unfreezeAdvice({ view }: LeaseWorld, { storage, services }: Leas
  */
 export function formatRefusals(rows: readonly CandidateRow[]): string {
   const refusals = rows.flatMap(({ host, reasons }) => {
-    const texts = reasons.map(({ code, text }) =>
-      code === 'not-in-sync' ? 'its replica is not in sync' : text,
-    );
+    const texts = reasons.map(({ text, summary }) => summary ?? text);
     return texts.length === 0 ? [] : `${host}: ${texts.join(', ')}`;
   });
   return withMore(refusals, hostsNamedMax).join('; ');

@@ -13,10 +13,11 @@ export interface Boot {
   readonly recordedMs: number;
 }
 
-export function readKernelBoot(): Pick<Boot, 'kernelId' | 'atMs'> {
+export function readKernelBoot(nowMs: number): Pick<Boot, 'kernelId' | 'atMs'> {
   const read = (path: string): string => (existsSync(path) ? readFileSync(path, 'utf8') : '');
-  const seconds = Number(/^btime (\d+)/m.exec(read('/proc/stat'))?.[1] ?? 0);
-  return { kernelId: read(bootIdPath(process.env)).trim(), atMs: seconds * 1_000 };
+  // The boot time in /proc/stat is rounded down to a second, in which a system container can reboot.
+  const atMs = Math.floor(nowMs - Number(read('/proc/uptime').split(' ')[0]) * 1_000);
+  return { kernelId: read(bootIdPath(process.env)).trim(), atMs };
 }
 
 /** A session is computed once per boot, because setting the clock changes the kernel's boot time. */
