@@ -14,7 +14,7 @@ if [ "$1" != --inside ]; then
     echo $$ >"$cgroup/cgroup.procs"
   done
   # Uptime starts near zero, as after a real boot.
-  offset=$((1 - $(cut -d. -f1 /proc/uptime)))
+  offset=-$(cut -d. -f1 /proc/uptime)
   exec unshare -m -u -i -n -p -C -T --boottime "$offset" --monotonic "$offset" -f --kill-child sh "$0" --inside
 fi
 
