@@ -3,8 +3,8 @@
  * package can serve it to joining hosts. Its systemd units and its cleanup come from the installer's scripts.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { chmodSync, globSync, mkdirSync, mkdtempSync, readFileSync } from 'node:fs';
-import { rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, globSync, mkdirSync, mkdtempDisposableSync, readFileSync } from 'node:fs';
+import { statSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -41,30 +41,27 @@ export async function buildDebianPackage(
   const version = debianVersion(bundle.version, seconds);
   const arch = architectures[bundle.arch] ?? bundle.arch;
   const file = path.join(outDir, `trellis_${version}_${arch}.deb`);
-  const tree = mkdtempSync(path.join(os.tmpdir(), 'trellis-deb-'));
-  try {
-    const units = addPrograms(tree, bundle);
-    const values = {
-      VERSION: version,
-      ARCH: arch,
-      MAINTAINER: maintainer,
-      DATE: new Date(seconds * 1000).toUTCString().replace('GMT', '+0000'),
-      UNITS: units.join(' '),
-    };
-    addDocuments(tree, values);
-    addControlFiles(tree, values);
-    for (const name of ['.', ...globSync('**', { cwd: tree })]) {
-      // The modes must not depend on the umask.
-      const at = path.join(tree, name);
-      chmodSync(at, (statSync(at).mode & 0o100) === 0 ? 0o644 : 0o755);
-    }
-    execFileSync('dpkg-deb', ['--root-owner-group', '-Zgzip', '-z6', '--build', tree, file], {
-      env: { ...process.env, SOURCE_DATE_EPOCH: String(seconds) },
-    });
-    return await archiveAt(file);
-  } finally {
-    rmSync(tree, { recursive: true, force: true });
+  using work = mkdtempDisposableSync(path.join(os.tmpdir(), 'trellis-deb-'));
+  const tree = work.path;
+  const units = addPrograms(tree, bundle);
+  const values = {
+    VERSION: version,
+    ARCH: arch,
+    MAINTAINER: maintainer,
+    DATE: new Date(seconds * 1000).toUTCString().replace('GMT', '+0000'),
+    UNITS: units.join(' '),
+  };
+  addDocuments(tree, values);
+  addControlFiles(tree, values);
+  for (const name of ['.', ...globSync('**', { cwd: tree })]) {
+    // The modes must not depend on the umask.
+    const at = path.join(tree, name);
+    chmodSync(at, (statSync(at).mode & 0o100) === 0 ? 0o644 : 0o755);
   }
+  execFileSync('dpkg-deb', ['--root-owner-group', '-Zgzip', '-z6', '--build', tree, file], {
+    env: { ...process.env, SOURCE_DATE_EPOCH: String(seconds) },
+  });
+  return await archiveAt(file);
 }
 
 type Values = Readonly<Record<string, string>>;

@@ -7,6 +7,7 @@ import type { Hash } from '../ids.ts';
 import type { Form, PartsOf } from './field.ts';
 import { isText, isTexts, oneLeaf, textMap } from './forms.ts';
 import { group } from './group.ts';
+import { jsonOrNull } from '../json.ts';
 
 const variantsMax = 16;
 const conditionsMax = 16;
@@ -162,15 +163,6 @@ function areVariants(value: unknown): value is readonly FileVariant[] {
   return Array.isArray(value) && value.length <= variantsMax && value.every(isVariant);
 }
 
-function parsed(json: string): unknown {
-  try {
-    return JSON.parse(json);
-  } catch {
-    // The text is not valid JSON. Returning null makes the caller reject it as an invalid file variant.
-    return null;
-  }
-}
-
 /**
  * The `variants` field of a configuration file. Their order matters, so they are stored together as one list of JSON
  * strings.
@@ -195,9 +187,10 @@ export const variantsForm: Form<readonly FileVariant[]> = {
       }),
     ),
   find: (leaves, at) => {
-    const isGood = (value: unknown): boolean => isTexts(value) && areVariants(value.map(parsed));
+    const isGood = (value: unknown): boolean =>
+      isTexts(value) && areVariants(value.map(jsonOrNull));
     const found = leaves.value(at, isGood) as readonly string[] | undefined;
-    return found?.map(parsed) as readonly FileVariant[] | undefined;
+    return found?.map(jsonOrNull) as readonly FileVariant[] | undefined;
   },
   print: (all) => all.map((one) => variant.print(one)),
   fits: areVariants,

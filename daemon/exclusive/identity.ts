@@ -11,7 +11,7 @@ import { guardStateFiles } from '../lease/guard-start.ts';
 import type { KeyPair, Random } from '../ports.ts';
 import { privateDirMode, writeFileDurablySync } from '../store/durable.ts';
 import { readText } from '../store/latest-file.ts';
-import { jsonOrNull } from '../guard/json.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 
 /**
  * Creates the key and certificate in `<state>/lease` if they are missing or belong to another member. Losing the key

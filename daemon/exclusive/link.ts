@@ -32,6 +32,7 @@ import { LineSplitter } from '../guard/lines.ts';
 import { isServiceOrStorageLease, type Epoch, type LeaseName } from '../lease/model.ts';
 import { isOpenHere } from '../plan/leases/holders.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 
 export interface LeaseLinkOptions {
   readonly start: GuardStart;
@@ -328,13 +329,8 @@ export class LeaseLink implements LeaseApi {
   }
 
   #take(line: string): void {
-    let message: FromGuard;
-    try {
-      message = JSON.parse(line) as FromGuard;
-    } catch {
-      // The process that listens on the socket is not a Trellis guard.
-      return this.#disconnect('it sent invalid JSON');
-    }
+    const message = jsonOrNull(line) as FromGuard | null;
+    if (message === null) return this.#disconnect('it sent invalid JSON');
     if (message.kind === 'hello') return this.#onHello(message);
     if (this.#guard === null) return;
     if (message.kind === 'notice') return this.#takeNotice(message.notice);

@@ -15,7 +15,7 @@ import type { NodeApi } from '../node-api.ts';
 import type { Log } from '../ports.ts';
 import { highestEpochs, storageEpochsTopic, storageTopic } from './storage-facts.ts';
 import { LatestFile } from '../store/latest-file.ts';
-import { jsonOrNull } from '../guard/json.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 
 export interface StorageEpochsOptions {
   readonly node: Pick<NodeApi, 'env' | 'self' | 'facts' | 'publishFact' | 'leaseGrants'>;

@@ -41,7 +41,7 @@ import {
   readOutputTail,
   type RunRecord,
 } from './runs.ts';
-import { jsonOrNull } from '../guard/json.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 
 export interface JobRunnerOptions {
   readonly node: Pick<

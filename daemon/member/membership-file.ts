@@ -10,6 +10,7 @@ import { systemCrypto } from '../crypto.ts';
 import { ClusterError } from '../errors.ts';
 import { readMirrored, writeMirrored } from '../store/mirrored-file.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 
 export const membershipFile = 'cluster.json';
 
@@ -43,13 +44,10 @@ export function writeMembership(stateDir: string, membership: Membership): void 
 }
 
 function parseMembership(bytes: Buffer): Membership | null {
-  let value: Partial<Membership> & { check?: unknown };
-  try {
-    value = JSON.parse(bytes.toString('utf8')) as typeof value;
-  } catch {
-    // A file that is not valid JSON is corrupt.
-    return null;
-  }
+  const value = jsonOrNull(bytes.toString('utf8')) as
+    | (Partial<Membership> & { check?: unknown })
+    | null;
+  if (value === null) return null;
   const { v, clusterId, hints, check } = value;
   if (v !== 1 || typeof clusterId !== 'string' || !Array.isArray(hints)) return null;
   const membership: Membership = { v, clusterId, hints };

@@ -33,6 +33,7 @@ import type { ServerLine } from './wire.ts';
 import { fromWireError, toWireError } from './wire-error.ts';
 import type { MessageStream } from '../net/rpc.ts';
 import type { OriginCheck } from '../trust/call-origin.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 
 /** Maximum allowed difference between the clocks of two hosts. */
 const clockSkewMsMax = 10 * 60_000;
@@ -336,10 +337,5 @@ function textBytes(value: unknown): Uint8Array {
  * send them.
  */
 function parseLine(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(new TextDecoder().decode(bytes)) as unknown;
-  } catch {
-    // Malformed input from a member is expected and is not a bug.
-    return null;
-  }
+  return jsonOrNull(new TextDecoder().decode(bytes));
 }

@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { jsonOrNull } from '../guard/json.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 
 export interface Hardware {
   /** The ID of the cloud instance, as cloud-init found it during this boot. */

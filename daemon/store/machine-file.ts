@@ -6,7 +6,7 @@ import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { bootIdPath } from '../../crdt/facts/boot-id.ts';
 import { reasonOf } from '../errors.ts';
-import { jsonOrNull } from '../guard/json.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 import { guardStateFiles } from '../lease/guard-start.ts';
 import type { Log } from '../ports.ts';
 import { writeFileDurablySync } from './durable.ts';

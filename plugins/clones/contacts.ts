@@ -1,7 +1,7 @@
 /** The members that this host reports to if it is quarantined, in which case it does not load the cluster's state. */
 import { join } from 'node:path';
 import { z } from 'zod';
-import { jsonOrNull } from '../../daemon/guard/json.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 import type { LocalMember } from '../../daemon/member/local-member.ts';
 import { LatestFile } from '../../daemon/store/latest-file.ts';
 import type { Store } from '../../daemon/store/open-store.ts';

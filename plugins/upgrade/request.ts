@@ -6,6 +6,7 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
 import { hashPattern, parseBuildId, type BuildId } from './builds.ts';
 import { approvedPointer, requestPointer } from './schema.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 
 export interface Target extends BuildId {
   /** The hash of the bundle's archive. Omitted for a rollback, which uses the build that the host has kept. */
@@ -49,12 +50,7 @@ export function requestId(text: string): string {
 
 /** Returns null if the text is not a valid request. */
 export function parseRequest(text: string): Request | null {
-  let fields: Readonly<Record<string, unknown>>;
-  try {
-    fields = fieldsOf(JSON.parse(text));
-  } catch {
-    return null;
-  }
+  const fields = fieldsOf(jsonOrNull(text));
   const { builds, hosts } = fields;
   if (!Array.isArray(builds) || !Array.isArray(hosts)) return null;
   const targets = new Map<string, Target>();

@@ -20,7 +20,7 @@ import {
 import type { Message } from '../../lease/wire/messages.ts';
 import { leaseLimits } from '../../lease/model.ts';
 import type { SecureChannel, ChannelEvents, Frame } from './secure-channel.ts';
-import { jsonOrNull } from '../json.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 export const frameKinds = { certificate: 0, messages: 1, ping: 2, pong: 3 } as const;
 

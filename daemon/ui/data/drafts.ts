@@ -5,6 +5,7 @@
 import { effect, signal, type Signal } from '@preact/signals';
 import { saveToStorage as keepText } from './browser-storage.ts';
 import { selectedEnv } from './environment.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 const prefix = selectedEnv === null ? 'trellis.draft.' : `trellis.draft-${selectedEnv}.`;
 /** The maximum total size of unsaved form input that can be passed to another host's web UI in a URL. */
@@ -74,13 +75,7 @@ export function importDrafts(text: string | null): void {
 }
 
 function pairsOf(text: string | null): readonly (readonly [string, string])[] {
-  let given: unknown;
-  try {
-    given = JSON.parse(text ?? '[]');
-  } catch {
-    // The text is not valid JSON, probably because the URL was truncated, so import nothing.
-    return [];
-  }
+  const given = jsonOrNull(text);
   if (!Array.isArray(given)) return [];
   return given.filter(
     (pair): pair is [string, string] =>

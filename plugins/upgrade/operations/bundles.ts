@@ -17,6 +17,7 @@ import { archiveProblem } from '../archive-listing.ts';
 import { parseBuildId } from '../builds.ts';
 import { bundleBytesMax } from '../limits.ts';
 import type { Target } from '../request.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 const tarLimits = { timeoutMs: 120_000, charsMax: 64 << 10 };
 
@@ -86,20 +87,12 @@ async function readBundle(file: string, signal: AbortSignal): Promise<Bundle> {
   if (sum !== null && /\b[0-9a-f]{64}\b/.exec(sum.toLowerCase())?.[0] !== sha256)
     throw invalid(`it does not match the checksum in ${file}.sha256`);
   const { stdout } = await launch('tar', ['-xzOf', file, 'trellis/bundle.json'], tarLimits);
-  const manifest = parseJson(stdout);
+  const manifest = jsonOrNull(stdout);
   const build = parseBuildId(manifest);
   if (build === null) throw invalid('expected a bundle, such as trellis-VERSION-linux-x64.tar.gz');
   const problem = await archiveProblem(file, signal);
   if (problem !== null) throw invalid(problem);
   return { build: { ...build, blob: sha256 }, arch: textOr(fieldsOf(manifest)['arch']), file };
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 }
 
 /** Stores the bundle's archive as a blob, and returns its hash. */
