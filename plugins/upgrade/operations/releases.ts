@@ -7,6 +7,7 @@ import { archiveAt } from '../../../bootstrap/archive.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { readText } from '../../shared/atomic-file.ts';
+import { requireProgram } from '../../shared/installation.ts';
 import { launch } from '../../shared/launcher.ts';
 import { bundleBytesMax } from '../limits.ts';
 
@@ -33,6 +34,7 @@ export async function downloadRelease(
         'this host does not run a published release, so it knows no address or key for releases',
       todo: 'download or build a bundle, and name it with --to',
     });
+  await requireProgram({ program: 'curl', purpose: 'download a release' });
   const { url, publicKey } = JSON.parse(source) as Record<'url' | 'publicKey', string>;
   const wanted = release.replace(/^v/, '');
   const base = wanted === 'latest' ? `${url}/latest/download` : `${url}/download/v${wanted}`;
