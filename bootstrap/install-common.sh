@@ -6,6 +6,7 @@
 
 prefix=/usr/local/lib/trellis
 link=/usr/local/bin/trellis
+sudo_link=/usr/bin/trellis
 state=/var/lib/trellis
 run=/run/trellis
 etc=/etc/trellis
@@ -111,6 +112,11 @@ find_shortfalls() {
   port $port: in use by another process, must be free"
   done
   have iptables || [ "$no_engine" = 1 ] || can_install || short iptables none 'iptables 1.8'
+  if grep -qs 1 /sys/fs/selinux/enforce && grep -qs ^0 /sys/fs/selinux/booleans/allow_execmem; then
+    shortfalls="$shortfalls
+  SELinux: Node.js needs executable memory; allow it with: setsebool -P allow_execmem on"
+  fi
+  have tar || can_install || short tar none 'tar 1.28'
   find_engine_shortfall
 }
 
@@ -222,6 +228,11 @@ place_bundle() {
   ln -sfn "$home/bin/trellis" "$link"
 }
 
+# New files inherit the SELinux type of libraries, and systemd would start them in a domain in which Node cannot run.
+label_builds() {
+  [ ! -e /sys/fs/selinux/enforce ] || restorecon -R "$prefix"/*/bin || say "warning: could not set the SELinux labels of $prefix"
+}
+
 undo_place() {
   if [ -z "$replaced" ] || [ -e "$replaced" ]; then rm -rf "$home"; fi
   [ -z "$replaced" ] || [ ! -e "$replaced" ] || mv "$replaced" "$home"
@@ -247,6 +258,7 @@ undo_staging() {
 
 # unpack ARCHIVE: extracts into $staging/trellis. The archive is kept so that this host can serve it to joining hosts.
 unpack() {
+  have tar || install_programs tar || fail 1 'tar is missing and could not be installed; install it, and try again'
   tar --no-same-owner -xzf "$1" -C "$staging" 2>"$work/tar" && [ -f "$staging/trellis/VERSION" ] ||
     fail 2 "${2:-the bundle} is not a complete Trellis bundle, or the disk is full: $(tail -n 1 "$work/tar")"
   chmod -R ug-s,go-w "$staging/trellis"

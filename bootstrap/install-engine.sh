@@ -5,27 +5,30 @@
 # Prints the version of the running engine, or nothing if none responds. It queries the socket because the `docker` CLI
 # is a separate package on newer systems, and the daemon does not need it.
 engine_version() {
-  engine_at=${DOCKER_HOST:-unix:///var/run/docker.sock}
-  case $engine_at in
-    unix://*) [ -S "${engine_at#unix://}" ] || return 0 ;;
-  esac
-  ask_engine | sed -n 's/"Components" *: *\[.*\]//; s/.*"Version" *: *"\([0-9][^"]*\)".*/\1/p' | head -n 1
+  ask_engine version '{"Version":"{{.Server.Version}}"}' |
+    sed -n 's/"Components" *: *\[.*\]//; s/.*"Version" *: *"\([0-9][^"]*\)".*/\1/p' | head -n 1
 }
 
-# Prints the engine's response to GET /version, using curl, the installed bundle's Node or the `docker` CLI.
+# ask_engine PATH CLI_FORMAT: prints the engine's response, using curl, the installed bundle's Node or the `docker` CLI.
 ask_engine() {
+  engine_at=${DOCKER_HOST:-unix:///var/run/docker.sock}
+  engine_path=$1
+  engine_format=$2
   case $engine_at in
-    unix://*) set -- --unix-socket "${engine_at#unix://}" http://engine/version ;;
-    *) set -- "http://${engine_at#*://}/version" ;;
+    unix://*)
+      set -- --unix-socket "${engine_at#unix://}" "http://engine/$engine_path"
+      [ -S "$2" ] || return 0
+      ;;
+    *) set -- "http://${engine_at#*://}/$engine_path" ;;
   esac
   if have curl; then curl -qfsS --noproxy '*' --max-time 10 "$@" 2>/dev/null || true
   elif [ "$1" = --unix-socket ] && [ -x "${home-}/lib/node" ]; then
     timeout 10 "$home/lib/node" -e '
-      const [socketPath] = process.argv.slice(1);
-      require("node:http").get({ socketPath, path: "/version" }, (answer) => answer.pipe(process.stdout));
-    ' "$2" 2>/dev/null || true
+      const [socketPath, path] = process.argv.slice(1);
+      require("node:http").get({ socketPath, path }, (answer) => answer.pipe(process.stdout));
+    ' "$2" "/$engine_path" 2>/dev/null || true
   elif have docker; then
-    timeout 10 docker version --format '{"Version":"{{.Server.Version}}"}' 2>/dev/null || true
+    timeout 10 docker "$engine_path" --format "$engine_format" 2>/dev/null || true
   fi
 }
 
@@ -34,6 +37,10 @@ find_engine_shortfall() {
   found=$(engine_version)
   if [ -n "$found" ]; then
     ! older_than "$found" "$min_engine" || short 'container engine' "$found" "$min_engine"
+    if [ "$no_engine" = 0 ] && ask_engine info '{{json .}}' | grep -q '"DockerRootDir" *: *"/var/snap/'; then
+      short 'container engine' 'the Docker snap, which cannot mount storage' \
+        "$min_engine from a package (back up its volumes, run \`snap remove docker\`, and try again)"
+    fi
   elif [ "$no_engine" = 1 ]; then
     say 'no container engine is running; continuing without one (--no-engine)'
   elif have dockerd; then
@@ -87,6 +94,9 @@ download_engine() {
 # included because users expect it and the README's sample uses it.
 wanted_for_engine() {
   printf 'docker.io iptables '
+  # docker.io only recommends these. Without them it trusts no registry, and silently runs containers without AppArmor.
+  have update-ca-certificates || printf 'ca-certificates '
+  have apparmor_parser || ! grep -qs Y /sys/module/apparmor/parameters/enabled || printf 'apparmor '
   have docker || ! apt-cache show docker-cli >/dev/null 2>&1 || printf 'docker-cli '
   missing_packages apt-get
 }
@@ -211,6 +221,7 @@ wait_until() {
 # this host has ended, conntrack resets its clients' connections, and rsync replicates storage. A test checks that the
 # lists match plugins/shared/packages.ts.
 host_programs='iptables ip nft conntrack rsync'
+program_packages=
 
 package_manager() {
   for manager in apt-get dnf yum zypper pacman emerge; do
@@ -239,7 +250,6 @@ missing_packages() {
 ensure_programs() {
   [ "$no_engine" = 0 ] || return 0
   manager=$(package_manager)
-  program_packages=
   ensure_host_programs
   ensure_btrfs
 }

@@ -24,6 +24,7 @@ start_service() {
   on_failure undo_service
   mkdir -p "$etc"
   [ -z "$daemon_flags" ] || save_daemon_flags
+  link_for_sudo
   case $(service_kind) in
     systemd)
       mkdir "$work/units"
@@ -43,8 +44,15 @@ start_service() {
   [ "$(service_kind)" != systemd ] || wait_until 600 'the daemon to start' systemctl is-active --quiet trellis.service
 }
 
+# On RHEL and SUSE, sudo does not search /usr/local/bin.
+link_for_sudo() {
+  grep -hs '^Defaults.*secure_path' /etc/sudoers /usr/etc/sudoers | grep -qv /usr/local/bin || return 0
+  [ -e "$sudo_link" ] || ln -s "$link" "$sudo_link" || say "with sudo, use the full path $link"
+}
+
 # Writes and enables the units without starting or stopping any.
 install_systemd_units() {
+  label_builds
   write_systemd_units
   for unit in $systemd_units; do
     case $unit in *.service) set -- "$@" "$unit" ;; esac
@@ -115,11 +123,11 @@ stop_balancer() {
   [ ! -e "$state/plugins/balancer/unit-switched-off" ] || systemctl enable --quiet --now haproxy.service
 }
 
-# Stops the private network, keepalived and the DNS, boot, time and mail servers, which are also independent of the daemon.
+# Stops the private network, keepalived and the DNS, boot, time, mail and iSCSI servers, which are also independent of the daemon.
 stop_servers() {
-  rm -rf "$run-netboot" "$state/plugins/metal/start.sh" "$state/plugins/address/start.sh" "$state"/plugins/servers/*/start.sh
+  rm -rf "$run-netboot" "$state/plugins/metal/start.sh" "$state/plugins/address/start.sh" "$state/plugins/block/start.sh" "$state"/plugins/servers/*/start.sh
   [ ! -e "$state/plugins/network/remove.sh" ] || sh "$state/plugins/network/remove.sh" || true
-  for server in network/wireguard-go address/keepalived dns/dnsmasq netboot/dnsmasq time/chronyd mail/exim; do
+  for server in network/wireguard-go address/keepalived dns/dnsmasq netboot/dnsmasq time/chronyd mail/exim iscsi/tgtd; do
     unit=trellis-${server%/*}
     if [ -e "$units/$unit.service" ]; then
       remove_systemd_unit "$unit.service"
@@ -162,6 +170,7 @@ stop_service() {
   for secrets in "$run"/secrets/*; do [ ! -d "$secrets" ] || umount -l "$secrets" 2>/dev/null; done
   # Remove the nft history file that earlier Trellis releases left behind.
   ! grep -qs trellis_x_ /.nft.history || rm -f /.nft.history
+  [ "$(readlink "$sudo_link")" != "$link" ] || rm "$sudo_link"
   rm -f "$log"
   return 0
 }

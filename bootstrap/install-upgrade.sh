@@ -104,6 +104,7 @@ switch_build() {
   home=$prefix/$1
   started=$(date +%s)
   guard_pid=
+  label_builds
   arm
   point_link_at "$home"
   timeout "$limit_seconds" sh "$home/share/install.sh" units || give_up 'the new build could not install its systemd units'

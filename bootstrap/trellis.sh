@@ -28,6 +28,8 @@ export NODE_COMPILE_CACHE_PORTABLE=1
 # settings save 20 MB immediately.
 export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX-2}"
 export MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_-131072}"
+# Debian's SELinux policy confines the tools that a service runs, such as ip and rsync, unless its program has this type.
+[ ! -e /sys/fs/selinux/booleans/allow_execmem ] || [ ! -w "$lib" ] || chcon -t unconfined_exec_t "$lib/node" || true
 case ${1-} in
   daemon) exec "$lib/node" --max-semi-space-size=1 --heap-growing-percent=100 "$lib/daemon.mjs" "$@" ;;
   # Must match `guardNodeFlags` in the sources, where the flags are explained.

@@ -13,7 +13,20 @@ remove_services() {
     say "could not list the containers; remove those with the label trellis.host=$host yourself"
   fi
   remove_chains "TRELLIS-[A-Z0-9]*-$(printf %.8s "$host")"
+  remove_names
   say 'if the cluster has other hosts, run this on one of them: trellis host remove NAME'
+}
+
+# Removes the service names and their addresses. /etc/hosts may be a mount point, so it is rewritten in place.
+remove_names() {
+  mark="trellis $(printf %.8s "$host")"
+  if grep -q "^# end $mark" /etc/hosts; then
+    sed "/^# begin $mark/,/^# end $mark/d" /etc/hosts >"$state/hosts" && cat "$state/hosts" >/etc/hosts
+  fi
+  address=$(sed -n 's/.*"virtualAddress": *"\([0-9.]*\)".*/\1/p' "$state/plugins/names/applied.json")
+  [ -n "$address" ] || return 0
+  ip route flush table local dev lo src "$address"
+  ip address flush dev lo to "$address/32"
 }
 
 # remove_chains PATTERN: deletes the matching iptables chains, after their rules and the jumps to them.
@@ -31,11 +44,11 @@ remove_chains() {
 purge() {
   if [ -d "$prefix" ]; then
     # A bundle was installed after the package was removed. The state and the enabled units are now the bundle's.
-    find /var/lib/systemd/deb-systemd-helper-enabled -name 'trellis*' -delete
+    ! have deb-systemd-helper || find /var/lib/systemd/deb-systemd-helper-enabled -name 'trellis*' -delete
     say "$state is kept, because the installation in $prefix uses it"
     return 0
   fi
-  deb-systemd-helper purge @UNITS@ >/dev/null
+  ! have deb-systemd-helper || deb-systemd-helper purge @UNITS@ >/dev/null
   [ ! -e "$state/cluster.json" ] || remove_services
   stop_service
   stop_servers

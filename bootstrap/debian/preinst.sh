@@ -11,3 +11,8 @@ To use the package instead, first uninstall the bundle, which removes this host 
 TEXT
   exit 1
 fi
+
+if grep -qs 1 /sys/fs/selinux/enforce && grep -qs ^0 /sys/fs/selinux/booleans/allow_execmem; then
+  echo 'trellis: Node.js needs executable memory; allow it in SELinux with: setsebool -P allow_execmem on' >&2
+  exit 1
+fi

@@ -202,6 +202,8 @@ describe('purging the package', () => {
       find / /run -xdev \\( -path /root -o -path /srv -o -path /run/systemd/generator \\) -prune -o -name '*trellis*' -print
       systemctl list-units --all --no-legend 'trellis*'
       { nft list ruleset; iptables-save; docker ps -a; docker network ls; } 2>/dev/null | grep -i trellis
+      grep -E 'trellis|internal' /etc/hosts
+      { ip address show dev lo; ip route show table local; } | grep 169.254
       pgrep -af '[t]rellis/'`;
     const isClean = async (): Promise<boolean> => {
       expect((await attempt(0, leftovers)).stdout).toBe('');
@@ -209,6 +211,7 @@ describe('purging the package', () => {
     };
     // The guard's watchdog exits by itself when its file is gone.
     await eventually(isClean, { withinMs: 10_000, everyMs: 500 });
+    await run(0, 'grep localhost /etc/hosts');
     expect(await run(0, 'docker ps --format {{.Names}}')).toBe('mine\n');
     expect(await run(0, 'find /srv/trellis/counter/ -name count -exec cat {} +')).toBe(
       `${count}\n`,

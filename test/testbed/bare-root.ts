@@ -24,6 +24,7 @@ const present = ['ca-certificates', 'curl', 'iproute2', 'procps', 'busybox-stati
  */
 const toInstall = [
   'docker.io',
+  ...(existsSync('/sys/module/apparmor') ? ['apparmor'] : []),
   'iptables',
   'nftables',
   'conntrack',

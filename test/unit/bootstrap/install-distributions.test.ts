@@ -38,9 +38,9 @@ function run(manager: string, offered: string, script: string): { stdout: string
   onTestFinished(() => rmSync(root, { recursive: true }));
   for (const dir of ['bin', 'db', 'etc/sysconfig'])
     mkdirSync(`${root}/${dir}`, { recursive: true });
-  for (const tool of 'awk cat grep ls mkdir mktemp rm rmdir sed tail touch tr'.split(' '))
+  for (const tool of 'awk cat grep head ls mkdir mktemp rm rmdir sed tail touch tr'.split(' '))
     symlinkSync(`/usr/bin/${tool}`, `${root}/bin/${tool}`);
-  const confined = installer.replaceAll(/(?<!\w)\/(etc|var|run|usr)\//g, `${root}/$1/`);
+  const confined = installer.replaceAll(/(?<!\w)\/(etc|var|run|usr|sys)\//g, `${root}/$1/`);
   return spawnSync('/bin/sh', ['-eu'], {
     input: [confined, stubs, `${manager}() { stub "$@"; }`, script].join('\n'),
     cwd: root,
@@ -99,4 +99,19 @@ test('an installation that fails halfway shows the reason and is rolled back', (
 test('live-restore is not configured again if the package passes it as a flag', () => {
   const script = `echo 'OPTIONS="--live-restore"' >etc/sysconfig/docker; ${install}; ls etc`;
   expect(run('dnf', 'moby-engine', script).stdout).toBe('started\nsysconfig\n');
+});
+
+test('a missing tar is installed before the bundle is unpacked, or is named as the problem', () => {
+  const script = 'work=. staging=.; (unpack bundle) || ls db';
+  expect(run('dnf', 'tar', script).stdout).toContain('tar\n');
+  expect(run('dnf', '', script).stderr).toContain('tar is missing');
+});
+
+test.each([
+  ['Y', 'docker.io iptables ca-certificates apparmor rsync '],
+  ['N', 'docker.io iptables ca-certificates rsync '],
+])("with AppArmor enabled=%s, Debian's engine is installed as: %s", (enabled, packages) => {
+  const dir = 'sys/module/apparmor/parameters';
+  const script = `mkdir -p ${dir}; echo ${enabled} >${dir}/enabled; wanted_for_engine`;
+  expect(run('apt', '', script).stdout).toBe(packages);
 });

@@ -15,6 +15,7 @@ const bootstrap = path.resolve(import.meta.dirname, '../../../bootstrap');
 let dir: string;
 let engine: Server;
 let version = '';
+let rootDir = '';
 
 beforeAll(async () => {
   dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-engine-'));
@@ -27,7 +28,11 @@ beforeAll(async () => {
       Version: version,
       ApiVersion: '1.45',
     };
-    response.end(request.url === '/version' ? `${JSON.stringify(answer)}\n` : '{}');
+    response.end(
+      request.url === '/version'
+        ? `${JSON.stringify(answer)}\n`
+        : JSON.stringify({ DockerRootDir: rootDir }),
+    );
   });
   await new Promise<void>((resolve) => engine.listen(path.join(dir, 'engine.sock'), resolve));
 });
@@ -70,6 +75,17 @@ describe("the installer queries the engine's version through its socket", () => 
     const env = { DOCKER_HOST: `unix://${dir}/nothing.sock` };
     expect(await withTools([...basics, 'curl'], 'engine_version', env)).toBe('');
   });
+});
+
+test.each([
+  ['/var/snap/docker/common/var-lib-docker', 0, /snap remove docker/],
+  ['/var/snap/docker/common/var-lib-docker', 1, /^$/],
+  ['/var/lib/docker', 0, /^$/],
+])('an engine in %s with no_engine=%d has the shortfall %s', async (root, noEngine, shortfall) => {
+  [version, rootDir] = ['28.1.1', root];
+  const script = `no_engine=${noEngine} min_engine=20.10 shortfalls=; find_engine_shortfall; echo "$shortfalls"`;
+  const env = { DOCKER_HOST: `unix://${dir}/engine.sock` };
+  expect(await withTools(['sed', 'head', 'awk', 'grep', 'curl'], script, env)).toMatch(shortfall);
 });
 
 describe('the packages that services need besides the engine', () => {

@@ -48,7 +48,7 @@ test('a failed upgrade restores the systemd units of the previous release', () =
       set -eu
       ${readBootstrapFile('install-common.sh')}
       ${readBootstrapFile('install-service.sh')}
-      units=$1/units state=$1/state etc=$1/etc run=$1/run daemon_flags=
+      units=$1/units state=$1/state etc=$1/etc run=$1/run sudo_link=$1/link prefix=$1 daemon_flags=
       service_kind() { echo systemd; }
       systemctl() { :; }
       wait_until() { ls "$units"; exit 1; }

@@ -283,7 +283,8 @@ describe('the join script', () => {
     answer = { status: 200, body: '{}' };
     good.seen.length = 0;
     const bin = mkdtempSync(path.join(os.tmpdir(), 'no-curl-'));
-    const tools = 'sh mktemp id uname cat awk getconf df grep head sed tr openssl date timeout rm';
+    const tools =
+      'sh mktemp id uname cat awk getconf df grep head sed tr openssl date timeout rm tar';
     for (const tool of tools.split(' ')) symlinkSync(`/usr/bin/${tool}`, path.join(bin, tool));
     const { exit, err } = await check({ peers: [good.peer], path: bin });
     rmSync(bin, { recursive: true });
