@@ -7,6 +7,7 @@ import { hostError } from './host-error.ts';
 import { programPath } from './install-package.ts';
 import { Installation, type Installable } from './installation.ts';
 import { hasNetAdmin } from './network-rules.ts';
+import { keepDomainLine } from './selinux.ts';
 import { signal, Unit, type UnitDirs, type UnitSpec } from './unit.ts';
 import { mustRunTool } from './tools.ts';
 
@@ -17,6 +18,8 @@ export interface ProgramSpec
   readonly serviceLines?: readonly string[];
   /** Set if SIGHUP makes the program read its configuration again. Otherwise it is restarted. */
   readonly canReload?: true;
+  /** Set if the program runs in its usual SELinux domain. */
+  readonly isConfined?: true;
 }
 
 export type ProgramState = 'installing' | 'starting' | 'running';
@@ -43,6 +46,7 @@ cd "$(dirname "$0")"
 mkdir -p -m 700 "$run"
 cp config "$run/config"
 echo $$ >"$run/${pidFile}"
+${spec.isConfined ? '' : keepDomainLine}
 ${spec.command}
 `;
     const serviceLines = ['RestartSec=500ms', ...(spec.serviceLines ?? [])];

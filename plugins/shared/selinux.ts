@@ -1,13 +1,9 @@
-/** Labels rule files for SELinux, which runs nft and iptables in a domain that may not read ordinary files in /var/lib. */
+/** Lets the scripts that systemd starts work under SELinux. */
 
 export const selinuxDir = '/sys/fs/selinux';
-/** The SELinux file type that nft and iptables may read. */
-export const ruleFileType = 'iptables_var_lib_t';
 
 /**
- * Returns a shell line that labels a path if SELinux is enabled. Boot scripts run it too, because relabeling the file
- * system resets the type. `path` must already be quoted for the shell.
+ * A shell line that keeps the programs that a script runs in the script's own SELinux domain. Programs such as nft and
+ * dnsmasq would otherwise enter their own domains, which may not use the files and ports of Trellis.
  */
-export function labelLine(path: string, type: string = ruleFileType): string {
-  return `[ ! -e ${selinuxDir}/enforce ] || chcon -R -t ${type} ${path} || echo 'could not set the SELinux label of' ${path} >&2`;
-}
+export const keepDomainLine = `[ ! -e ${selinuxDir}/enforce ] || printf %s "$(id -Z)" >/proc/self/attr/exec || true`;

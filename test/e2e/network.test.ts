@@ -84,6 +84,15 @@ describe('the private network', { timeout: 300_000 }, () => {
     await mustSet('network.range', '10.215.0.0/16');
   });
 
+  it('refuses the range that Tailscale filters', async () => {
+    await host(2).mustExec(
+      'ip tuntap add tailscale0 mode tun; ip address add 100.70.0.1/32 dev tailscale0; ip link set tailscale0 up',
+    );
+    const { stderr } = await set('network.range', '100.96.0.0/16');
+    await host(2).mustExec('ip link delete tailscale0');
+    expect(stderr).toContain('100.64.0.0/10');
+  });
+
   it('stays off while a host cannot create its interface', async () => {
     const squatter = await host(1).spawn([
       process.execPath,

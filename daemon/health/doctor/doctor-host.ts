@@ -7,8 +7,7 @@ import { isIPv4 } from 'node:net';
 import { join } from 'node:path';
 import { isPrivateAddress } from '../../../crdt/addresses/public-address.ts';
 import { localAddresses } from '../../net/local-addresses.ts';
-import { launch } from '../../../plugins/shared/launcher.ts';
-import { ruleFileType, selinuxDir } from '../../../plugins/shared/rule-labels.ts';
+import { selinuxDir } from '../../../plugins/shared/selinux.ts';
 import type { Problem } from '../problem.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -57,36 +56,21 @@ export function isSelinuxEnforcing(dir: string = selinuxDir): boolean {
   return readFlag(join(dir, 'enforce')) === true;
 }
 
-/** Checks that an enforcing SELinux lets nft load the saved firewall rules, and lets haproxy reach services. */
-export async function selinuxCheck(
-  stateDir: string,
-  { dir = selinuxDir, labelOf = readLabel } = {},
-): Promise<CheckResult> {
+/** Checks that an enforcing SELinux lets haproxy reach services. */
+export function selinuxCheck(stateDir: string, dir: string = selinuxDir): CheckResult {
   const problems: Pick<Problem, 'text' | 'todo'>[] = [];
-  const firewallDir = join(stateDir, 'plugins', 'firewall');
-  const rules = join(firewallDir, 'kept.nft');
-  if (existsSync(rules) && !(await labelOf(rules)).includes(`:${ruleFileType}:`))
-    problems.push({
-      text: 'SELinux prevents nft from reading the saved firewall rules',
-      todo: `run \`chcon -R -t ${ruleFileType} ${firewallDir}\``,
-    });
   const hasBalancer = existsSync(join(stateDir, 'plugins', 'balancer', 'start.sh'));
   if (hasBalancer && readFlag(join(dir, 'booleans', 'haproxy_connect_any')) === false)
     problems.push({
       text: 'SELinux prevents haproxy from connecting to services',
       todo: 'run `setsebool -P haproxy_connect_any 1`',
     });
-  return resultOf(problems, 'SELinux is enforcing, and the required labels and booleans are set');
+  return resultOf(problems, 'SELinux is enforcing, and the required booleans are set');
 }
 
 /** Reads an SELinux on/off setting. Returns null if the kernel has no such setting. */
 function readFlag(path: string): boolean | null {
   return existsSync(path) ? readFileSync(path, 'utf8').startsWith('1') : null;
-}
-
-async function readLabel(path: string): Promise<string> {
-  const limits = { timeoutMs: 4_000, charsMax: 4_096 };
-  return (await launch('stat', ['--format=%C', '--', path], limits)).stdout;
 }
 
 /** Whether this host can replicate storage with btrfs snapshots. */

@@ -1,5 +1,6 @@
 /** Generates keepalived's configuration and the script that it calls. No side effects. */
 import type { ProgramSpec } from '../../shared/managed-program.ts';
+import { keepDomainLine } from '../../shared/selinux.ts';
 import { unitWord, type UnitDirs } from '../../shared/unit.ts';
 import type { DesiredAddress } from '../schema/status.ts';
 
@@ -25,6 +26,7 @@ export const helperScript = `#!/bin/sh
 here=\${0%/*}
 case $1 in
   release)
+    ${keepDomainLine}
     # A killed keepalived leaves its addresses behind.
     while read -r address; do
       ip -o address show to "$address" | while read -r _ link _ cidr _; do ip address del "$cidr" dev "$link"; done

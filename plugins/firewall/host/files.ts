@@ -5,7 +5,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { PluginContext } from '../../api.ts';
 import { readText } from '../../shared/atomic-file.ts';
 import { reasonOf } from '../../shared/reason.ts';
-import { labelLine } from '../../shared/rule-labels.ts';
+import { keepDomainLine } from '../../shared/selinux.ts';
 import { validEntries, type AllowlistEntry, type Listener, type Allowlist } from './allowlist.ts';
 import { JsonStateFile } from '../../shared/state-file.ts';
 import { readOutgoing, type OutgoingLimits } from '../schema/outgoing.ts';
@@ -16,7 +16,7 @@ export const bootScriptName = 'restore.sh';
 export const bootScript = `#!/bin/sh
 # Written by the trellis daemon: loads the firewall rules that were kept, at boot and without it. Safe to run again.
 here=$(dirname -- "$0")
-${labelLine('"$here"')}
+${keepDomainLine}
 exec nft -f "$here/${bootRulesName}"
 `;
 

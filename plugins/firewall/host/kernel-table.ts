@@ -3,12 +3,10 @@
  * at boot.
  */
 import { createHash } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PluginContext } from '../../api.ts';
 import { writeIfChanged } from '../../shared/atomic-file.ts';
-import { ruleFileType, selinuxDir } from '../../shared/rule-labels.ts';
 import { bootRulesName, bootScript, bootScriptName } from './files.ts';
 import { errorOf, isMissing, mustRun, run, type Machine } from './machine.ts';
 import { Monitor } from './monitor.ts';
@@ -137,22 +135,12 @@ export class KernelTable {
     const next = this.#path(nextName);
     await mkdir(this.#context.stateDir, { recursive: true, mode: 0o700 });
     await writeFile(next, text, { mode: 0o600 });
-    await this.#label();
     await mustRun(this.#machine, ['nft', '-c', '-f', next]);
     // Save the boot copy before loading the rules, so that a power failure in between cannot bring back older rules.
     const boot = { table: atBoot, stamp: stampOf(atBoot), trialMs: 0, formerNumbered: null };
     await writeIfChanged(this.#path(bootRulesName), loadText({ name: this.name, ...boot }), 0o600);
     await writeIfChanged(this.#path(bootScriptName), bootScript, 0o755);
     await mustRun(this.#machine, ['nft', '-f', next]);
-  }
-
-  /** Sets the directory's SELinux label, which new files inherit. `trellis doctor` reports a failure. */
-  async #label(): Promise<void> {
-    if (!existsSync(`${selinuxDir}/enforce`)) return;
-    const { stateDir, log } = this.#context;
-    const words = ['chcon', '-R', '-t', ruleFileType, stateDir];
-    const { code, stderr } = await run(this.#machine, words);
-    if (code !== 0) log.warn('firewall.not-labeled', { reason: stderr.trim() });
   }
 
   /**

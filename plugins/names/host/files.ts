@@ -1,6 +1,6 @@
 /** Reads and writes /etc/hosts, which Trellis shares with other programs. */
 import { randomBytes } from 'node:crypto';
-import { constants } from 'node:fs';
+import { constants, existsSync } from 'node:fs';
 import {
   chmod,
   chown,
@@ -12,6 +12,8 @@ import {
   stat,
   writeFile,
 } from 'node:fs/promises';
+import { selinuxDir } from '../../shared/selinux.ts';
+import { runTool } from '../../shared/tools.ts';
 
 /** Other programs may write /etc/hosts in any encoding. Latin-1 preserves every byte, and the Trellis lines are ASCII. */
 const sharedEncoding = 'latin1';
@@ -30,7 +32,7 @@ export function ifMissing<T>(otherwise: T): (error: NodeJS.ErrnoException) => T 
 }
 
 /**
- * Replaces a shared file, keeping its mode and owner, atomically if possible. In a container, /etc/hosts is a bind
+ * Replaces a shared file, keeping its mode, owner and label, atomically if possible. In a container, /etc/hosts is a bind
  * mount that cannot be renamed over (EBUSY), so it is rewritten in place.
  */
 export async function replaceShared(path: string, text: string): Promise<void> {
@@ -46,6 +48,8 @@ export async function replaceShared(path: string, text: string): Promise<void> {
     // Set the mode explicitly, because the umask may have cleared bits.
     await chmod(temporary, mode);
     if (old) await chown(temporary, old.uid, old.gid);
+    if (existsSync(`${selinuxDir}/enforce`))
+      await runTool('chcon', ['--reference', real, temporary]);
     await rename(temporary, real);
   } catch (error) {
     await rm(temporary, { force: true });

@@ -3,7 +3,7 @@
  * restart automatically with the same addresses, so the last rules are still correct for local instances. Other hosts
  * are only used for services that do not run here, because this host may be isolated. No side effects.
  */
-import { labelLine } from '../../shared/rule-labels.ts';
+import { keepDomainLine } from '../../shared/selinux.ts';
 import { restoreText, type RuleSet } from './rules.ts';
 
 export const restoreScriptName = 'restore.sh';
@@ -39,6 +39,7 @@ export function restoreScript(parts: {
   return `#!/bin/sh
 # Written by the trellis daemon: brings service names and ports back at boot without it. Safe to run again.
 set -eu
+${keepDomainLine}
 here=$(CDPATH= cd -- "$(dirname -- "$0")" && pwd)
 
 # jump TABLE FROM TO: once, ahead of the others; chains that this host does not have (DOCKER-USER) are left out.
@@ -65,8 +66,6 @@ loopback() {
 [ ! -r "$here/../network/restore.sh" ] || sh "$here/../network/restore.sh" boot || echo 'the private network was not restored' >&2
 
 ip -4 addr show dev lo | grep -q ' ${virtualAddress}/32 ' || ip addr add ${virtualAddress}/32 dev lo scope host
-${labelLine(`"$here/${restoreRulesName}"`)}
-${labelLine(`"$here/${restoreRoutesName}"`, 'etc_t')}
 ${program}-restore --noflush -w 5 < "$here/${restoreRulesName}"
 ${lines.join('\n')}
 # Last: should one address be refused, all else is there.

@@ -5,12 +5,15 @@ import { mustRunTool } from '../../shared/tools.ts';
 /** Marks the routes of the private network. */
 export const routeProtocol = 214;
 
+/** Tailscale drops packets from this range on other interfaces, although it adds routes only for single addresses. */
+const tailscaleRange = '100.64.0.0/10';
+
 const otherRanges = [
   '10.212.0.0/16',
   '10.215.0.0/16',
   '10.87.0.0/16',
-  '100.96.0.0/16',
   '198.19.0.0/16',
+  '100.96.0.0/16',
   '192.168.208.0/20',
 ];
 
@@ -21,7 +24,8 @@ export async function hostRoutes(): Promise<readonly string[]> {
     .split('\n')
     .filter((line) => !line.includes(` proto ${routeProtocol} `) && !line.includes(' dev trellis-'))
     .flatMap((line) => /^(?:local )?([\d./]+) /.exec(line)?.[1] ?? [])
-    .filter((route) => prefixLengthOf(route) >= 8);
+    .filter((route) => prefixLengthOf(route) >= 8)
+    .concat(text.includes(' dev tailscale') ? tailscaleRange : []);
 }
 
 /** Describes the first conflict between a range and the routes of these hosts, or returns null. */

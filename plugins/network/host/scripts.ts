@@ -1,5 +1,6 @@
 /** Generates the files from which the tunnel is set up, both by the daemon and at boot without it. No side effects. */
 import { aliasBlockOf, probePort, tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
+import { keepDomainLine } from '../../shared/selinux.ts';
 import { routeProtocol } from './routes.ts';
 
 export interface TunnelConfig {
@@ -36,7 +37,9 @@ export function wireguardConfig(privateKey: string, { peers }: TunnelConfig): st
 function rules(name: string): string {
   return `rule filter FORWARD -i ${name} -o ${name} -j ACCEPT
 rule filter INPUT -i ${name} -p udp --dport ${probePort} -j ACCEPT
-rule mangle FORWARD -o ${name} -p tcp --tcp-flags SYN,RST SYN -j TCPMSS --clamp-mss-to-pmtu`;
+rule mangle FORWARD -o ${name} -p tcp --tcp-flags SYN,RST SYN -j TCPMSS --clamp-mss-to-pmtu
+# Tailscale marks its packets. It must not use this tunnel, which may itself run over Tailscale. Some kernels lack the match.
+rule mangle OUTPUT -o ${name} -p udp -m mark --mark 0x80000/0xff0000 -j DROP || true`;
 }
 
 export function restoreScript(name: string, { address, mtu, peers }: TunnelConfig): string {
@@ -45,6 +48,7 @@ export function restoreScript(name: string, { address, mtu, peers }: TunnelConfi
   return `#!/bin/sh
 # Written by Trellis: sets up the private network. Safe to run again.
 set -eu
+${keepDomainLine}
 cd "$(dirname "$0")"
 
 # Without these routes, traffic would take the default route unencrypted whenever the interface is missing.
@@ -79,6 +83,11 @@ rule() {
   iptables -w 5 -t "$table" -C "$@" 2>/dev/null || iptables -w 5 -t "$table" -I "$@"
 }
 ${rules(name)}
+
+# firewalld's own table rejects probes and relayed packets despite these rules. A zone that is already assigned is kept.
+if zones=$(nft -t list table inet firewalld 2>/dev/null) && ! echo "$zones" | grep -q '"${name}"'; then
+  firewall-cmd -q --zone=trusted --add-interface=${name} || echo 'could not add ${name} to a firewalld zone' >&2
+fi
 `;
 }
 
@@ -93,6 +102,7 @@ rule() {
   iptables -w 5 -t "$table" -D "$@" 2>/dev/null
 }
 ${rules(name)}
+! nft -t list table inet firewalld >/dev/null 2>&1 || firewall-cmd -q --zone=trusted --remove-interface=${name}
 ip link delete ${name} 2>/dev/null
 ip route flush proto ${routeProtocol} && rm remove.sh
 `;

@@ -26,6 +26,7 @@ export const programs: Readonly<Record<ServerKind, ProgramSpec>> = {
     purpose: 'serve the time',
     // The package's unit stays enabled, so that it keeps the clock right if the host loses the role.
     units: [],
+    isConfined: true,
     unitLines: [`Conflicts=${timeUnits.join(' ')}`, `After=${timeUnits.join(' ')}`],
     command: `set -- -d
 # Without CAP_SYS_TIME, serve the time but leave the clock alone.
@@ -40,10 +41,12 @@ exec chronyd "$@"`,
     program: 'exim',
     purpose: 'relay mail',
     units: ['exim4.service', 'exim.service'],
+    isConfined: true,
     command: `# exim reads its configuration again as its own user when it sends a bounce.
 install -d -m 755 ${mailDir}
 install -m 644 "$run/config" ${mailDir}/exim.conf
 install -d -m 750 -o "$(exim -C ${mailDir}/exim.conf -n -bP exim_user)" ${mailDir}/queue
+[ ! -e /sys/fs/selinux/enforce ] || chcon -R -t exim_spool_t ${mailDir} || true
 exec exim -C ${mailDir}/exim.conf -bdf -q1m`,
   },
 };

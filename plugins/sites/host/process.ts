@@ -12,7 +12,9 @@ export const unitName = 'trellis-lb.service';
 const logDropIn = `/etc/systemd/system/${unitName}.d/trellis-log.conf`;
 /** Caps the open file limit, because haproxy sizes its tables by that limit and some systems set it to a billion. */
 const filesMax = 200_000;
-const selinuxSwitch = '/sys/fs/selinux/enforce';
+const anyPort = 'haproxy_connect_any';
+/** Exists only if the SELinux policy confines haproxy. */
+const selinuxSwitch = `/sys/fs/selinux/booleans/${anyPort}`;
 const runDirType = 'haproxy_var_run_t';
 
 /**
@@ -97,8 +99,6 @@ export class BalancerProcess extends Unit {
     return alert.slice(0, 300);
   }
 }
-
-const anyPort = 'haproxy_connect_any';
 
 /**
  * Labels haproxy's directories, whose type new files inherit, and allows it to use any port. Does nothing if the policy

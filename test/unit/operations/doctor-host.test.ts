@@ -66,23 +66,18 @@ describe('a host outside a cluster that advertises an address that it does not h
   });
 });
 
-test('doctor names the SELinux label and the boolean that are missing', async () => {
+test('doctor names the SELinux boolean that is missing', () => {
   const dir = mkdtempSync(join(tmpdir(), 'trellis-selinux-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   expect(isSelinuxEnforcing(dir)).toBe(false);
-  for (const path of ['booleans', 'plugins/firewall', 'plugins/balancer'])
+  for (const path of ['booleans', 'plugins/balancer'])
     mkdirSync(join(dir, path), { recursive: true });
   writeFileSync(join(dir, 'enforce'), '1');
   writeFileSync(join(dir, 'booleans/haproxy_connect_any'), '0 0');
-  writeFileSync(join(dir, 'plugins/firewall/kept.nft'), '');
   expect(isSelinuxEnforcing(dir)).toBe(true);
-  const check = (type: string) =>
-    selinuxCheck(dir, { dir, labelOf: () => Promise.resolve(`system_u:object_r:${type}:s0`) });
-  expect(await check('iptables_var_lib_t')).toMatchObject({ result: 'ok' });
+  expect(selinuxCheck(dir, dir)).toMatchObject({ result: 'ok' });
   writeFileSync(join(dir, 'plugins/balancer/start.sh'), '');
-  expect((await check('var_lib_t')).todo).toMatch(
-    /chcon -R -t iptables_var_lib_t .*setsebool -P haproxy_connect_any 1/,
-  );
+  expect(selinuxCheck(dir, dir).todo).toContain('setsebool -P haproxy_connect_any 1');
   writeFileSync(join(dir, 'booleans/haproxy_connect_any'), '1 1');
-  expect(await check('iptables_var_lib_t')).toMatchObject({ result: 'ok' });
+  expect(selinuxCheck(dir, dir)).toMatchObject({ result: 'ok' });
 });
