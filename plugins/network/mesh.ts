@@ -18,6 +18,7 @@ import {
 import { isHeld } from '../../crdt/held-hosts.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import type { HostView } from '../../crdt/model.ts';
+import { isWitness } from '../../crdt/witness-hosts.ts';
 import { addressPort } from '../../daemon/net/format-address.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { mtuMin } from './schema.ts';
@@ -150,7 +151,7 @@ export function relayOf(
   if (isDirect(self, peer)) return null;
   const isDead = ({ liveness }: Member): number => Number(liveness === 'dead');
   const [relay] = members
-    .filter(({ meta }) => level < strictLevel || !isHeld(meta))
+    .filter((one) => level < strictLevel || !(isHeld(one.meta) || isWitness(one)))
     .filter(
       (one) =>
         one.id !== self.id && one.id !== peer.id && isDirect(self, one) && isDirect(peer, one),

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import type { PluginContext } from '../api.ts';
 import { readText, writeIfChanged } from './atomic-file.ts';
 import { hostError } from './host-error.ts';
-import { programPath } from './install-package.ts';
 import { Installation, type Installable } from './installation.ts';
 import { hasNetAdmin } from './network-rules.ts';
 import { keepDomainLine } from './selinux.ts';
@@ -65,16 +64,13 @@ ${spec.command}
 
   /** Runs the program with this configuration. Rejects with CONFLICT if it cannot be installed or does not start. */
   async keep(config: string): Promise<ProgramState> {
-    const { program, purpose, canReload } = this.#spec;
+    const { purpose, canReload } = this.#spec;
     if (process.getuid?.() !== 0 || !hasNetAdmin())
       throw hostError(
         `the daemon lacks the privileges to ${purpose}`,
         'run it as root on the host',
       );
-    if (this.isInstalling || programPath(program) === undefined) {
-      this.#installation.begin();
-      return 'installing';
-    }
+    if (!(await this.#installation.isReady())) return 'installing';
     if (await writeIfChanged(join(this.dirs.stateDir, 'config'), config, 0o600))
       this.#startedMs = null;
     await this.limitLog();

@@ -8,7 +8,6 @@ import { endpointAddress } from '../../../crdt/facts/tunnel-fact.ts';
 import type { PluginContext } from '../../api.ts';
 import { writeIfChanged } from '../../shared/atomic-file.ts';
 import { hostError } from '../../shared/host-error.ts';
-import { programPath } from '../../shared/install-package.ts';
 import { Installation } from '../../shared/installation.ts';
 import { mustRunTool, runTool } from '../../shared/tools.ts';
 import { Unit, type UnitDirs } from '../../shared/unit.ts';
@@ -118,7 +117,7 @@ export class Device {
   /** Begins to create the saved interface. `read` tells when it is ready. */
   async create(): Promise<void> {
     const { code, stderr } = await runTool('sh', [join(this.#dir, 'restore.sh')]);
-    if (!this.#has('wg')) return;
+    if (!(await this.#installations.wg.isReady())) return;
     if ((await runTool('ip', ['link', 'show', this.#name])).code === 0) {
       if (code === 0) return;
       if (/in use/.test(stderr))
@@ -133,7 +132,7 @@ export class Device {
         'the kernel has no WireGuard, and wireguard-go needs /dev/net/tun',
         'run `modprobe wireguard` on the machine, or give its container that device',
       );
-    if (this.#has('wireguard-go')) await this.#unit.start();
+    if (await this.#installations['wireguard-go'].isReady()) await this.#unit.start();
   }
 
   /** Changes only the peers that differ. `resets` has the endpoints of those to recreate. */
@@ -169,10 +168,5 @@ export class Device {
     const script = join(this.#dir, 'remove.sh');
     if (this.#unit.isSetUp) await this.#unit.remove();
     if (existsSync(script)) await mustRunTool('sh', [script], { name: 'removing WireGuard' });
-  }
-
-  #has(program: 'wg' | 'wireguard-go'): boolean {
-    if (programPath(program) === undefined) this.#installations[program].begin();
-    return !this.isInstalling;
   }
 }
