@@ -5,7 +5,6 @@
 import { connect, type Socket } from 'node:net';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { FromGuard, ToGuard } from '../lease/guard-api.ts';
-import { jsonOrNull } from '../../crdt/json.ts';
 
 /** Large enough for a status message with thousands of leases. */
 const lineBytesMax = 8 << 20;
@@ -68,7 +67,12 @@ export class GuardConnection {
  * on the socket and the connection should be dropped.
  */
 function parse(line: string): FromGuard | null {
-  return jsonOrNull(line) as FromGuard | null;
+  try {
+    return JSON.parse(line) as FromGuard;
+  } catch {
+    // The connection is closed on invalid JSON, so the user sees a lost connection.
+    return null;
+  }
 }
 
 function unreachable(error: NodeJS.ErrnoException): ClusterError {

@@ -2,7 +2,6 @@
  * The invitation that `trellis join` accepts: a bare code, the output of `trellis invite --json`, or the join command
  * that `trellis invite` prints. The last two also include the peer addresses and the cluster's CA certificate.
  */
-import { jsonOrNull } from '../../crdt/json.ts';
 export interface Ticket {
   readonly code: string;
   readonly peers?: readonly string[];
@@ -18,7 +17,13 @@ export function parseTicket(text: string): Ticket {
 
 function fromJson(text: string): Ticket | null {
   if (!text.startsWith('{')) return null;
-  const value = (jsonOrNull(text) ?? {}) as { code?: unknown; peers?: unknown; caPem?: unknown };
+  let value: { code?: unknown; peers?: unknown; caPem?: unknown };
+  try {
+    value = JSON.parse(text) as typeof value;
+  } catch {
+    // The input is not JSON. It will be treated as a code and rejected as invalid.
+    return null;
+  }
   if (typeof value.code !== 'string') return null;
   return {
     code: value.code,
