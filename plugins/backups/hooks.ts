@@ -1,10 +1,13 @@
 /** Reports backups and checks that run, fail or are overdue, and keeps `apply` from removing what they need. */
 import { count } from '../../crdt/listed.ts';
 import { ClusterError } from '../../daemon/errors.ts';
+import { good, warn, type CheckResult } from '../../daemon/health/doctor/check-result.ts';
 import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
+import type { PluginError } from '../api.ts';
+import { checkVersion } from '../shared/installation.ts';
 import { secretsOf } from './schema/kind.ts';
 import { pauseMessage, taskStates, type TaskState } from './tasks/status.ts';
 
@@ -51,7 +54,15 @@ function check(of: 'backup' | 'repository-check', state: 'failed' | 'overdue') {
   return { code: `${of}-${state}`, severity: 'warn', holdMs, find } as const;
 }
 
+export function resticCheck(): Promise<CheckResult> {
+  return checkVersion('restic').then(
+    () => good('no problems found'),
+    ({ message, details }: PluginError) => warn(message, String(details['todo'])),
+  );
+}
+
 export default defineHooks({
+  doctorChecks: (node) => (node.envView().repositories.size > 0 ? [['restic', resticCheck]] : []),
   checks: [
     check('backup', 'failed'),
     check('backup', 'overdue'),

@@ -44,7 +44,7 @@ export async function requireProgram(
     progress?.(`installing ${program}`);
     await inTurn(() => install(wanted, how));
   }
-  await checkVersion(program);
+  if (programTable[program]?.mayBeOlder !== true) await checkVersion(program);
 }
 
 /** Rejects with CONFLICT if a program is known to be too old. Pass `minimum` if one feature needs more than the table. */

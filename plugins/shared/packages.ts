@@ -27,6 +27,8 @@ interface ProgramRow {
   /** Whether RHEL and its rebuilds have the package only in EPEL. */
   readonly isInEpel?: true;
   readonly minimum?: readonly [version: string, neededFor: string];
+  /** Set if an older version is still used, and only causes warnings. */
+  readonly mayBeOlder?: true;
   /** The argument that prints the version. Defaults to `--version`. */
   readonly versionArg?: string;
   /** How to get the program if the distribution's package is missing or too old. */
@@ -63,6 +65,7 @@ export const programTable: Readonly<Record<string, ProgramRow>> = {
   restic: {
     isInEpel: true,
     minimum: ['0.14', 'repository format 2'],
+    mayBeOlder: true,
     versionArg: 'version',
     remedy: 'put the official binary from https://restic.net in /usr/local/bin',
   },

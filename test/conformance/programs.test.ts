@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import { linkStatus, trialText } from '../../plugins/address/static/networkd.ts';
 import type { PluginContext } from '../../plugins/api.ts';
+import { resticCheck } from '../../plugins/backups/hooks.ts';
 import { prepareDirectory, prepareDisk } from '../../plugins/block/host/prepare-pool.ts';
 import { mustRun, thisMachine } from '../../plugins/firewall/host/machine.ts';
 import { sendMail } from '../../plugins/notifications/delivery/mail.ts';
@@ -64,7 +65,6 @@ test.each(['curl', 'haproxy', 'ip', 'nft', 'rsync', 'ssh'])(
 
 describe('a program', () => {
   test.each([
-    ['restic', 'restic %s compiled with go1.18.1 on linux/amd64', '0.9.6', '0.14.0'],
     ['haproxy', 'HA-Proxy version %s 2020/11/06', '1.8.27-493ce0b', '3.0.5-8e879a5'],
     ['keepalived', 'Keepalived v%s (10/19,2019)', '2.0.19', '2.1.5'],
     ['rsync', 'rsync  version %s  protocol version 31', '3.1.2', '3.1.3'],
@@ -91,6 +91,17 @@ describe('a program', () => {
 });
 
 describe('an old version is named', () => {
+  test('in a warning for restic, which keeps making backups', async () => {
+    install('restic', 'echo restic 0.9.6 compiled with go1.12.12 on linux/amd64');
+    await expect(need('restic')).resolves.toBeUndefined();
+    expect(await resticCheck()).toMatchObject({
+      result: 'warn',
+      todo: expect.stringContaining('restic.net'),
+    });
+    install('restic', 'echo restic 0.14.0');
+    expect(await resticCheck()).toMatchObject({ result: 'ok' });
+  });
+
   test('before a server starts', async () => {
     install('keepalived', 'echo Keepalived v2.0.19 >&2');
     const installation = new Installation({} as PluginContext, {

@@ -21,6 +21,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { agentKey, loadActions } from '../tasks/agent.ts';
 import type { InitResult, RepositoryRow, TaskStatus } from '../answers.ts';
 import commands from '../commands.ts';
+import { resticCheck } from '../hooks.ts';
 import { callWithSecrets, optionsOf } from './forward.ts';
 import { failure } from '../restic/errors.ts';
 import {
@@ -59,7 +60,10 @@ export function repositoryOperations(tools: HostTools): readonly Operation[] {
         const host = selfHost(node).name;
         const isLocal = restic.repository.url.startsWith('/') && envMembers(node).length > 1;
         const mount = `every host that makes backups must have this same directory as ${host}, for example through NFS`;
-        return { ...result, host, warnings: [...result.warnings, ...(isLocal ? [mount] : [])] };
+        const warnings = [...result.warnings, ...(isLocal ? [mount] : [])];
+        const version = await resticCheck();
+        if (version.result !== 'ok') warnings.push(`${version.detail}; ${version.todo}`);
+        return { ...result, host, warnings };
       },
     }),
     handle(commands['repository rm'], (context, given) => {

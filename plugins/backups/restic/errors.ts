@@ -1,5 +1,6 @@
 /** Explains why restic failed, from its error output. */
 import { ClusterError } from '../../../daemon/errors.ts';
+import { programTable } from '../../shared/packages.ts';
 import type { RepositorySpec } from '../schema/kind.ts';
 
 interface Cause {
@@ -39,7 +40,7 @@ const causes = {
     todo: ({ url }) => `check the network and the server at ${url}`,
   },
   unmounted: {
-    pattern: /open config file: stat \/.*no such file/,
+    pattern: /open config file: (Stat: )?stat \/.*no such file/,
     reason: 'does not exist on this host',
     todo: ({ name, url }) => `mount ${url}, or create it with \`trellis repository init ${name}\``,
   },
@@ -58,6 +59,11 @@ const causes = {
     reason: 'got no backup, because the storage is empty',
     todo: () => 'check that its services write to it',
   },
+  program: {
+    pattern: /unsupported repository version/,
+    reason: "has a format for which this host's restic is too old",
+    todo: () => programTable['restic']!.remedy!,
+  },
   labels: {
     pattern: /xattr\.LRemove .* security\.selinux/,
     reason: 'has a backup that restic 0.17 cannot restore under SELinux',
@@ -71,7 +77,7 @@ const causes = {
 } satisfies Record<string, Cause>;
 
 /** `secret` and `program` mean that this host lacks one, and `paused` that an operator must confirm the data. */
-export type Problem = keyof typeof causes | 'secret' | 'program' | 'paused' | 'other';
+export type Problem = keyof typeof causes | 'secret' | 'paused' | 'other';
 
 export function problemIn(output: string): keyof typeof causes | 'other' {
   const names = Object.keys(causes) as (keyof typeof causes)[];

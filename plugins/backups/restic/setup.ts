@@ -3,7 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { asClusterError } from '../../../daemon/errors.ts';
 import type { SecretSource } from '../../secrets-api.ts';
-import { canInstall, programPath } from '../../shared/install-package.ts';
+import { canInstall } from '../../shared/install-package.ts';
 import { requireProgram, type InstallOptions } from '../../shared/installation.ts';
 import { Masker } from '../../shared/masker.ts';
 import { parseCredentials, parsePassword } from '../credentials.ts';
@@ -36,7 +36,7 @@ async function requireForBackups(program: string, options: InstallOptions): Prom
   await requireProgram({ program, purpose: 'use backups' }, options).catch((error: unknown) => {
     const { reason, todo } = asClusterError(error).details;
     // After a `program` problem the next host is asked, but a failed installation is not worth repeating on each.
-    const hasFailed = options.mayInstall !== false && canInstall() && !programPath(program);
+    const hasFailed = options.mayInstall !== false && canInstall();
     throw failure(hasFailed ? 'other' : 'program', String(reason), String(todo));
   });
 }

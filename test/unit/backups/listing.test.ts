@@ -47,6 +47,8 @@ test.each([
     'Save(<data/1f>) returned error, retrying after 1s: Write: sftp: "Failure" (SSH_FX_FAILURE)',
   ],
   ['full', 'Save(<data/1f>) returned error, retrying after 1s: Write /my nas/1f: sftp: "Failure"'],
+  ['program', 'Fatal: config cannot be loaded: unsupported repository version'],
+  ['unmounted', 'Fatal: unable to open config file: Stat: stat /nas/config: no such file'],
   ['labels', 'ignoring error for /a: xattr.LRemove /srv/a security.selinux: permission denied'],
 ])('the problem is "%s" if restic prints %s', (problem, line) => {
   expect(problemIn(line)).toBe(problem);
