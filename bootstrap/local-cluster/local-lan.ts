@@ -109,14 +109,14 @@ export class LocalLan {
   }
 
   /** Adds a host to the network and boots it. */
-  async grow(options: {
-    readonly engine: boolean;
-    readonly hasTrellis?: boolean;
-  }): Promise<LocalHost> {
+  async grow(
+    options: { readonly engine: boolean } & Partial<Pick<LanOptions, 'hasTrellis' | 'hostClass'>>,
+  ): Promise<LocalHost> {
     let index = 0;
     while (this.hosts.some((one) => one.index === index)) index++;
     checkOptions({ name: this.name, hosts: index + 1 });
     const host = this.#addHost(index, {
+      ...options,
       diesWithParent: this.#owner !== null,
       hasTrellis: options.hasTrellis ?? true,
     });

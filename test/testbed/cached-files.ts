@@ -14,6 +14,16 @@ export async function cached(name: string, script: string): Promise<string> {
   return home;
 }
 
+/** Returns a script for `cached` that unpacks packages of Debian 13. It uses apt's settings, but its own package lists. */
+export function unpackDebian13(packages: string): string {
+  return `mkdir -p "$1/apt/partial"; cd "$1"
+    echo 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian trixie main' >sources.list
+    apt="apt-get -qq -o Dir::Etc::sourcelist=$1/sources.list -o Dir::Etc::sourceparts=/dev/null
+      -o Dir::State::lists=$1/apt -o Dir::Cache=$1/apt -o APT::Sandbox::User=root"
+    $apt update; $apt download ${packages}; rm -r apt
+    for deb in *.deb; do dpkg-deb -x "$deb" .; rm "$deb"; done`;
+}
+
 /** Returns the directory with Debian's Prometheus, promtool, Alertmanager and node exporter. */
 export async function prometheusPrograms(): Promise<string> {
   const script = `mkdir "$1"; cd "$1"; apt-get update -qq

@@ -1,5 +1,6 @@
 /** Typical machine configurations: the Debian release, Docker version, image store and iptables backend. */
 import type { Suite } from './bare-root.ts';
+import { containerdStore } from './test-engine.ts';
 
 export interface Machine {
   readonly name: string;
@@ -47,7 +48,5 @@ export const machines: readonly Machine[] = [
  * driver.
  */
 export function engineSettings({ imageStore }: Machine): Readonly<Record<string, unknown>> {
-  return imageStore === 'containerd'
-    ? { features: { 'containerd-snapshotter': true }, 'storage-driver': 'overlayfs' }
-    : {};
+  return imageStore === 'containerd' ? containerdStore : {};
 }

@@ -7,8 +7,9 @@
  */
 import { randomBytes } from 'node:crypto';
 import { LocalLan } from '../../bootstrap/local-cluster/local-lan.ts';
-import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
+import { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { FaultySwitch } from './faulty-switch.ts';
+import { withSelectedEngine } from './test-engine.ts';
 
 export interface TestbedOptions {
   readonly hosts: number;
@@ -47,7 +48,7 @@ export class Testbed {
       hasTrellis: options.hasTrellis ?? true,
       hasSharedDisk: options.hasSharedDisk ?? false,
       ...(options.lower === undefined ? {} : { lower: options.lower }),
-      ...(options.hostClass === undefined ? {} : { hostClass: options.hostClass }),
+      hostClass: withSelectedEngine(options.hostClass ?? LocalHost),
       switchClass: FaultySwitch,
       diesWithParent: true,
     });
@@ -78,7 +79,7 @@ export class Testbed {
   }
 
   grow(options: { readonly engine: boolean; readonly hasTrellis?: boolean }): Promise<LocalHost> {
-    return this.#lan.grow(options);
+    return this.#lan.grow({ ...options, hostClass: withSelectedEngine(LocalHost) });
   }
 
   /** Kills every process, and removes every file, cgroup and interface. Safe to call twice. */

@@ -5,12 +5,29 @@
  * because the test process died, the kernel kills dockerd, containerd and every container.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { mkdir, mkdtemp, readdir, readFile, rm, rmdir, symlink, cp } from 'node:fs/promises';
+import {
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  rm,
+  rmdir,
+  symlink,
+  cp,
+  writeFile,
+} from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import Docker from 'dockerode';
 import { eventually } from '../../await.ts';
+import {
+  assertDebian13,
+  containerdStore,
+  debian13Programs,
+  selectedEngine,
+  type TestEngine,
+} from '../../testbed/test-engine.ts';
 
 const run = promisify(execFile);
 
@@ -18,8 +35,8 @@ export interface TestHost {
   readonly dir: string;
   readonly socket: string;
   readonly docker: Docker;
-  /** Starts dockerd and waits until it responds. */
-  startEngine(): Promise<void>;
+  /** Starts dockerd and waits until it responds. `settings` are those of daemon.json. */
+  startEngine(settings?: object): Promise<void>;
   /** Sends dockerd SIGKILL, as the out-of-memory killer would. Containers keep running. */
   killEngine(): Promise<void>;
   signalEngine(signal: NodeJS.Signals): void;
@@ -31,7 +48,11 @@ export interface TestHost {
 }
 
 /** Creates a test host. `name` must be unique among the hosts that exist at the same time. */
-export async function createTestHost(name: string): Promise<TestHost> {
+export async function createTestHost(
+  name: string,
+  engine: TestEngine = selectedEngine(),
+): Promise<TestHost> {
+  const programs = engine === 'debian-13' ? await debian13Programs() : null;
   const dir = await mkdtemp(join(tmpdir(), `trellis-${name}-`));
   const holder = spawn(
     'unshare',
@@ -60,7 +81,7 @@ export async function createTestHost(name: string): Promise<TestHost> {
     );
   });
   const init = await onlyChild(holder);
-  return new NamespacedHost({ name, dir, holder, init });
+  return new NamespacedHost({ name, dir, holder, init, programs });
 }
 
 class NamespacedHost implements TestHost {
@@ -70,18 +91,29 @@ class NamespacedHost implements TestHost {
   readonly #name: string;
   readonly #holder: ChildProcess;
   readonly #init: number;
+  /** The directory with Debian 13's engine, or null for the installed one. */
+  readonly #programs: string | null;
   #engine: { starter: ChildProcess; pid: number } | null = null;
 
-  constructor(parts: { name: string; dir: string; holder: ChildProcess; init: number }) {
+  constructor(parts: {
+    name: string;
+    dir: string;
+    holder: ChildProcess;
+    init: number;
+    programs: string | null;
+  }) {
     this.dir = parts.dir;
     this.socket = join(parts.dir, 'docker.sock');
     this.docker = new Docker({ socketPath: this.socket });
     this.#name = parts.name;
     this.#holder = parts.holder;
     this.#init = parts.init;
+    this.#programs = parts.programs;
   }
 
-  async startEngine(): Promise<void> {
+  async startEngine(settings: object = {}): Promise<void> {
+    const store = this.#programs === null ? { 'storage-driver': 'overlay2' } : containerdStore;
+    await writeFile(join(this.dir, 'daemon.json'), JSON.stringify({ ...store, ...settings }));
     // Use the same options as production packages, but keep all files in `dir`. Each host has its own cgroup parent, so
     // that it can be removed afterward.
     const starter = this.spawn('dockerd', [
@@ -97,8 +129,8 @@ class NamespacedHost implements TestHost {
       '172.30.1.1/24',
       '--cgroup-parent',
       this.#cgroup(),
-      '--storage-driver',
-      'overlay2',
+      '--config-file',
+      join(this.dir, 'daemon.json'),
     ]);
     const pid = await onlyChild(starter);
     this.#engine = { starter, pid };
@@ -109,6 +141,8 @@ class NamespacedHost implements TestHost {
     };
     await eventually(isUp, { withinMs: 30_000, everyMs: 50, what: `dockerd of ${this.#name}` });
     if (starter.exitCode !== null) throw new Error(`dockerd of ${this.#name} exited immediately`);
+    if (this.#programs !== null)
+      await assertDebian13((args) => this.run('docker', '-H', `unix://${this.socket}`, ...args));
   }
 
   async killEngine(): Promise<void> {
@@ -156,7 +190,9 @@ class NamespacedHost implements TestHost {
   }
 
   #enter(): string[] {
-    return ['-t', String(this.#init), '--net', '--mount', '--pid', '--uts', '--'];
+    const path =
+      this.#programs === null ? [] : ['env', `PATH=${this.#programs}:${process.env['PATH']}`];
+    return ['-t', String(this.#init), '--net', '--mount', '--pid', '--uts', '--', ...path];
   }
 
   #cgroup(): string {
